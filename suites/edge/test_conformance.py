@@ -52,11 +52,16 @@ def statistics(instance: Instance) -> list[dict[str, str]]:
 def checked(instance: Instance, backend: str) -> dict[str, dict[str, str]]:
     """Return the servers of one backend by name, without unused slots for further addresses of a name.
 
-    The slot where PgPool's clients wait while all servers are down is omitted too.
+    The slot where PgPool's clients wait while all servers are down is omitted too. A server that tracks another one's
+    check gets that check's result.
     """
-    lines = [line for line in statistics(instance) if line["pxname"] == backend and line["status"] != UNUSED]
-    lines = [line for line in lines if not line["svname"].endswith("-again")]
-    return {line["svname"]: line for line in lines if line["svname"] not in ("BACKEND", "FRONTEND")}
+    every = statistics(instance)
+    results = {f"{line['pxname']}/{line['svname']}": line["check_status"] for line in every}
+    lines = [line for line in every if line["pxname"] == backend and line["status"] != UNUSED]
+    lines = [line for line in lines if not line["svname"].endswith(("-again", "BACKEND", "FRONTEND"))]
+    return {
+        line["svname"]: line | {"check_status": results.get(line["tracked"], line["check_status"])} for line in lines
+    }
 
 
 @pytest.mark.parametrize("name", [HOST, VAULT_HOST])

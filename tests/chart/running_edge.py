@@ -21,7 +21,7 @@ def running_edge(folder: Path, **variables: str) -> Iterator[dict[str, int]]:
     """Start an edge and yield the port of each entrance; servers that `variables` do not name do not exist."""
     (folder / "secrets").mkdir()
     (folder / "secrets" / "redis-password").write_text("swordfish")
-    Authority("test").issue(folder, ["127.0.0.1"], ["edge"])
+    Authority("test").issue(folder, ["127.0.0.1"], ["edge", "vault.blinkchamber.test"])
     ports = {name: free_port() for name in ("TLS", "VAULT", "POSTGRESQL", "REDIS", "METRICS")}
     given = {
         "INSTANCE": "edge-0",

@@ -7,7 +7,8 @@
 # IDENTITY_NODES (one name for all nodes, whose number may change),
 # IDENTITY_PORT (8080), EDGE_TLS_PORT (443), EDGE_VAULT_PORT (8200), EDGE_POSTGRESQL_PORT (5432), EDGE_REDIS_PORT (6379),
 # EDGE_METRICS_PORT (8404), EDGE_RESOLVE (false; true if addresses are names that may change), EDGE_HEALTH_CHECKS (true;
-# false is a deliberate weakness: dead servers keep getting requests) and PGPOOL_CHILDREN (40, as PgPool's).
+# false is a deliberate weakness: dead servers keep getting requests), EDGE_THREADS (2; 1 on up to two cores) and
+# PGPOOL_CHILDREN (40, as PgPool's).
 set -eu
 
 # servers LIST PORT OPTIONS: one line per server.
@@ -74,19 +75,44 @@ CFG
 
 # Only the active node answers 200; a standby answers 429, a sealed node 503. No shutdown-sessions: an edge that starts
 # treats every node as active until its first check, and would interrupt a write that a standby forwards. Requests to a
-# silent node, such as a frozen leader, time out after 5 s instead. The interval of 1 s is also the limit for a check's
-# TLS handshake, for which Vault needs half a second on a busy machine; a shorter one would detach a working leader.
+# silent node, such as a frozen leader, time out after 5 s instead.
 vault() {
+  # TLS 1.2 resumes a session without a new key exchange, which halves the cost of a connection.
+  secured="$TRUSTING verifyhost vault.blinkchamber.test ssl-max-ver TLSv1.2"
   cat <<CFG
 backend vault
   mode http
   timeout server 5s
   retry-on conn-failure empty-response
-  option httpchk GET /v1/sys/health
-  http-check expect status 200
 CFG
-  # Each check is a new connection. TLS 1.2 resumes a session without a new key exchange, which halves the cost.
-  servers "$VAULT" 8200 "$TRUSTING verifyhost vault.blinkchamber.test ssl-max-ver TLSv1.2 $CHECK ${CHECK:+inter 1s fastinter 1s}"
+  for node in $VAULT; do
+    servers "$node" 8200 "$secured${CHECK:+ track vault-check-${node%%=*}/health}"
+  done
+  [ -z "$CHECK" ] || for node in $VAULT; do
+    vault_check "${node%%=*}"
+    servers "$node" 8200 "$secured"
+  done
+}
+
+# vault_check NAME: HAProxy opens a new connection for every check, and on a busy machine a TLS handshake can take long
+# enough to detach a working leader. So the check goes to a local socket, and from there over a kept connection.
+vault_check() {
+  cat <<CFG
+backend vault-check-$1
+  mode http
+  timeout check 1500ms
+  option httpchk GET /v1/sys/health HTTP/1.1
+  http-check send hdr Host vault.blinkchamber.test
+  http-check expect status 200
+  server health unix@$1.sock check
+listen vault-kept-$1
+  mode http
+  no log
+  bind unix@$1.sock mode 666
+  retries 0
+  timeout server 1500ms
+  http-reuse always
+CFG
 }
 
 # PgPool itself answers an SSLRequest (S, N or, if it is full, E), so the check proves that PgPool works, whatever its
@@ -125,7 +151,7 @@ CFG
     printf '  %s\n' 'option srvtcpka' 'srvtcpka-idle 2s' 'srvtcpka-intvl 1s' 'srvtcpka-cnt 3'
     ;;
   esac
-  servers "$PGPOOL" 5432 "$share $CHECK ${CHECK:+inter 1s downinter 100ms fall 3 $cut}"
+  servers "$PGPOOL" 5432 "$share $CHECK ${CHECK:+downinter 100ms $cut}"
   # If both are down, clients wait for these: the same two PgPools, without checks.
   [ -z "$CHECK" ] || for entry in $PGPOOL; do
     echo "  server ${entry%%=*}-again ${entry#*=}:5432 backup $share$RESOLVE"
@@ -162,7 +188,7 @@ backend redis-${SECURED:+own-}$1
   tcp-check send "INFO replication\r\n"
   tcp-check expect min-recv 0 string role:master
 CFG
-  servers "$1=$2" 6379 "check ${SECURED:+$SECURED verifyhost redis} on-marked-down shutdown-sessions"
+  servers "$1=$2" 6379 "check ${SECURED:+$SECURED verifyhost redis} inter 500ms on-marked-down shutdown-sessions"
   # Clients' traffic is forwarded unchanged.
   [ -z "$SECURED" ] || cat <<CFG
 backend redis-$1
@@ -244,6 +270,8 @@ RESOLVE=$(by_dns "${KNOWN:+libc}")
 
 export ADDRESS EDGE_TLS_PORT="${EDGE_TLS_PORT:-443}" EDGE_POSTGRESQL_PORT="${EDGE_POSTGRESQL_PORT:-5432}"
 export EDGE_VAULT_PORT="${EDGE_VAULT_PORT:-8200}" EDGE_METRICS_PORT="${EDGE_METRICS_PORT:-8404}" EDGE_PEM="$DATA/tls.pem"
+# On two cores, a second thread costs more CPU than it saves time.
+export EDGE_THREADS="${EDGE_THREADS:-$(($(nproc) > 2 ? 2 : 1))}"
 cat "$TLS/tls.crt" "$TLS/tls.key" >"$EDGE_PEM"
 cp "$EDGE_PEM" "$DATA/shown.pem"
 cd "$DATA" # a socket's whole path may be too long

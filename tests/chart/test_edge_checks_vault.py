@@ -1,0 +1,77 @@
+"""The edge, a real HAProxy, finds Vault's leader over kept connections, so slow TLS handshakes cannot detach it."""
+
+from __future__ import annotations
+
+import csv
+import http.server
+import ssl
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import httpx
+import pytest
+
+from chaosblink.waiting import until
+from tests.chart.running_edge import running_edge
+from tests.chart.test_edge_login import Server
+from tests.kubernetes.fake_api import STOPS_WITHIN_S
+
+NODES = {"vault-0": "127.77.4.1", "vault-1": "127.77.4.2"}
+
+
+class Node(Server):
+    """A Vault server that answers health checks with `status`, and counts them and its connections."""
+
+    status, checks, connections = 429, 0, 0
+
+    def process_request(self, *request: Any) -> None:
+        self.connections += 1
+        super().process_request(*request)
+
+
+class Health(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    server: Node
+
+    def do_GET(self) -> None:
+        self.server.checks += 1
+        self.send_response(self.server.status)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_: object) -> None:
+        """Do not log requests."""
+
+
+@pytest.fixture
+def edge(tmp_path: Path) -> Iterator[tuple[int, list[Node]]]:
+    """The port of the edge's statistics, and two standbys."""
+    with running_edge(tmp_path, VAULT=" ".join(f"{name}={address}" for name, address in NODES.items())) as ports:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(tmp_path / "tls.pem")
+        nodes = [Node((address, 8200), Health) for address in NODES.values()]
+        for node in nodes:
+            node.socket = context.wrap_socket(node.socket, server_side=True)
+            threading.Thread(target=node.serve_forever, args=(STOPS_WITHIN_S,), daemon=True).start()
+        yield ports["METRICS"], nodes
+    for node in nodes:
+        node.shutdown()
+        node.server_close()
+
+
+def serving(port: int) -> list[str]:
+    lines = csv.DictReader(httpx.get(f"http://127.0.0.1:{port}/;csv", trust_env=False).text[2:].splitlines())
+    up = [line["svname"] for line in lines if line["pxname"] == "vault" and line["status"].startswith("UP")]
+    return [name for name in up if name in NODES]
+
+
+def test_it_follows_the_leader_without_new_connections(edge: tuple[int, list[Node]]) -> None:
+    port, (first, second) = edge
+    first.status = 200
+    until(lambda: first.checks and second.checks and serving(port) == ["vault-0"], 20, "only the leader serves")
+    first.status, second.status = 429, 200
+    until(lambda: serving(port) == ["vault-1"], 20, "only the new leader serves")
+    assert first.checks >= 4
+    assert max(first.connections, second.connections) <= 2  # one for each of HAProxy's threads
