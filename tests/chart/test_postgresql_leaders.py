@@ -15,7 +15,10 @@ PSQL = """#!/bin/bash
 # The server at this address says the same to every question; without a file it refuses.
 host=$(grep -o 'host=[^ ]*' <<<"$*" | head -n 1)
 cat "$DATA/says-${host#host=}" 2>/dev/null || exit 2
-[[ $* == *" -c "* ]] || exec cat >/dev/null
+[[ $* == *" -c "* ]] || while read -r line; do
+  echo "$line" >>"$DATA/heard-${host#host=}"
+  [[ $line != *";" ]] || cat "$DATA/says-${host#host=}"
+done
 """
 PG_CTL = '#!/bin/bash\ntouch "$DATA/is-promoted"\n'
 
@@ -64,6 +67,14 @@ def test_a_standby_with_the_votes_of_a_majority_is_promoted(cluster: Cluster) ->
     cluster.says(2, "vote 4 1000")
     promoted, said = cluster.promoted()
     assert promoted, said
+
+
+def test_the_other_standby_is_attached_as_part_of_the_promotion(cluster: Cluster) -> None:
+    cluster.says(0, "vote 4 1000")
+    cluster.says(2, "vote 4 1000")
+    assert cluster.promoted()[0]
+    assert "pg_create_physical_replication_slot('repmgr_slot_3'" in (cluster.folder / "heard-127.0.0.1").read_text()
+    assert "'host=127.0.0.1'" in (cluster.folder / "heard-127.0.0.3").read_text()
 
 
 @pytest.mark.parametrize(

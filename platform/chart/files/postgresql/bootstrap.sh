@@ -5,7 +5,8 @@ create_cluster() {
   local new=$DATA/pgdata.new
   log "no data and no primary: making a new cluster"
   rm -rf "$new"
-  initdb -D "$new" -U postgres --pwfile="$SECRETS/postgres-password" --auth=scram-sha-256 \
+  # Small WAL segments: a promotion copies the last one, and a standby that follows a new primary streams it again.
+  initdb --wal-segsize=4 -D "$new" -U postgres --pwfile="$SECRETS/postgres-password" --auth=scram-sha-256 \
     --encoding=UTF8 --locale=C.UTF-8 --no-instructions --no-sync >/dev/null
   # Until a standby has streamed, this instance may restart as primary without asking a peer.
   touch "$DATA/alone"

@@ -74,11 +74,14 @@ dynamic_shared_memory_type = mmap
 shared_preload_libraries = 'repmgr'
 password_encryption = '$PG_AUTHENTICATION'
 authentication_timeout = 5s
+# After a crash or a copy, one call instead of an fsync for each of thousands of files.
+recovery_init_sync_method = syncfs
 wal_level = replica
 wal_log_hints = on
 hot_standby = on
 max_wal_senders = 10
 max_replication_slots = 10
+min_wal_size = 32MB
 max_wal_size = '$PG_MAX_WAL_SIZE'
 wal_keep_size = '$PG_WAL_KEEP_SIZE'
 max_slot_wal_keep_size = '$PG_MAX_SLOT_WAL_KEEP_SIZE'

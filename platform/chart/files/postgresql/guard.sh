@@ -3,12 +3,10 @@
 # has lost its primary for good, and promotes if repmgrd cannot. It ends when the instance must restart; sourced.
 
 guard() {
-  local state since=$SECONDS reason="" now others never
+  local state since=$SECONDS reason="" now others
   trap - TERM INT
   others=$(other_names | wc -l)
-  # Nothing is ever written there: unlike `sleep`, waiting for it costs no process.
-  exec {never}<> <(:)
-  while ! read -r -t 1 -u "$never"; do
+  while pause 1; do
     local_state || continue
     state=$ANSWER
     case $state in

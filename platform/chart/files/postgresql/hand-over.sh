@@ -16,11 +16,12 @@ hand_over() {
   # Take the best standby that answers; one with slow logins would delay all clients.
   wait_until "$REPMGR_CONNECT_TIMEOUT" all_answered || true
   for other in $standbys; do
-    if [[ $(answer_of "$other") != vote ]]; then
+    hear "$other"
+    if [[ $SAID != vote ]]; then
       log "$other will follow by itself"
     elif [[ -z $successor ]]; then
       successor=$other
-    elif SLOT=repmgr_slot_$(node_id_of "$other") ensure_slot "$successor"; then
+    else
       followers+=" $other"
     fi
   done
@@ -30,12 +31,14 @@ hand_over() {
     return 1
   fi
   log "handing over to $successor"
+  reserve_slots "$successor" "$followers"
   stop_watching
   # The shutdown's own checkpoint then has little to write.
   sql "$INSTANCE" CHECKPOINT >/dev/null || true
   stop_postgres INT
   if promoted "$successor"; then
-    follow_now "$successor" "$followers"
+    attach "$successor" "$followers"
+    tell_repmgr "$successor" "$followers"
     log "handed over to $successor"
   else
     log "$successor did not take over: leaving it to repmgrd"
@@ -65,16 +68,10 @@ promoted() {
     THEN pg_promote(true, 60) ELSE false END" 65) == t ]]
 }
 
-# follow_now PRIMARY STANDBYS: make them stream from it immediately, because commits need a streaming standby. Then update
-# repmgr's records and inform each repmgrd, which would otherwise start an election.
-follow_now() {
+# tell_repmgr PRIMARY STANDBYS: update its records and inform each repmgrd, which would otherwise start an election.
+tell_repmgr() {
   local name id
   id=$(node_id_of "$1")
-  for name in $2; do
-    ask_voter "$name" "SELECT format('ALTER SYSTEM SET primary_conninfo = %L',
-      regexp_replace(current_setting('primary_conninfo'), '^host=\S+', 'host=$(host_of "$1")')) \gexec
-      SELECT pg_reload_conf()" 3 >/dev/null || log "$name could not be told to follow $1"
-  done
   ask_voter "$1" "UPDATE repmgr.nodes SET type = CASE node_id WHEN $id THEN 'primary' ELSE 'standby' END,
     upstream_node_id = nullif($id, node_id), active = node_id <> $NODE_ID RETURNING 1" 3 >/dev/null || true
   for name in $2; do

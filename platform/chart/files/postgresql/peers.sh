@@ -25,11 +25,11 @@ conninfo_of() {
   echo "host=$(host_of "$1") port=$PG_PORT user=repmgr dbname=repmgr connect_timeout=$REPMGR_CONNECT_TIMEOUT $KEEPALIVES"
 }
 
-# sql NAME STATEMENT: its unaligned answer; fails if the instance does not answer within seconds. The own server gets more
-# time than a peer, which may be dead: on a busy machine it is only slow. libpq uses the last value of a keyword.
+# sql NAME STATEMENT [SECONDS]: its unaligned answer; fails if the instance does not answer in time. The own server gets
+# more time than a peer, which may be dead: on a busy machine it is only slow. libpq uses the last value of a keyword.
 sql() {
-  local patience=$REPMGR_CONNECT_TIMEOUT
-  [[ $1 != "$INSTANCE" ]] || patience=10
+  local patience=${3:-$REPMGR_CONNECT_TIMEOUT}
+  [[ $1 != "$INSTANCE" ]] || patience=${3:-10}
   timeout $((patience + 3)) psql -XAtqw -v ON_ERROR_STOP=1 \
     -d "$(conninfo_of "$1") connect_timeout=$patience" -c "$2"
 }

@@ -51,8 +51,11 @@ if ! win_votes; then
   exit 0
 fi
 log "promoting"
+followers=$(every_answer | awk -v own="$INSTANCE" '$1 != own && $2 == "vote" { print $1 }')
+reserve_slots "$INSTANCE" "$followers"
 # A promotion cannot be cancelled, so hold the votes until it is done.
 pg_ctl promote -D "$PGDATA_DIR" -w -t 60 >/dev/null
+attach "$INSTANCE" "$followers"
 log "promoted"
 give_votes_back
 wait_until 20 record_promotion

@@ -48,12 +48,13 @@ try_standby() {
 # Undo what this instance wrote after the new primary's timeline had begun.
 rewind() {
   # pg_rewind reads the source's timeline from its last checkpoint, which after a promotion may be the old one's.
-  sql "$1" "CHECKPOINT" >/dev/null || return 1
+  # The new primary is busy with returning clients, and giving up would mean a full copy.
+  sql "$1" "CHECKPOINT" 20 >/dev/null || return 1
   touch "$DATA/rewinding"
   rm -f "$PGDATA_DIR/standby.signal"
   write_server_conf
   log "rewinding to $1"
-  pg_rewind -D "$PGDATA_DIR" --no-sync --source-server="$(conninfo_of "$1")" >&2 || return 1
+  nice pg_rewind -D "$PGDATA_DIR" --no-sync --source-server="$(conninfo_of "$1")" >&2 || return 1
   rm -f "$DATA/rewinding"
 }
 
@@ -64,7 +65,7 @@ clone() {
   leads "$1" || return 1
   log "cloning from $1"
   ensure_slot "$1" || return 1
-  pg_basebackup -d "$(conninfo_of "$1")" -D "$new" -X stream -c fast -w --no-manifest --no-sync >&2 || return 1
+  nice pg_basebackup -d "$(conninfo_of "$1")" -D "$new" -X stream -c fast -w --no-manifest --no-sync >&2 || return 1
   rm -rf "$PGDATA_DIR"
   mv "$new" "$PGDATA_DIR"
   rm -f "$DATA/rewinding"

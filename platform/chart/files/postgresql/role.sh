@@ -11,7 +11,7 @@ decide_and_start() {
   rm -rf "$DATA/pgdata.new"
   until decide; do
     [[ -z ${POSTGRES:-} ]] || stop_postgres
-    sleep 0.3
+    pause 0.3
   done
 }
 
@@ -64,7 +64,7 @@ resume_as_primary() {
       [[ -n $(primary_among "$(ask_peers)") ]] || break
     fi
     give_votes_back
-    sleep 0.2
+    pause 0.2
   done
   rm -f "$DATA/superseded"
   log "restarted in place"
@@ -116,7 +116,7 @@ start_as_orphan() {
     elif ((SECONDS - orphan_since >= PG_ORPHAN_TIMEOUT)) && promote_orphan; then
       return 0
     fi
-    sleep 0.3
+    pause 0.3
   done
   return 1
 }

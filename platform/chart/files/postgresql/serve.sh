@@ -8,7 +8,8 @@ answers() { pg_isready -q -h "$(host_of "$INSTANCE")" -p "$PG_PORT" -t 2; }
 start_postgres() {
   write_server_conf
   remove_stale_pid_file
-  postgres -D "$PGDATA_DIR" &
+  # Symbols are resolved once, and not again for each login.
+  LD_BIND_NOW=1 postgres -D "$PGDATA_DIR" &
   POSTGRES=$!
 }
 

@@ -66,13 +66,17 @@ export PATH=$PG_BIN:$PATH
 
 log() { echo "$(date -u +%H:%M:%S.%3N) $INSTANCE: $*" >&2; }
 
+# pause SECONDS: like `sleep`, without a process. Nothing is ever written to this pipe.
+exec {NOTHING}<> <(:)
+pause() { read -rt "$1" -u "$NOTHING" || true; }
+
 # wait_until SECONDS COMMAND...: true as soon as COMMAND succeeds, false after SECONDS.
 wait_until() {
   local deadline=$((SECONDS + $1))
   shift
   until "$@"; do
     ((SECONDS < deadline)) || return 1
-    sleep 0.2
+    pause 0.2
   done
 }
 

@@ -34,29 +34,30 @@ tell() { { echo "$2;" >&"${VOTERS[$1]}"; } 2>/dev/null; }
 
 # ask_voter NAME STATEMENT SECONDS: its answer; empty if the session ended or has none within SECONDS.
 ask_voter() {
-  local answer="" deadline=$((SECONDS + $3))
+  local SAID="" deadline=$((SECONDS + $3))
   : >"$DATA/vote-$$-$1"
   tell "$1" "$2" || return 1
-  until [[ -n $answer ]]; do
+  until [[ -n $SAID ]]; do
     ((SECONDS < deadline)) || return 1
-    sleep 0.02
-    answer=$(answer_of "$1")
+    pause 0.01
+    hear "$1"
   done
-  [[ $answer != ended ]] && echo "$answer"
+  [[ $SAID != ended ]] && echo "$SAID"
 }
 
-# answer_of NAME: empty while there is none; "ended" if the session is over, which also voids its vote.
-answer_of() {
-  local answer=ended
-  ! kill -0 "${VOTER_PIDS[$1]}" 2>/dev/null || read -r answer <"$DATA/vote-$$-$1" || true
-  echo "$answer"
+# hear NAME: set SAID to its answer: empty while there is none, "ended" if the session is over, which also voids its vote.
+# It starts no process, because it is polled while an outage lasts.
+hear() {
+  SAID=ended
+  ! kill -0 "${VOTER_PIDS[$1]}" 2>/dev/null || read -r SAID <"$DATA/vote-$$-$1" || true
 }
 
 # One line "NAME ANSWER" for each voter.
 every_answer() {
   local name
   for name in "${!VOTERS[@]}"; do
-    echo "$name $(answer_of "$name")"
+    hear "$name"
+    echo "$name $SAID"
   done
 }
 
@@ -69,19 +70,46 @@ majority_for() {
 # wait_for_majority OWN: true as soon as there is a majority, false as soon as there can be none, without waiting for a
 # frozen server. In a cluster of two, one instance decides alone once the other is known to be gone.
 wait_for_majority() {
-  local all needed votes denied open deadline=$((SECONDS + PG_VOTE_TIMEOUT + 1))
+  local name all needed votes denied open deadline=$((SECONDS + PG_VOTE_TIMEOUT + 1))
   all=$(wc -w <<<"$PEERS")
   while ((SECONDS <= deadline)); do
-    read -r votes denied open < <(every_answer | awk -v votes="$1" '
-      $2 == "vote" { votes++ } $2 ~ /primary|streaming|taken/ { denied++ } NF == 1 { open++ }
-      END { print votes, denied + 0, open + 0 }')
+    votes=$1 denied=0 open=0
+    for name in "${!VOTERS[@]}"; do
+      hear "$name"
+      case $SAID in
+        vote*) votes=$((votes + 1)) ;;
+        primary* | streaming* | taken*) denied=$((denied + 1)) ;;
+        "") open=$((open + 1)) ;;
+      esac
+    done
     needed=$((all / 2 + 1))
     ((all != 2 || denied + open > 0)) || needed=1
     ((votes < needed)) || return 0
     ((votes + open >= needed)) || return 1
-    sleep 0.02
+    pause 0.01
   done
   return 1
+}
+
+# reserve_slots PRIMARY STANDBYS: create the standbys' replication slots on the voter that is about to lead.
+reserve_slots() {
+  local name slot
+  for name in $2; do
+    slot=repmgr_slot_$(node_id_of "$name")
+    ask_voter "$1" "SELECT count(pg_create_physical_replication_slot('$slot', true))
+      WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '$slot')" 1 >/dev/null || true
+  done
+}
+
+# attach PRIMARY STANDBYS: make these voters stream from the new primary at once, because its commits wait for a standby.
+# repmgrd would need more than a second for that; it still does the rest, and takes over if this fails.
+attach() {
+  local name
+  for name in $2; do
+    ask_voter "$name" "SELECT format('ALTER SYSTEM SET primary_conninfo = %L',
+      regexp_replace(current_setting('primary_conninfo'), '^host=\S+', 'host=$(host_of "$1")')) \gexec
+      SELECT pg_reload_conf()" 3 >/dev/null || log "$name could not be told to follow $1"
+  done
 }
 
 # Kill the sessions: closing them is not enough, because a server started meanwhile has inherited their other ends.
