@@ -17,7 +17,7 @@ from chaosblink.environment import CHART
 FILES = CHART / "files" / "pgpool"
 HERE = "127.0.0.1"
 SSL_REQUEST = (80877103).to_bytes(4)
-FIELDS = b"SFATAL\0VFATAL\0C57P03\0Mstarting up\0\0"
+FIELDS = b"SFATAL\0VFATAL\0C57P03\0Mthe database system is starting up\0\0"
 STARTING_UP = b"E" + (4 + len(FIELDS)).to_bytes(4) + FIELDS
 """PostgreSQL's answer while it starts (ErrorResponse, cannot_connect_now)."""
 
@@ -26,6 +26,7 @@ def bash(tmp_path: Path, port: int, script: str) -> subprocess.CompletedProcess[
     """Run a script with the follower's functions, a backend 0 at this port that was primary and one that is gone."""
     secrets = {name: str(tmp_path) for name in ("DATA", "SECRETS")}
     given = {"INSTANCE": "pgpool-0", "ADDRESS": HERE, "PGPOOL_BACKEND_PORT": str(port), "PATH": os.environ["PATH"]}
+    given["PGPOOL_COMMIT_TIMEOUT"] = "0"
     backends = {"BACKENDS": f"postgresql-0={HERE} postgresql-1=127.0.0.2"}
     begin = f"set -euo pipefail; source {FILES}/settings.sh; source {FILES}/follow.sh; "
     return subprocess.run(
@@ -85,9 +86,23 @@ def test_a_primary_that_is_gone_is_not_frozen(tmp_path: Path) -> None:
     assert not is_frozen(tmp_path, refusing(), heard_s_ago=60)
 
 
-def test_servers_that_are_all_gone_are_not_waited_for(tmp_path: Path) -> None:
-    done = bash(tmp_path, refusing(), "wait_for_promotion || echo none")
+def test_the_wait_for_servers_that_are_all_gone_ends(tmp_path: Path) -> None:
+    done = bash(tmp_path, refusing(), "PRIMARY=; first_that_commits || echo none")
     assert (done.stdout, done.stderr) == ("none\n", "")
+
+
+def test_a_primary_that_commits_is_used_without_waiting_for_other_servers(tmp_path: Path) -> None:
+    servers = "accepts() { :; }; commits() { (($1 == 1)) || pause 20; }; PGPOOL_COMMIT_TIMEOUT=20"
+    done = bash(tmp_path, 1, f"{servers}; wait_for_primary; echo $PRIMARY $((SECONDS < 20))")
+    assert (done.stdout, done.stderr) == ("1 1\n", "")
+
+
+@pytest.mark.parametrize(("answer", "refuses"), [(STARTING_UP, True), (None, False)])
+def test_a_server_that_starts_refuses_and_a_silent_one_does_not(
+    tmp_path: Path, answer: bytes | None, refuses: bool
+) -> None:
+    with server(answer) as port:
+        assert (bash(tmp_path, port, "refuses 0").returncode == 0) == refuses
 
 
 def test_a_primary_that_starts_is_not_frozen(tmp_path: Path) -> None:
@@ -105,19 +120,21 @@ def test_pgpool_starts_with_only_the_primary(tmp_path: Path, primary: int, statu
 
 
 @pytest.mark.parametrize(
-    ("answers", "primary", "status", "why", "with_whom"),
+    ("backend", "primary", "status", "why", "with_whom"),
     [
-        (False, "1", "up down", "backend 1 is the primary now", "1"),
-        (False, "", "up down", "backend 0, the primary, is gone", ""),
-        (True, "0", "down down", "PgPool has detached backend 0, the primary, which answers", "0"),
+        ("silent", "1", "up down", "backend 1 is the primary now", "1"),
+        ("silent", "", "up down", "backend 0, the primary, is unreachable", ""),
+        ("refuses", "", "up down", "backend 0, the primary, is gone", ""),
+        ("answers", "0", "down down", "PgPool has detached backend 0, the primary, which answers", "0"),
     ],
 )
 def test_pgpool_restarts_when_it_cannot_keep_using_its_primary(
-    tmp_path: Path, answers: bool, primary: str, status: str, why: str, with_whom: str
+    tmp_path: Path, backend: str, primary: str, status: str, why: str, with_whom: str
 ) -> None:
     (tmp_path / "run").mkdir()
     (tmp_path / "run" / "pgpool_status").write_text(status.replace(" ", "\n") + "\n")
-    asked = f"ask() {{ ANSWER=f; {str(answers).lower()}; }}; open_session() {{ :; }}; "
+    asked = f"ask() {{ ANSWER=f; [[ {backend} == answers ]]; }}; open_session() {{ :; }}; "
+    asked += "refuses() { false; }; " if backend == "silent" else ""
     done = bash(tmp_path, refusing(), f"{asked} real_primary() {{ echo {primary}; }}; follow 0")
     assert done.returncode == 0, done.stderr
     assert why in done.stderr

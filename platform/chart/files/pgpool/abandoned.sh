@@ -14,16 +14,13 @@ BUSY="" STOPPED=()
 
 # Runs as long as PgPool does.
 watch_clients() {
-  local nothing pause
-  exec {nothing}<> <(:) # to wait without a process
   while kill -0 "$PGPOOL" 2>/dev/null; do
     if ((${#STOPPED[@]})); then
       kill -CONT "${STOPPED[@]}" 2>/dev/null || true
-      read -rt 0.02 -u "$nothing" || true
+      pause 0.02
     fi
     stop_abandoned
-    if [[ -n $BUSY ]]; then pause=0.5; else pause=1; fi
-    read -rt "$pause" -u "$nothing" || true
+    if [[ -n $BUSY ]]; then pause 0.5; else pause 1; fi
   done
   kill -CONT "${STOPPED[@]}" 2>/dev/null || true
 }
@@ -42,7 +39,8 @@ stop_abandoned() {
   for child in "${children[@]}"; do
     # "pgpool: user database address(port) statement"
     { IFS= read -r -d "" title <"/proc/$child/cmdline"; } 2>/dev/null || continue
-    [[ $title =~ \(([0-9]+)\)\ ([A-Za-z]+) && ${BASH_REMATCH[2]} != idle ]] || continue
+    # The patterns come first, because bash compiles a regular expression for every use.
+    [[ $title == *") "* && $title != *") idle"* && $title =~ \(([0-9]+)\)\ ([A-Za-z]+) ]] || continue
     port=${BASH_REMATCH[1]}
     BUSY+=" $child:$port"
     [[ $before == *" $child:$port "* ]] || continue

@@ -11,7 +11,7 @@ HEARD=0 LEFT_OUT=""
 
 # follow NUMBER: return when PgPool, which uses this backend, must restart; `$DATA/restart` names the next backend.
 follow() {
-  local used=$1 real checked=$SECONDS
+  local used=$1 real due=$((SECONDS + PGPOOL_STUCK_TIMEOUT))
   trap - TERM INT
   HEARD=$SECONDS
   watch_primary "$used"
@@ -21,11 +21,16 @@ follow() {
       HEARD=$SECONDS
       if left_out "$used"; then
         request_restart "PgPool has detached backend $used, the primary, which answers" "$used"
-      elif ((SECONDS - checked >= PGPOOL_STUCK_TIMEOUT)); then
-        checked=$SECONDS
+      elif renewed; then
+        request_restart "its certificate was renewed, which it reads only at start" "$used"
+      elif ((SECONDS >= due)); then
+        # PgPool looks for the primary when it starts. Later checks are rare, because each costs three logins.
+        due=$((SECONDS + 60))
         taken_for_primary "$used" || request_restart "PgPool treats backend $used, the primary, as a standby" "$used"
-        ! renewed || request_restart "its certificate was renewed, which it reads only at start" "$used"
       fi
+      continue
+    elif refuses "$used"; then # clients then wait at the edge instead of failing here
+      request_restart "backend $used, the primary, is gone"
       continue
     fi
     real=$(real_primary)
@@ -36,9 +41,9 @@ follow() {
     elif is_frozen "$used"; then
       request_restart "backend $used, the primary, has been frozen for $((SECONDS - HEARD)) s" "" "$used"
     elif ! accepts "$(backend "$used")"; then
-      request_restart "backend $used, the primary, is gone"
+      request_restart "backend $used, the primary, is unreachable"
     else
-      sleep 0.2 # it starts, or is not frozen for long enough yet
+      pause 0.2 # it is slow, or not frozen for long enough yet
     fi
   done
 }
@@ -80,6 +85,13 @@ is_frozen() {
   ((isready == 2)) # no answer
 }
 
+# Whether a backend has ended, shuts down or starts. A slow or silent one does not refuse.
+refuses() {
+  local said
+  said=$(LC_ALL=C timeout 1 psql -XAtqw -d "$(conninfo_of "$1")" -c "" 2>&1) && return 1
+  [[ $said == *"Connection refused"* || $said == *"the database system is"* ]]
+}
+
 # shellcheck disable=SC2016  # the inner shell's own arguments
 accepts() { timeout 1 bash -c ': <"/dev/tcp/$1/$2"' - "$1" "$PGPOOL_BACKEND_PORT" 2>/dev/null; }
 
@@ -113,48 +125,60 @@ timeline_if_primary() {
   [[ -z $timeline ]] || echo "$((16#$timeline)) $1"
 }
 
-# Returns once there is a primary for the next PgPool; its number is in PRIMARY.
+# Returns once there is a primary for the next PgPool; its number is in PRIMARY. If possible, it waits until the primary
+# can acknowledge commits, which needs a streaming standby: earlier clients would have to wait too, and their logins would
+# delay the standby.
 wait_for_primary() {
   PRIMARY=""
   [[ ! -e $DATA/restart ]] || IFS=: read -r PRIMARY LEFT_OUT <"$DATA/restart"
-  until [[ -n $PRIMARY ]]; do
+  if [[ -n $PRIMARY ]]; then
+    commits "$PRIMARY" || true
+  fi
+  until [[ -n $PRIMARY ]] || first_that_commits; do
     PRIMARY=$(real_primary)
-    [[ -n $PRIMARY ]] || wait_for_promotion || sleep 0.2
+    [[ -z $PRIMARY ]] || commits "$PRIMARY" || true
   done
-  wait_for_commits "$PRIMARY"
   rm -f "$DATA/restart"
   write_status "$PRIMARY"
 }
 
-# Returns when a standby is promoted, or after a second; false immediately if there is none. Repeated questions would
-# cost half a core during the election.
-wait_for_promotion() {
-  local number asking=() done=1
+# Sets PRIMARY to the first backend that acknowledges commits; false if none does within PGPOOL_COMMIT_TIMEOUT.
+first_that_commits() {
+  local number ended status
+  local -A asking=()
   for number in $(backend_numbers); do
-    timeout 3 psql -XAtqw -d "$(conninfo_of "$number")" &>/dev/null \
-      -c "SELECT pg_sleep(0.05) FROM generate_series(1, 20) WHERE pg_is_in_recovery()" &
-    asking+=($!)
+    keep_asking "$number" &
+    asking[$!]=$number
   done
-  while ((done != 0 && done != 127)); do # 127: none is left
-    wait -n "${asking[@]}" 2>/dev/null && done=0 || done=$?
+  while [[ -z $PRIMARY ]] && ((${#asking[@]})); do
+    wait -n -p ended "${!asking[@]}" && status=0 || status=$?
+    [[ -n ${ended:-} ]] || break # they had all ended before
+    ((status != 0)) || PRIMARY=${asking[$ended]}
+    unset "asking[$ended]"
   done
-  kill "${asking[@]}" 2>/dev/null || true
-  return "$done"
+  kill "${!asking[@]}" 2>/dev/null || true
+  [[ -n $PRIMARY ]]
 }
 
-# Returns when the new primary can acknowledge commits, which needs a streaming standby, or after some seconds. Earlier
-# clients would have to wait too, and their logins would delay the standby.
-wait_for_commits() {
-  timeout $((PGPOOL_COMMIT_TIMEOUT + 3)) psql -XAtqw -d "$(conninfo_of "$1")" &>/dev/null <<SQL || true
-DO \$\$ BEGIN
-  FOR i IN 1 .. 20 * $PGPOOL_COMMIT_TIMEOUT LOOP
-    EXIT WHEN current_setting('synchronous_standby_names') = ''
-      OR current_setting('synchronous_commit') IN ('off', 'local')
-      OR EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE state = 'streaming' AND sync_state IN ('sync', 'quorum'));
-    PERFORM pg_sleep(0.05);
-  END LOOP;
-END \$\$
-SQL
+# keep_asking NUMBER: `commits`, retried while the backend is down.
+keep_asking() {
+  local deadline=$((SECONDS + PGPOOL_COMMIT_TIMEOUT))
+  trap - TERM INT
+  until accepts "$(backend "$1")" && commits "$1"; do
+    ((SECONDS < deadline)) || return 1
+    pause 0.3
+  done
+}
+
+# commits NUMBER: true as soon as this backend is a primary that can acknowledge commits, false after some seconds. The
+# server does the waiting, because repeated logins would cost half a core during an election.
+commits() {
+  local can="NOT pg_is_in_recovery() AND (current_setting('synchronous_standby_names') = ''
+    OR current_setting('synchronous_commit') IN ('off', 'local')
+    OR EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE state = 'streaming' AND sync_state IN ('sync', 'quorum')))"
+  [[ $(timeout $((PGPOOL_COMMIT_TIMEOUT + 3)) psql -XAtqw -d "$(conninfo_of "$1")" -c "DO \$\$ BEGIN
+    FOR i IN 1 .. 40 * $PGPOOL_COMMIT_TIMEOUT LOOP EXIT WHEN $can; PERFORM pg_sleep(0.025); END LOOP;
+  END \$\$" -c "SELECT $can" 2>/dev/null) == t ]]
 }
 
 # PgPool's own status file, one word per backend: read at start, written at each change.

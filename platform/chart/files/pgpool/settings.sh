@@ -21,7 +21,7 @@ PGPOOL_HEALTH_CHECK_TIMEOUT=${PGPOOL_HEALTH_CHECK_TIMEOUT:-3}
 PGPOOL_HEALTH_CHECK_RETRIES=${PGPOOL_HEALTH_CHECK_RETRIES:-20}
 PGPOOL_SR_CHECK_PERIOD=${PGPOOL_SR_CHECK_PERIOD:-3600}
 PGPOOL_SEARCH_PRIMARY_TIMEOUT=${PGPOOL_SEARCH_PRIMARY_TIMEOUT:-2}
-PGPOOL_FOLLOW_INTERVAL=${PGPOOL_FOLLOW_INTERVAL:-0.5}
+PGPOOL_FOLLOW_INTERVAL=${PGPOOL_FOLLOW_INTERVAL:-1}
 # Seconds for which clients must wait while a new primary has no standby yet and cannot acknowledge commits.
 PGPOOL_COMMIT_TIMEOUT=${PGPOOL_COMMIT_TIMEOUT:-5}
 # Seconds for which PgPool may treat the primary as a standby before it is restarted.
@@ -50,3 +50,7 @@ PATH=$(pg_bin):$PATH:/usr/sbin
 export PATH
 
 log() { echo "$(date -u +%H:%M:%S.%3N) $INSTANCE: $*" >&2; }
+
+# pause SECONDS: like `sleep`, without a process. Nothing is ever written to this pipe.
+exec {NOTHING}<> <(:)
+pause() { read -rt "$1" -u "$NOTHING" || true; }

@@ -45,7 +45,8 @@ trap stop_all TERM INT
 write_configuration
 wait_for_primary
 while :; do
-  pgpool -n -f "$DATA/pgpool.conf" -a "$DATA/pool_hba.conf" -F "$DATA/pcp.conf" &
+  # Symbols are resolved once, and not again in each child.
+  LD_BIND_NOW=1 pgpool -n -f "$DATA/pgpool.conf" -a "$DATA/pool_hba.conf" -F "$DATA/pcp.conf" &
   PGPOOL=$!
   follow "$PRIMARY" &
   FOLLOWER=$!
