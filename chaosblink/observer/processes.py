@@ -1,7 +1,7 @@
 """Measures CPU and memory of each instance and of all other processes, in one pass over /proc.
 
-psutil reads one process at a time and costs several times as much: this runs four times a second over every process of
-the machine and must not disturb what it measures.
+psutil reads one process at a time and costs several times as much: this runs once a second over every process of the
+machine and must not disturb what it measures.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ def read_processes() -> dict[int, Process]:
     for name in os.listdir("/proc"):  # noqa: PTH208 - Path objects would double the cost
         if name.isdigit():
             try:
-                with open(f"/proc/{name}/stat", "rb") as file:  # noqa: PTH123
-                    fields = file.read().rpartition(b")")[2].split()
+                with open(f"/proc/{name}/stat", "rb", buffering=0) as file:  # noqa: PTH123
+                    fields = file.read(1024).rpartition(b")")[2].split(maxsplit=22)
             except OSError:
                 continue
             cpu = sum(int(field) for field in fields[11:15]) * TICK_S

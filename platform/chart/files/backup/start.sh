@@ -108,7 +108,13 @@ due() {
   [[ ! -e last-$1 ]] || { [[ -z ${SCHEDULED-} ]] && older "last-$1" "$2"; }
 }
 
-older() { (($(date +%s) - $(stat -c %Y "$1") >= $2)); }
+# older FILE SECONDS. The file's time is read again only if it may be old enough, so that an idle turn starts no process.
+declare -A CHANGED=()
+older() {
+  ((EPOCHSECONDS - ${CHANGED[$1]:-0} >= $2)) || return 1
+  CHANGED[$1]=$(stat -c %Y "$1")
+  ((EPOCHSECONDS - ${CHANGED[$1]} >= $2))
+}
 
 # carry_out KIND COMMAND...: run it; retry a failure after RETRY_AFTER.
 carry_out() {
@@ -168,9 +174,11 @@ while :; do
     psql -XAtqw -d "$(cluster primary)" -c "SELECT pg_switch_wal()" >/dev/null || true
   fi
   # It is ahead of the new primary, or the cluster no longer has the WAL it needs: copy it again and take a full backup.
-  if streams; then
+  if ((SECONDS - heard < 30)); then
+    : # each check is a login
+  elif streams; then
     heard=$SECONDS
-  elif ((SECONDS - heard > 60)) && psql -XAtqw -d "$(cluster primary)" -c "" 2>/dev/null; then
+  elif ((SECONDS - heard > 90)) && psql -XAtqw -d "$(cluster primary)" -c "" 2>/dev/null; then
     log "has not streamed for $((SECONDS - heard)) s beside a living primary"
     stop_standby
     copy_cluster

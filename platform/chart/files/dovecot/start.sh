@@ -24,8 +24,12 @@ CONF
 # Left behind by a killed server; its pid may belong to another process now.
 rm -f "$DATA/run/master.pid"
 # Postfix delivers a mail again if the acknowledgement was lost, and Dovecot does not notice. Of two mails with the same
-# Message-ID, keep the older.
+# Message-ID, keep the older. This opens every mailbox, so it runs only if one has changed since it last succeeded.
+touch -d @0 "$DATA/deduplicated"
 while sleep 5; do
-  doveadm -c "$DATA/etc/dovecot.conf" deduplicate -A -m mailbox INBOX savedsince 1h || true
+  [ -n "$(find "$DATA/mail" -mindepth 3 -maxdepth 3 -type d -newer "$DATA/deduplicated" -print -quit)" ] || continue
+  touch "$DATA/deduplicating"
+  ! doveadm -c "$DATA/etc/dovecot.conf" deduplicate -A -m mailbox INBOX savedsince 1h ||
+    mv "$DATA/deduplicating" "$DATA/deduplicated"
 done &
 exec dovecot -F -c "$DATA/etc/dovecot.conf"

@@ -10,8 +10,9 @@ umask 077
 mkdir -p "$DATA"
 cd "$DATA"
 EXPORTERS=${EXPORTERS:-127.0.0.1}
-# They sleep between scrapes, and a thread for each core costs more than it saves.
-export GOMAXPROCS=1
+# They sleep between scrapes, and a thread for each core costs more than it saves. Their heaps are small, so with Go's
+# default they would collect garbage after almost every scrape.
+export GOMAXPROCS=1 GOGC=400
 
 # job NAME PORT [SETTING...]: the instances of a component, each by its own name; a setting is a line of YAML.
 job() {
@@ -50,10 +51,11 @@ YAML
   echo "scrape_configs:"
   job vault 8200 "scheme: https" "tls_config: {ca_file: '$TLS/ca.crt'}" "metrics_path: /v1/sys/metrics" \
     "params: {format: [prometheus]}"
-  job edge 8404
-  job identity 8080 "metrics_path: /debug/metrics" \
+  # The alerts on these three wait for minutes.
+  job edge 8404 "scrape_interval: 10s"
+  job identity 8080 "scrape_interval: 10s" "metrics_path: /debug/metrics" \
     ${TRUSTED_CA:+"scheme: https" "tls_config: {ca_file: '$TRUSTED_CA', server_name: identity}"}
-  job eventrelay 9464
+  job eventrelay 9464 "scrape_interval: 10s"
   job canary 9465 "scrape_interval: 15s"
   job certificates 9466 "scrape_interval: 1m"
   job redis 6379 "metrics_path: /scrape" "$(by_exporter 9121 "$REDIS://")"
@@ -67,12 +69,13 @@ YAML
   done
   # Only the file system with the servers' data.
   echo "  - job_name: disk
+    scrape_interval: 30s
     static_configs: [{targets: ['$EXPORTERS:9100'], labels: {instance: $INSTANCE}}]
     metric_relabel_configs: [{source_labels: [mountpoint], regex: '$(df --output=target . | tail -n 1)|', action: keep}]"
   local probe=("metrics_path: /probe" "params: {module: [tls]}" "scrape_interval: 1m" "$(by_exporter 9115)")
   ends vault 8200 "${probe[@]}"
   ends edge 443 "${probe[@]}"
-  [[ -z ${BACKUP_SERVERS:-} ]] || job backup 5432 "metrics_path: /probe" "params: {module: [open]}" "$(by_exporter 9115)"
+  [[ -z ${BACKUP_SERVERS:-} ]] || job backup 5432 "scrape_interval: 15s" "metrics_path: /probe" "params: {module: [open]}" "$(by_exporter 9115)"
 }
 
 # A job that only checks when a component's certificates expire, with a name of its own.
@@ -101,7 +104,7 @@ start_exporters() {
   local number=0 server libpq=sslmode=disable unused
   [[ -z ${TRUSTED_CA-} ]] || libpq="sslmode=verify-full&sslrootcert=$TRUSTED_CA"
   redis_passwords >redis-passwords.json
-  prometheus-redis-exporter -redis.addr= -redis.password-file=redis-passwords.json \
+  prometheus-redis-exporter -redis.addr= -config-command=- -redis.password-file=redis-passwords.json \
     ${TRUSTED_CA:+-tls-ca-cert-file="$TRUSTED_CA"} \
     -web.listen-address="$EXPORTERS:9121" &
   prometheus-node-exporter --collector.disable-defaults --collector.filesystem --log.level=error \
@@ -130,7 +133,7 @@ REDIS=redis${TRUSTED_CA:+s} # the scheme of its addresses
 trap stop_all TERM INT
 configuration >prometheus.yml
 start_exporters
-prometheus --config.file=prometheus.yml --storage.tsdb.path=tsdb --storage.tsdb.retention.time="${RETENTION:-2d}" \
+GOGC=100 prometheus --config.file=prometheus.yml --storage.tsdb.path=tsdb --storage.tsdb.retention.time="${RETENTION:-2d}" \
   --web.listen-address="$ADDRESS:$PORT" --log.level=warn &
 wait -n || true
 echo "start.sh: a process of $INSTANCE ended"
