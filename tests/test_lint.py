@@ -14,6 +14,7 @@ TYPED = [
     "conftest.py",
     "defects",
     "loadtests",
+    "measurements",
     "platform/identity/zitadel_standin",
     "platform/eventrelay/eventrelay",
     "platform/videoapp/videoapp",
@@ -27,7 +28,8 @@ TYPED = [
 
 def shell_scripts() -> list[str]:
     """Files in the folders with scripts whose first line names a shell."""
-    files = [path for folder in (".ci", "scripts", "platform") for path in (ROOT / folder).rglob("*") if path.is_file()]
+    folders = (".ci", "measurements", "scripts", "platform")
+    files = [path for folder in folders for path in (ROOT / folder).rglob("*") if path.is_file()]
     return [str(path.relative_to(ROOT)) for path in sorted(files) if is_shell(path)]
 
 

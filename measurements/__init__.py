@@ -1,0 +1,1 @@
+"""Programs that produce figures for docs/results.md which no run reports."""
