@@ -73,5 +73,5 @@ def test_it_follows_the_leader_without_new_connections(edge: tuple[int, list[Nod
     until(lambda: first.checks and second.checks and serving(port) == ["vault-0"], 20, "only the leader serves")
     first.status, second.status = 429, 200
     until(lambda: serving(port) == ["vault-1"], 20, "only the new leader serves")
-    assert first.checks >= 4
+    assert first.checks >= 3
     assert max(first.connections, second.connections) <= 2  # one for each of HAProxy's threads

@@ -96,6 +96,7 @@ CFG
 
 # vault_check NAME: HAProxy opens a new connection for every check, and on a busy machine a TLS handshake can take long
 # enough to detach a working leader. So the check goes to a local socket, and from there over a kept connection.
+# Two failures are enough: Raft replaces a leader that is silent for 3 s.
 vault_check() {
   cat <<CFG
 backend vault-check-$1
@@ -104,7 +105,7 @@ backend vault-check-$1
   option httpchk GET /v1/sys/health HTTP/1.1
   http-check send hdr Host vault.blinkchamber.test
   http-check expect status 200
-  server health unix@$1.sock check
+  server health unix@$1.sock check fall 2
 listen vault-kept-$1
   mode http
   no log
