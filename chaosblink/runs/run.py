@@ -179,12 +179,22 @@ class Session:
             except (Timeout, PlatformError) as error:
                 self._ended_early(chosen, due, str(error))
                 return
+            except KeyboardInterrupt:
+                self._interrupted(due)
+                raise
             done += len(due)
             disturbed = verdicts.still_disturbed(read_run(self.folder, only=chosen.name))
             repeated = [each for each in planned if each.round in disturbed]
             due = [plan.repeat(each, done + number) for number, each in enumerate(repeated, 1)]
             if not due or chosen.storm_s:  # a storm lasts as long as the user asked
                 return
+
+    def _interrupted(self, due: list[PlannedRound]) -> None:
+        """Set an unfinished repeat aside, so that the planned rounds are still judged."""
+        for each in due:
+            folder = self.folder / each.folder
+            if each.repeats and folder.exists() and not (folder / "round.json").exists():
+                folder.rename(folder.with_name(f"interrupted-{each.round:02d}"))
 
     def _ended_early(self, chosen: Experiment, due: list[PlannedRound], why: str) -> None:
         """Print why a round did not end and what repeats it; the reason stays in its round.json.

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from chaosblink.judgement import verdicts
+from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import PlatformError
 from chaosblink.runs import experiment, plan, run
 from chaosblink.runs.options import Options
@@ -24,10 +25,13 @@ class Rounds:
     def __init__(self) -> None:
         self.done: list[tuple[str, int]] = []
         self.refused = ""
+        self.interrupted_in = 0
 
     def __call__(self, _target: Any, folder: Path, chosen: Any, due: list[PlannedRound], *_: Any) -> None:
         for each in due:
             (folder / each.folder).mkdir(parents=True)
+            if each.round == self.interrupted_in:
+                raise KeyboardInterrupt
             if self.refused:
                 raise PlatformError(self.refused)
             self.done.append((chosen.name, each.round))
@@ -89,3 +93,24 @@ def test_a_repeat_that_cannot_begin_counts_for_nothing(
     judged = session.recording("edge-kill").verdicts
     assert not [each.why for each in judged if "no steady state" in each.why]
     assert (session.folder / "edge-kill/without-fault-03/round.json").exists()
+
+
+@pytest.mark.parametrize(("interrupted", "judged"), [(3, [1, 2]), (4, [1, 2, 3]), (5, [1, 2, 3, 4])])
+def test_an_interrupted_repeat_is_kept_but_not_judged(
+    session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, interrupted: int, judged: list[int]
+) -> None:
+    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [1, 2])
+    rounds.interrupted_in = interrupted
+    with pytest.raises(KeyboardInterrupt):
+        session.recording("edge-kill")
+    [recorded] = read_run(session.folder, only="edge-kill").experiments
+    assert [each.number for each in recorded.rounds] == judged
+    assert (session.folder / f"edge-kill/interrupted-0{interrupted}").is_dir()
+
+
+def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: Rounds) -> None:
+    rounds.interrupted_in = 2
+    with pytest.raises(KeyboardInterrupt):
+        session.recording("edge-kill")
+    assert {each.verdict for each in verdicts.judge(session.folder) if each.experiment == "edge-kill"} == {"unknown"}
+    assert (session.folder / "edge-kill/round-02").is_dir()
