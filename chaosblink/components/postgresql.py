@@ -59,25 +59,33 @@ class Postgresql(Server):
         return Answer("standby" if reply[0]["standby"] else "primary")
 
     def healthy(self, instance: Instance) -> bool:
-        """Whether the server answers and, as a standby, receives from a primary."""
+        """Whether the server answers and, as a standby, receives a primary's log and replays it."""
+        return not self._trouble(instance)
+
+    def _trouble(self, instance: Instance) -> str:
+        """Return why a server is not healthy; empty if it is."""
         try:
             with self.administrator(instance) as asked:
-                streams = "SELECT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
-                return bool(_value(asked, f"SELECT NOT pg_is_in_recovery() OR ({streams})"))
+                trouble = _value(asked, TROUBLE)
         except psycopg.Error:
-            return False
+            trouble = "does not answer"
+        return f"{instance.name} {trouble}" if trouble else ""
 
     def redundant(self) -> Redundancy:
-        """One primary; all others stream from it through an active slot and are named in the synchronous quorum."""
+        """One primary; all others stream from it through a slot, replay, and are named in the synchronous quorum."""
         roles = self.roles()
         if why := self.amiss(roles):
             return Redundancy(False, why)
         primary = next(instance for instance in self.instances() if roles[instance.name] == self.leading)
         try:
             with self.administrator(primary) as asked:
-                return _streaming(asked, primary.name, set(roles) - {primary.name})
+                found = _streaming(asked, primary.name, set(roles) - {primary.name})
         except psycopg.Error as error:
             return Redundancy(False, f"{primary.name}: {' '.join(str(error).split())}")
+        if not found.ok:
+            return found
+        troubles = [why for each in self.instances() if each != primary and (why := self._trouble(each))]
+        return Redundancy(False, "; ".join(troubles)) if troubles else found
 
     def hanging(self) -> list[str]:
         """Check repmgrd and the guard beside each server; every repmgrd also queries the primary."""
@@ -152,6 +160,12 @@ SILENT_S = 10.0
 HEARD = """
 SELECT application_name, count(*) FROM pg_stat_activity
 WHERE state_change > clock_timestamp() - make_interval(secs => %s) GROUP BY 1
+"""
+
+TROUBLE = """
+SELECT CASE WHEN NOT pg_is_in_recovery() THEN ''
+    WHEN pg_is_wal_replay_paused() THEN 'has paused its replay'
+    WHEN NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') THEN 'does not stream' END
 """
 
 REPLICATION = """

@@ -60,3 +60,18 @@ def test_a_standby_that_streams_is_not_promoted(cli: Cli, platform: str) -> None
     said = cli("exec", "--name", platform, standby, "bash", "-c", "bash $FILES/promote.sh")
     assert (said.returncode, "not promoting" in said.stderr) == (1, True)
     assert _postgresql(cli, platform)[standby]["role"] == "standby"
+
+
+def test_status_names_a_standby_whose_replay_is_paused(cli: Cli, platform: str) -> None:
+    """It still streams and acknowledges commits, so the primary reports nothing wrong."""
+    assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    standby = next(name for name, row in _postgresql(cli, platform).items() if row["role"] == "standby")
+    psql = ("exec", "--name", platform, standby, "psql", "-c")
+    assert cli(*psql, "SELECT pg_wal_replay_pause()").returncode == 0
+    try:
+        status = cli("status", "--name", platform, "--json")
+    finally:
+        assert cli(*psql, "SELECT pg_wal_replay_resume()").returncode == 0
+    said = json.loads(status.stdout)
+    assert (status.returncode, said["not_redundant"]["postgresql"]) == (1, f"{standby} has paused its replay")
+    assert not next(row["healthy"] for row in said["instances"] if row["name"] == standby)
