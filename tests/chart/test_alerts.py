@@ -128,6 +128,7 @@ LOGINS = {
     "haproxy_backend_http_responses_total{proxy='identity', code='5xx', instance='edge-0'}": "0+2x100",
     "haproxy_backend_http_requests_total{proxy='identity', instance='edge-0'}": "0+50x100",
 }
+ANSWERS = "zitadel_http_requests_duration_seconds_count{{route='{}', status='{}', instance='identity-0'}}"
 
 
 def fired(tmp_path: Path, series: dict[str, object], expected: set[str]) -> str:
@@ -162,6 +163,23 @@ def test_each_failure_fires_its_alert(tmp_path: Path, expected: set[str], wrong:
 
 def test_failing_logins_fire_their_alert(tmp_path: Path) -> None:
     assert fired(tmp_path, HEALTHY | LOGINS, {"LoginsFail"}) == ""
+
+
+@pytest.mark.parametrize(
+    ("route", "status", "expected"),
+    [
+        pytest.param("/oauth/v2/authorize", 404, {"LoginsFail"}, id="no database at the start of a login"),
+        pytest.param("/oauth/v2/token", 404, {"LoginsFail"}, id="no database at its end"),
+        pytest.param("/oauth/v2/token", 400, set(), id="an expired code"),
+        pytest.param("/v2/sessions", 404, set(), id="a mistyped user name"),
+        pytest.param("other", 404, set(), id="an unknown path"),
+    ],
+)
+def test_a_404_counts_only_where_users_cannot_cause_it(
+    tmp_path: Path, route: str, status: int, expected: set[str]
+) -> None:
+    answers = {ANSWERS.format("/oauth/v2/token", 200): "0+50x100", ANSWERS.format(route, status): "0+2x100"}
+    assert fired(tmp_path, HEALTHY | answers, expected) == ""
 
 
 def test_every_alert_is_tested_and_says_what_to_do() -> None:

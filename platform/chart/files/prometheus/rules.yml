@@ -114,12 +114,17 @@ groups:
           summary: "No login has succeeded for a minute"
           runbook: "chaosblink logs canary-0 names the step that fails; chaosblink status, which server it needs"
       # 14.4 times the rate that uses up a monthly budget of 0.1 %, in a long and a short window.
+      # Without its database, identity answers 404. That counts only on two routes where users cannot cause a 404.
       - alert: LoginsFail
         expr: >-
           min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[5m])
           / ignoring (code) rate(haproxy_backend_http_requests_total{proxy="identity"}[5m])) > 0.0144
           and min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[30s])
           / ignoring (code) rate(haproxy_backend_http_requests_total{proxy="identity"}[30s])) > 0.0144
+          or sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)", status="404"}[5m]))
+          / sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)"}[5m])) > 0.0144
+          and sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)", status="404"}[30s]))
+          / sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)"}[30s])) > 0.0144
         for: 2m
         labels: {severity: warning, component: identity}
         annotations:
