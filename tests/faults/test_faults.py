@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import signal
+import subprocess
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -16,6 +18,7 @@ from chaosblink.faults.effect import Effect, snapshot
 from chaosblink.history import read_events
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
+from chaosblink.platforms import Instance
 from chaosblink.waiting import until
 from tests.faults.process_target import ProcessTarget
 
@@ -84,6 +87,32 @@ def test_kill_spares_a_next_life_with_the_same_pid(target: ProcessTarget) -> Non
     with pytest.raises(FaultError, match="not seen to end"):
         faults.of("kill", target).inject([before])
     assert snapshot(target, target.named("identity-0")) == alive
+
+
+def test_a_disk_is_emptied_only_after_the_children_of_a_brief_restart_are_gone(
+    target: ProcessTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The supervisor may restart the victim before it is held down, and stopping it ends only the start script."""
+    orphans: list[subprocess.Popen[bytes]] = []
+    processes = target.processes
+
+    def with_orphans(instance: Instance) -> list[int]:
+        return [*processes(instance), *(each.pid for each in orphans if each.poll() is None)]
+
+    def empty(instance: Instance) -> int:
+        assert with_orphans(instance) == []
+        return 1
+
+    monkeypatch.setattr(target, "stop", lambda _: orphans.append(subprocess.Popen(["sleep", "600"])))
+    monkeypatch.setattr(target, "processes", with_orphans)
+    monkeypatch.setattr(target, "empty", empty, raising=False)
+    try:
+        faults.of("disk-loss", target).inject([snapshot(target, target.named("identity-0"))])
+        assert [each.poll() for each in orphans] == [-signal.SIGKILL]
+    finally:
+        for each in orphans:
+            each.kill()
+            each.wait()
 
 
 def test_pause_stops_every_process_and_revert_continues_them(target: ProcessTarget) -> None:
