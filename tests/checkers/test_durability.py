@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import combinations, product
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -133,6 +135,23 @@ def test_exactly_the_wrong_ones_are_named(outcomes: dict[str, Outcome], data: st
     assert set(copy.lost) == {name for name, outcome in outcomes.items() if outcome == "ok"} - set(held)
     assert set(copy.phantoms) == {name for name, outcome in outcomes.items() if outcome == "fail"} & set(held)
     assert set(copy.duplicates) == {name for name in held if held.count(name) > 1}
+
+
+def test_it_agrees_with_trying_every_set_of_writes_that_may_have_happened() -> None:
+    """For every history of three writes, and every copy with each of them and a stranger's row up to twice."""
+    for outcomes in product(("ok", "fail", "unknown"), repeat=3):
+        history = [op(name, outcome) for name, outcome in zip("abc", outcomes, strict=True)]
+        possible = [
+            [each.id for each in done]
+            for size in range(4)
+            for done in combinations(history, size)
+            if all(each.outcome == "unknown" or (each in done) == (each.outcome == "ok") for each in history)
+        ]
+        for counts in product(range(3), repeat=4):
+            held = [name for name, count in zip("abcx", counts, strict=True) for _ in range(count)]
+            [copy] = durability(history, reads(*held)[:1], "postgresql")
+            assert (held in possible) == (not copy.wrong)
+            assert copy.unwritten == (["x"] if "x" in held else [])
 
 
 @pytest.mark.parametrize(("name", "stores"), [("ledger", ["ledger"]), ("redis", ["redis-1"]), ("legder", [])])
