@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import ABOUT_DATA, only_late, to_repeat
+from chaosblink.judgement.reruns import ABOUT_DATA, ABOUT_LEADERS, only_late, to_repeat
 from chaosblink.judgement.verdicts import Verdict, Word
 
 
@@ -35,8 +36,15 @@ def test_only_failed_experiments_are_repeated_and_only_once(tmp_path: Path) -> N
 
 @pytest.mark.parametrize(
     ("promise", "word"),
-    [("nothing-acknowledged-is-lost", "fail"), ("plan", "unknown")],
-    ids=["data was lost", "the run cannot be judged"],
+    [
+        ("nothing-acknowledged-is-lost", "fail"),
+        ("postgresql-reads-never-go-back", "fail"),
+        ("postgresql-transfers-keep-their-total", "fail"),
+        ("one-leader-in-a-storm", "fail"),
+        ("backups-bring-back", "fail"),
+        ("sessions-last", "fail"),
+        ("plan", "unknown"),
+    ],
 )
 def test_a_failure_that_no_rerun_can_excuse_stays(tmp_path: Path, promise: str, word: Word) -> None:
     run = _judged(tmp_path, ("redis-master-kill", "redis-writes-back", "fail"), ("redis-master-kill", promise, word))
@@ -64,7 +72,7 @@ def test_on_a_slow_machine_late_times_cause_no_rerun_and_no_failure(tmp_path: Pa
         (("vault-leader-kill", "vault-writes-back", "unknown"), 1),
         (("vault-leader-kill", "vault-writes-back", "fail"), None),
     ],
-    ids=["data was lost", "nobody knows", "it never came back"],
+    ids=["data was lost", "it is unknown", "it never came back"],
 )
 def test_a_slow_machine_excuses_nothing_else(
     tmp_path: Path, broken: tuple[str, str, Word], measured: float | None
@@ -74,3 +82,9 @@ def test_a_slow_machine_excuses_nothing_else(
 
 def test_the_data_checkers_exist_and_judge_no_times() -> None:
     assert [name for name in sorted(ABOUT_DATA) if checker(name).TIMING] == []
+
+
+def test_a_new_checker_gets_no_second_chance_by_oversight() -> None:
+    untimed = {promise.checker for promise in promises.load() if not checker(promise.checker).TIMING}
+    repeated = {"alert", "configured", "metric", "proof", "recording", "residue", "restored_within"}
+    assert untimed - ABOUT_DATA - ABOUT_LEADERS == repeated

@@ -16,11 +16,16 @@ ABOUT_DATA = frozenset(
         "events_in_order",
         "events_once",
         "no_majority",
+        "reads_in_order",
         "refused",
+        "restored",
+        "sessions",
         "single_leader",
+        "storm_leaders",
+        "transfers",
     }
 )
-"""Checkers of lost data, which no slow machine excuses: one loss is enough."""
+"""Checkers of lost or wrong data and of two leaders. No slow machine excuses these, so one failure is final."""
 ABOUT_LEADERS = frozenset({"failover", "leader_stays"})
 """Checkers of leader changes: a leader that answers too late because of a busy machine is replaced too."""
 
