@@ -55,9 +55,10 @@ def test_writes_before_the_backup_are_restored_and_later_ones_may_be_lost() -> N
         (replace(WHOLE[0], ids=WHOLE[0].ids[1:]), "fail"),
         (read("postgresql", REFUSED.id), "fail"),
         (read("postgresql", BEFORE[0].id), "fail"),
+        (read("postgresql", "a stranger's"), "fail"),
         (replace(WHOLE[0], complete=False, why="cut short"), "unknown"),
     ],
-    ids=["lost", "refused", "twice", "not read whole"],
+    ids=["lost", "refused", "twice", "never written", "not read whole"],
 )
 def test_any_other_content_fails(first: FinalRead, verdict: str) -> None:
     assert judged("restored", 10_000, [first, WHOLE[1]])[0] == verdict

@@ -45,6 +45,7 @@ def _wrong(recorded: Round, read: FinalRead, backed_up: int) -> Iterator[str]:
     kinds = {
         "lost": [op.id for op in mine if op.outcome == "ok" and op.end < backed_up and op.id not in held],
         "refused but stored": [op.id for op in mine if op.outcome == "fail" and op.id in held],
+        "not written by any client": sorted(held.keys() - {op.id for op in mine}),
         "stored twice": [op.id for op in mine if held[op.id] > 1],
     }
     yield from (f"{read.store}: {len(ids)} {kind} ({names(ids)})" for kind, ids in kinds.items() if ids)
