@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from chaosblink import components
+from chaosblink.cli import main
 from chaosblink.environment import CHART
 
 RULES = CHART / "files" / "prometheus" / "rules.yml"
@@ -189,3 +192,9 @@ def test_every_alert_is_tested_and_says_what_to_do() -> None:
     alerts = {rule["alert"]: rule for rule in rules if "alert" in rule}
     assert set(alerts) == {name for names, _ in WRONG.values() for name in names} | {"LoginsFail"}
     assert all(rule["annotations"]["runbook"] and rule["annotations"]["summary"] for rule in alerts.values())
+
+
+def test_runbooks_name_only_commands_that_work() -> None:
+    for command, word in re.findall(r"chaosblink ([\w-]+) ?(\w*)", RULES.read_text()):
+        assert command in main.commands
+        assert command != "status" or word not in components.ALL, "status takes no component"

@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning, component: eventrelay}
         annotations:
           summary: "Events wait to be delivered"
-          runbook: "chaosblink status eventrelay: is one relay active and a consumer working; Redis set 1 must take writes"
+          runbook: "chaosblink status: one relay must be active, a consumer must work, and Redis set 1 must accept writes"
       - alert: NobodyLogsIn
         expr: login_succeeded == 0
         for: 1m
@@ -150,7 +150,7 @@ groups:
         labels: {severity: warning, component: backup}
         annotations:
           summary: "Backups do not run, or none was made yet"
-          runbook: "chaosblink status backup, chaosblink logs backup-0"
+          runbook: "chaosblink status, then chaosblink logs backup-0"
       - alert: DiskNearlyFull
         expr: max by (mountpoint) (1 - node_filesystem_avail_bytes / node_filesystem_size_bytes) > 0.9
         for: 5m
