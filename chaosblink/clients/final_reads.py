@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol
 
@@ -223,7 +224,7 @@ class Secrets:
         return https.client(route, instance.address, instance.port, host=route.host, timeout=LIST_WITHIN_S)
 
 
-READERS: dict[str, type[Rows] | type[Lists] | type[Secrets] | type[Mailboxes] | type[Uploads]] = {
+READERS: dict[str, Callable[[Spec, str], Reader]] = {
     "postgresql": Rows,
     "redis": Lists,
     "vault": Secrets,
