@@ -158,7 +158,7 @@ def node_kill(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
     """Kill the whole node under the instance `victim` names, or the `control-plane`, as if its machine lost power.
 
     It stays down until `revert`, at most `ttl` seconds. Needs the driver on a kind cluster's host; every instance on
-    the node is a victim. Refused for the node that carries the suite.
+    the node is a victim. Refused for the node that hosts the suite.
     """
     return _inject("node-kill", victim, ttl)
 

@@ -99,7 +99,7 @@ def after_experiment_control(context: Experiment, state: Any = None, **_: Any) -
         with _held:
             rollback(open_target())
     except (PlatformError, FaultError) as error:
-        logger.error(f"something of a fault is left: {error}; `chaosblink rollback` tries again")
+        logger.error(f"a fault was not completely undone: {error}; `chaosblink rollback` tries again")
 
 
 def after_hypothesis_control(context: Hypothesis, state: dict[str, Any] | None = None, **_: Any) -> None:
@@ -111,7 +111,7 @@ def after_hypothesis_control(context: Hypothesis, state: dict[str, Any] | None =
         probes = (state or {}).get("probes", [])
         failed = ", ".join(_failure(probe) for probe in probes if not probe.get("tolerance_met"))
         busy = f"{os.getloadavg()[0]:.0f} processes shared {os.cpu_count()} cores"
-        why = f"the platform is not in its steady state ({context['title']}); not so: {failed or 'all'}; {busy}"
+        why = f"the platform is not in its steady state ({context['title']}); failed: {failed or 'all'}; {busy}"
         raise InterruptExecution(f"nothing was done: {why}")
 
 

@@ -91,11 +91,11 @@ FULL = (errno.ENOSPC, errno.EDQUOT)
 REMEDIES = {
     **dict.fromkeys(FULL, "make room there"),
     errno.EROFS: "choose another folder",
-    errno.EACCES: "choose a folder of yours, or use sudo",
-    errno.EPERM: "choose a folder of yours, or use sudo",
-    errno.ENOTDIR: "a file stands where a folder should be: rename it",
+    errno.EACCES: "choose a folder that you own, or use sudo",
+    errno.EPERM: "choose a folder that you own, or use sudo",
+    errno.ENOTDIR: "there is a file where a folder should be: rename it",
     errno.EEXIST: "rename what is there",
-    errno.EISDIR: "a folder stands where a file should be: rename it",
+    errno.EISDIR: "there is a folder where a file should be: rename it",
     errno.ENAMETOOLONG: "choose a shorter name",
     errno.ENOENT: "make its folder first",
 }
@@ -141,7 +141,7 @@ def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
     if re.match(r" *\t", lines[-1]):
         return "it begins with a tab, and YAML wants spaces"
     if any(re.search(r"(^|[:-])\s*\u00a0", each) for each in lines):
-        return "here or above a no-break space (copied from a web page?) stands where YAML wants a plain one"
+        return "this line or one above has a no-break space (copied from a web page?); YAML needs a plain one"
     return " ".join(filter(None, (error.context, error.problem)))
 
 

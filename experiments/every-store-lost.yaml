@@ -1,4 +1,4 @@
-title: Every store is gone, and its backup is restored
+title: Every store is lost and restored from its backup
 description: >-
   PostgreSQL, Vault and Redis are backed up, take writes for a little longer, and are killed. Each store is then
   restored beside the platform from its backup alone and compared with the acknowledged writes; the old servers restart

@@ -1,6 +1,6 @@
-title: All of the mail is killed
+title: All mail servers are killed
 description: >-
-  SIGKILL for every mail server at once, as in a power cut; their supervisor restarts them. Every acknowledged mail is
+  SIGKILL for every mail server in quick succession; their supervisor restarts them. Every acknowledged mail is
   on the disk of Postfix or Dovecot.
 tags: [dovecot, postfix, mailfront, webmail, kill]
 contributions: {reliability: high, availability: high}
@@ -8,7 +8,7 @@ extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 steady-state-hypothesis:
-  title: All of the mail is there, logins succeed
+  title: All mail servers are up, logins succeed
   probes:
     - type: probe
       name: the platform is steady

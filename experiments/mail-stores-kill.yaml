@@ -1,4 +1,4 @@
-title: The stores behind the mail lose their leaders
+title: PostgreSQL and Redis lose their leaders while mail is sent
 description: >-
   SIGKILL for the PostgreSQL primary, which stores the list of mailboxes, and for the master of the first Redis set,
   which stores the webmail's sessions, while people send mail. Senders that cannot be checked are refused for a while;

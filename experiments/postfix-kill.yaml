@@ -1,4 +1,4 @@
-title: A Postfix is killed
+title: A Postfix server is killed
 description: >-
   SIGKILL for every process of one of the two Postfix servers, drawn by the seed; it stays down for 5 s. The fronts send
   new mail to the other. Mail that the dead one had acknowledged is in its queue, and is delivered after its restart.

@@ -1,4 +1,4 @@
-title: A webmail is killed
+title: A webmail server is killed
 description: >-
   SIGKILL for one of the two webmails, drawn by the seed; it stays down for 5 s. The fronts then use the other one, both
   for pages and to check who may send mail. Sessions are in Redis, so users stay logged in.

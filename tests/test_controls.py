@@ -19,14 +19,14 @@ def test_a_platform_out_of_its_steady_state_is_refused_for_the_probe_that_failed
     monkeypatch.setattr(controls, "_method_begun", threading.Event())  # another test may have begun one
     met = {"vault is redundant": True, "a login succeeds": False}
     probes = [{"activity": {"name": name}, "tolerance_met": good} for name, good in met.items()]
-    with pytest.raises(InterruptExecution, match=r"not so: a login succeeds; \d+ processes shared \d+ cores"):
+    with pytest.raises(InterruptExecution, match=r"failed: a login succeeds; \d+ processes shared \d+ cores"):
         controls.after_hypothesis_control({"title": "All is well"}, {"steady_state_met": False, "probes": probes})
 
 
 def test_it_says_what_is_not_steady(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(controls, "_method_begun", threading.Event())
     probe = {"activity": {"name": "all is well"}, "output": "vault is not redundant: vault-1 is down"}
-    with pytest.raises(InterruptExecution, match=r"not so: all is well \(vault is not redundant: vault-1 is down\);"):
+    with pytest.raises(InterruptExecution, match=r"failed: all is well \(vault is not redundant: vault-1 is down\);"):
         controls.after_hypothesis_control({"title": "x"}, {"steady_state_met": False, "probes": [probe]})
 
 

@@ -157,5 +157,5 @@ def test_a_late_round_is_run_again_and_one_in_time_is_not(monkeypatch: pytest.Mo
 
 
 def test_a_run_can_count_every_late_time_or_none() -> None:
-    with pytest.raises(PlatformError, match="--strict counts every late time and --slow-machine none"):
+    with pytest.raises(PlatformError, match="--strict and --slow-machine contradict each other"):
         run("none", Options(strict=True, slow_machine=True), False, (), print)

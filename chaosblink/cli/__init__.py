@@ -33,7 +33,7 @@ def main() -> None:
     """Kill BlinkChamber's leaders under login load and prove with numbers what held.
 
     \b
-    A first session:
+    Getting started:
       chaosblink up                       bring a local platform up (about half a minute)
       chaosblink status                   who is leader, who is healthy
       chaosblink run --rounds 1           kill every leader once, write a report

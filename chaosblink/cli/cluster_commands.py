@@ -17,7 +17,7 @@ from chaosblink.platforms import PlatformError
 @click.command()
 @name_option
 @click.option("--image", default="", help="The suite's image [default: images.suite of the release's values].")
-@click.option("--nightly", default="", metavar="SCHEDULE", help='Run the suites by a CronJob as well ("0 2 * * *").')
+@click.option("--nightly", default="", metavar="SCHEDULE", help='Also run the suites from a CronJob ("0 2 * * *").')
 @platform_option
 @click.option("--yes", is_flag=True, help="With --platform: grant the listed rights without asking.")
 @clear_errors
@@ -89,7 +89,7 @@ def fetch(name: str, image: str) -> None:
 
 
 @click.command()
-@click.option("--kind", is_flag=True, help="Also what a kind cluster needs.")
+@click.option("--kind", is_flag=True, help="Also install what a kind cluster needs.")
 @click.option("--remove", is_flag=True, help="Remove what this command installed, unless it is in use now.")
 @click.option("--dry-run", is_flag=True, help="List the packages and change nothing.")
 @clear_errors
@@ -100,7 +100,7 @@ def packages(kind: bool, remove: bool, dry_run: bool) -> None:
     names it and changes nothing (exit code 2).
     """
     if kind and remove:
-        raise PlatformError("--remove takes away everything that was installed here: leave out --kind")
+        raise PlatformError("--remove removes everything that was installed here: leave out --kind")
     if not shutil.which("bash"):
         raise PlatformError("bash is missing: a local platform needs Debian 12 or 13")
     options = [f"--{name}" for name, given in (("kind", kind), ("remove", remove), ("dry-run", dry_run)) if given]

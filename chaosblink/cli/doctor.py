@@ -101,7 +101,7 @@ def _machine() -> list[Check]:
     return [
         Check("CPython 3.11 or later", python >= (3, 11), f"{python.major}.{python.minor}.{python.micro}", (LOCAL,)),
         Check(
-            "two cores", cores >= 2, f"{cores:g}", (LOCAL, KIND), "measure elsewhere: clients and servers share them"
+            "two cores", cores >= 2, f"{cores:g}", (LOCAL, KIND), "use a larger machine: clients and servers share the cores"
         ),
         *[
             Check(f"{need:g} GiB of memory for a {purpose}", free >= need, f"{free:.1f} GiB available", (purpose,))
@@ -121,7 +121,7 @@ def _machine() -> list[Check]:
         ),
         Check("open files", files == resource.RLIM_INFINITY or files >= FILES, f"limit {files}", (LOCAL,)),
         Check(
-            "a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", (), "timings would not count now"
+            "a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", (), "timings would be unreliable now"
         ),
     ]
 
@@ -190,7 +190,7 @@ def _platforms() -> list[Check]:
         for layout, phase in map(read_record, standing())
     ]
     busy = "they compete for processor time: `chaosblink down --name NAME`"
-    return [Check("at most one platform stands", len(found) < 2, ", ".join(found) or "none", (), busy)]
+    return [Check("at most one platform is up", len(found) < 2, ", ".join(found) or "none", (), busy)]
 
 
 def _kind() -> list[Check]:

@@ -150,7 +150,7 @@ _set_string_option = click.option(
     multiple=True,
     metavar="KEY=TEXT",
     shell_complete=completion.values,
-    help="The same for text that looks like a number or like true.",
+    help="Like --set, but the value is always text.",
 )
 
 

@@ -117,7 +117,7 @@ def stop(name: str, instance: str) -> None:
 @clear_errors
 def start(name: str, instance: str) -> None:
     """Start a stopped instance."""
-    target = _local(name, f"only its kubelet starts {instance}")
+    target = _local(name, f"in a cluster, only the kubelet can start {instance}")
     target.start(_instance(target, instance))
 
 
@@ -205,9 +205,9 @@ def rollback(name: str) -> None:
 @name_option
 @clear_errors
 def restore_drill(name: str) -> None:
-    """Restore every store next to the platform from its backup alone, and compare it with what was written.
+    """Restore every store's backup into temporary servers, and compare it with what was written.
 
-    Exit code 0 when exactly that came back, 1 when something is missing or surplus.
+    Exit code 0 when they match, 1 when data is missing or unexpected.
     """
     from chaosblink.clients.restore_drill import restore_drill as drill
 
@@ -217,7 +217,7 @@ def restore_drill(name: str) -> None:
             right &= found.right
             click.echo(
                 f"{found.store} restored in {found.restored_s:.1f} s: {found.back} of {found.back + found.missing} "
-                f"earlier marks are back, and {found.later} later ones"
+                f"writes from before the backup, {found.later} from after it"
             )
     sys.exit(0 if right else 1)
 

@@ -56,10 +56,10 @@ def run(
     An EXPERIMENT is a name (`--list` shows all) or a file of your own: .yaml, .yml or .json. Without one, the default
     experiments are run.
 
-    A platform that is up is used and left up; otherwise a run brings one up and removes it at the end.
-    With --confirm each of the two runs has a report; lost data counts at once.
-    Late times that a busy or slow machine explains are shown but do not count, except with --strict.
-    With --slow-machine a run fails only if data is lost, something never recovers or cannot be judged.
+    Uses the running platform if there is one; otherwise starts one and removes it at the end.
+    With --confirm, the second run gets its own report; lost data fails without a second run.
+    If a busy or slow machine explains a missed time limit, that fails the run only with --strict.
+    With --slow-machine, a run fails only if data is lost, a service never recovers or a verdict is unknown.
     Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when no run was possible.
     """
     from chaosblink.judgement import promises
@@ -85,21 +85,21 @@ def run(
 
 @click.command()
 @name_option
-@click.option("--suite", "names", multiple=True, metavar="NAME", help="Run only this one of suites/ (repeatable).")
+@click.option("--suite", "names", multiple=True, metavar="NAME", help="Run only this folder of suites/ (repeatable).")
 @click.option(
     "--into",
     type=click.Path(exists=True, file_okay=False, writable=True, path_type=Path),
     help="Folder of a chaos run: its report then also shows these verdicts [default: a new folder].",
 )
 @click.option("-n", "--workers", default=None, type=click.IntRange(0), help="Parallel tests [default: 3].")
-@click.option("--confirm", is_flag=True, help="Repeat failed tests once, and say so; fail if they fail again.")
-@click.option("--keep", is_flag=True, help="Leave a platform that was brought up for this run.")
+@click.option("--confirm", is_flag=True, help="Rerun failed tests once; fail only if they fail again.")
+@click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
 @clear_errors
 @values_options
 def conformance(name: str, **options: Any) -> None:
     """Test the rules that a healthy platform keeps: quorum, roles, policies, separation, TLS, secrets, live bounds.
 
-    A platform that is up is used and left as it is; otherwise one is brought up and removed at the end.
+    Uses the running platform if there is one; otherwise starts one and removes it at the end.
     Exit code 0 when everything holds (or is not run here), 1 when something does not, 2 when no run was possible.
     """
     from chaosblink.conformance.job import run_conformance
@@ -116,11 +116,11 @@ def conformance(name: str, **options: Any) -> None:
 @click.option("--mails", type=click.IntRange(1), help="Send this many mails instead.")
 @click.option("--films", type=click.IntRange(1), help="Upload this many films instead; each is converted.")
 @click.option("--seed", default=1, show_default=True, help="Decides the order and targets of the kills.")
-@click.option("--keep", is_flag=True, help="Leave a platform that was brought up for this run.")
+@click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
 @clear_errors
 @values_options
 def soak(name: str, events: int | None, mails: int | None, films: int | None, **options: Any) -> None:
-    """Send very many events, mails or films while the servers that carry them are killed.
+    """Send thousands of events, mails or films while their servers are killed.
 
     Exit code 0 when each arrived once (events also in order), 1 when not, 2 when no run was possible.
     """
@@ -135,7 +135,7 @@ def soak(name: str, events: int | None, mails: int | None, films: int | None, **
 
 @click.command()
 @name_option
-@click.option("-k", "only", default="", metavar="EXPRESSION", help="Only those whose names match (pytest's -k).")
+@click.option("-k", "only", default="", metavar="EXPRESSION", help="Run only the matching tests (pytest's -k).")
 @clear_errors
 def procedures(name: str, only: str) -> None:
     """Test the owner's commands on a cluster, from here and with your own rights: status, backup, restore, scale.
@@ -175,11 +175,11 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
         raise PlatformError(f"--find-knee chooses Locust's options itself; leave out {' '.join(options)}")
     if workers:
         if find_knee or options:
-            raise PlatformError("--workers has a load of its own; leave out all options but --mix")
+            raise PlatformError("--workers sets its own load; leave out all options except --mix")
         from chaosblink.runs import cluster_life
 
         if not (cluster := cluster_life.of(name)):
-            raise PlatformError("--workers are pods and need a cluster: --target kind, or --context NAME")
+            raise PlatformError("--workers needs a cluster: --target kind, or --context NAME")
         click.echo(cluster.load(workers, mix, progress()))
         return
     chosen = ("--mix", mix, *(("--step-s", str(step_s)) if step_s else ()), *options)
@@ -205,14 +205,14 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
 @click.command()
 @click.argument("run", metavar="FOLDER", type=click.Path(exists=True, file_okay=False, path_type=Path))
 @click.option(
-    "--promises", type=click.Path(path_type=Path), metavar="FILE", help="Use these, not the run's own promises."
+    "--promises", type=click.Path(path_type=Path), metavar="FILE", help="Judge the run by this file's promises."
 )
 @earlier_options
 @clear_errors
 def report(run: Path, promises: Path | None, baseline: Path | None, history: Path | None) -> None:
     """Judge a run again from its folder alone, write its report and print the verdict (for `--find-knee`: a page).
 
-    A run keeps the promises it was judged by: `--promises platform/promises.yaml` judges it by today's.
+    A run is judged by the promises stored with it; `--promises platform/promises.yaml` uses today's instead.
     Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when the folder has no run.
     """
     from chaosblink.judgement.promises import ask

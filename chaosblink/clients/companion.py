@@ -94,7 +94,7 @@ class Companion:
         code = self._process.poll()
         if code is not None:
             said = what_went_wrong(self.log.read_text(errors="replace"))
-            raise PlatformError(f"{self.name} ended by itself with {code}: {said}")
+            raise PlatformError(f"{self.name} exited unexpectedly with code {code}: {said}")
 
     @property
     def ended(self) -> bool:

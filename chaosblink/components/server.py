@@ -278,7 +278,7 @@ class Server:
 
     def bound(self) -> Bound:
         """Return the longest outage that the live configuration allows; PlatformError if there is no such bound."""
-        raise PlatformError(f"{self.name} has no formula for its outage: it is not promised on its own")
+        raise PlatformError(f"{self.name} has no formula for its longest outage")
 
     def reply(self, instance: Instance) -> Any | None:
         """Return the complete reply; None if there is none."""

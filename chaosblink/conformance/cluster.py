@@ -30,7 +30,7 @@ NAME = "app.kubernetes.io/name"
 def of(target: Target) -> KubernetesTarget:
     """Return the target as one in a cluster; PlatformError if it is not."""
     if not isinstance(target, KubernetesTarget):
-        raise PlatformError(f"platform {target.name!r} is in no cluster")
+        raise PlatformError(f"platform {target.name!r} is not in a cluster")
     return target
 
 
@@ -65,7 +65,7 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
         for namespace in namespaces or of(target).api.namespaces:
             answer = client.get(f"/{version}/namespaces/{namespace}/{kind}")
             if answer.status_code != 200:
-                raise PlatformError(f"listing {kind} in namespace {namespace} was answered {answer.status_code}")
+                raise PlatformError(f"listing {kind} in namespace {namespace} returned {answer.status_code}")
             found += answer.json()["items"]
     return found
 

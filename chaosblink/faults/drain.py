@@ -44,7 +44,7 @@ class Drain(PodFault):
             raise FaultError(f"{selector} matches no node now: a fault needs a target")
         found = changes.node(self._target.api, nodes[0])
         if changes.set_aside(found):
-            raise FaultError(f"{nodes[0]} carries the suite itself and is never a victim")
+            raise FaultError(f"{nodes[0]} hosts the suite itself and is never a victim")
         if changes.cordoned(found):
             raise FaultError(f"{nodes[0]} is already cordoned")
         return [snapshot(self._target, each) for each in self._target.instances() if each.node == nodes[0]]

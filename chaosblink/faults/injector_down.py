@@ -29,7 +29,7 @@ class InjectorDown(scale.Rescaling):
         """Return identity's pods with the injector's state; FaultError for other victims or an incomplete injector."""
         victims = super().victims(selector, seed)
         if [workload[:2] for workload in workloads(victims)] != [("Deployment", "identity")]:
-            raise FaultError("injector-down: only identity's pods are injected")
+            raise FaultError("injector-down: only identity's pods use the injector")
         return scale.record(self._target.api, NAMESPACE, names.INJECTOR, victims)
 
     def inject(self, victims: list[Victim]) -> Effect:
@@ -62,7 +62,7 @@ class InjectorDown(scale.Rescaling):
             found = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
             return not scale.pods_of(api, found) and endpoints(api) == 0
 
-        until(away, scale.SCALED_S, f"{recorded.name} is away: no pod, no endpoint", every=0.2)
+        until(away, scale.SCALED_S, f"{recorded.name} has no pod and no endpoint left", every=0.2)
 
     def _identitys(self, victims: list[Victim]) -> set[str]:
         """Return the UIDs of the other pods before the fault; FaultError if pods are already being refused."""

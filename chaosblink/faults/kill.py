@@ -68,7 +68,7 @@ class Kill:
             left = [pid for pid, tick in victim.processes.items() if processes.started(pid) == tick]
             # a victim that was planned but never killed is still alive, which is fine
             if left and victim.pid not in left:
-                lines.append(f"{victim.instance}: processes {left} of the killed life still run")
+                lines.append(f"{victim.instance}: processes {left} are still running after the kill")
         return lines
 
     def _hold_down(self, victims: list[Victim]) -> None:

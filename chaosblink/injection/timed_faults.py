@@ -90,7 +90,7 @@ def consumer_mid_batch(target: Target) -> Iterator[None]:
             with components.of(target, "redis").client() as asked:
                 asked.execute_command("SELECT", EVENTS_DATABASE)
                 if not any(asked.llen(key) for key in IN_HAND):
-                    raise PlatformError("no batch is in a processing list: the fault hit no consumer mid-batch")
-            mark("mark", {"text": "hit in the middle of a batch: it lies in its processing list, its work uncommitted"})
+                    raise PlatformError("no batch is in a processing list: the consumer was not hit mid-batch")
+            mark("mark", {"text": "hit mid-batch: the batch is in the processing list, and is not committed"})
     except (psycopg.Error, RedisError) as error:
         raise PlatformError(f"the consumer could not be held mid-batch: {' '.join(str(error).split())}") from None

@@ -39,7 +39,7 @@ class Machine:
         waited = "the kernel does not tell how long tasks waited for a CPU"
         if self.waited is not None:
             waited = f"tasks waited for a CPU {self.waited:.0%} of the time"
-        pace = f", work took {self.pace:.1f} times as long as on the reference" if self.pace else ""
+        pace = f", work took {self.pace:.1f} times as long as on the reference machine" if self.pace else ""
         return f"{waited}{pace}, other programs used {self.others:.0%} of the machine"
 
 

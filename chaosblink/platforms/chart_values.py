@@ -181,12 +181,12 @@ def _refuse_impossible(values: Values) -> None:
         "false",
     ):
         raise PlatformError(
-            "postgresql-ha.postgresql.replicaCount=1: every write would wait for a standby, and there is none; take 2 "
+            "postgresql-ha.postgresql.replicaCount=1: every write would wait for a standby, and there is none; use 2 "
             "or more, or postgresql-ha.postgresql.env.PG_SYNCHRONOUS_COMMIT=local"
         )
     masters, replicas = redis["master"]["replicaCount"], redis["replica"]["replicaCount"]
     if replicas > masters and replicas % masters:
         raise PlatformError(
-            f"redis.replica.replicaCount={replicas}: {masters} masters cannot share them evenly; take a multiple of "
+            f"redis.replica.replicaCount={replicas}: {masters} masters cannot share them evenly; use a multiple of "
             f"{masters}"
         )

@@ -52,7 +52,7 @@ class Cluster:
         """Create a kind cluster with images, release and agents; return when every component is redundant."""
         if self.kind != KIND:
             raise PlatformError(
-                "only kind clusters are made here; on a cluster of yours: "
+                "only kind clusters are made here; on your own cluster: "
                 f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
             )
         if not self._exists():
@@ -71,7 +71,7 @@ class Cluster:
         """Remove the kind cluster, and this machine's files about it."""
         if self.kind != KIND:
             raise PlatformError(
-                "only kind clusters are removed here; on a cluster of yours: "
+                "only kind clusters are removed here; on your own cluster: "
                 f"chaosblink disallow --context NAME, then {SCRIPTS}/deploy-umbrella.sh uninstall --context NAME"
             )
         _script("delete-kind-cluster.sh", "--name", self.name)
@@ -105,7 +105,7 @@ class Cluster:
         if ours:
             self.up(overrides, progress)
         elif overrides:
-            raise PlatformError("--set changes a platform being brought up, and this is up; `chaosblink down` first")
+            raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
         try:
             api = self._opened()
             with node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("") as host:

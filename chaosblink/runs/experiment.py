@@ -97,7 +97,7 @@ class Experiment:
         if self.storm_s and target.kind != "local":
             return STORM_IS_LOCAL
         if self.component == "backup" and target.kind != "local":
-            return "what a backup brings back is read on a local platform; a cluster's backup restores by itself"
+            return "restored data is compared only on a local platform; a cluster has its own nightly drill"
         for name in self.tags:
             if name in components.ALL and not target.instances(name):
                 return f"{name} is not deployed"
@@ -113,7 +113,7 @@ def read(file: Path) -> Experiment:
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        why = f"{file} is no experiment ({error}): `chaos validate {file}` tells more"
+        why = f"{file} is not an experiment ({error}): run `chaos validate {file}` for details"
         return Experiment(file.stem, file, {}, broken=why)
 
 

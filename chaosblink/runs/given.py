@@ -84,7 +84,7 @@ class _Given:
                 return load_secrets({"": entry}, load_configuration(configuration))[""]
         except Exception as error:  # of several libraries
             why = " ".join(str(error).split()) or type(error).__name__
-            raise FileError(f"{self._file}: Vault does not give the secret {entry.get('path')}: {why}") from None
+            raise FileError(f"{self._file}: Vault did not return the secret {entry.get('path')}: {why}") from None
 
     def _refer(self, value: str) -> str:
         name = f"given_{len(self.literals)}"

@@ -18,15 +18,15 @@ def _option(default: Any, flag: str, text: str, least: int | None = None) -> Any
 class Options:
     """The options of one run; a tuple is a repeatable option, a bool is a flag."""
 
-    experiments: tuple[str, ...] = _option((), "--experiment", "Run only this one, a name or a file (repeatable).")
+    experiments: tuple[str, ...] = _option((), "--experiment", "Run only this experiment, by name or file (repeatable).")
     everything: bool = _option(False, "--all", "Run every experiment, not only the default ones.")
     rounds: int | None = _option(None, "--rounds", "Rounds of each experiment (3, or what its file says).", 1)
     only_round: int | None = _option(None, "--round", "Repeat just this round of the plan.", 1)
-    seed: int | None = _option(None, "--seed", "Decides everything random; a new one is drawn and printed.")
-    weakened: bool = _option(False, "--weakened", "Inject even without a steady state, to see the run fail.")
-    confirm: bool = _option(False, "--confirm", "Repeat what broke a promise; fail if it breaks one again.")
+    seed: int | None = _option(None, "--seed", "Seed for all random choices [default: a new one, printed].")
+    weakened: bool = _option(False, "--weakened", "Inject faults even if the platform is unhealthy.")
+    confirm: bool = _option(False, "--confirm", "Rerun failed experiments; fail only if they fail again.")
     slow_machine: bool = _option(
-        False, "--slow-machine", "Show late times but do not count them, as with two cores for four nodes."
+        False, "--slow-machine", "Report missed time limits without failing, for a machine that is too small."
     )
     strict: bool = _option(False, "--strict", "Also fail if the machine was too busy or too slow to time a promise.")
     storm: int | None = _option(None, "--storm", "Inject random faults, two at a time, for 30 to 1800 seconds.")

@@ -59,7 +59,7 @@ def at_hand(name: str, overrides: tuple[str, ...], keep: bool, progress: Callabl
     if ours:
         bring_up(name, overrides, "auto", progress)
     elif overrides:
-        raise PlatformError(f"--set changes a platform being brought up, and {name!r} is up; `chaosblink down` first")
+        raise PlatformError(f"--set needs a new platform, but {name!r} is up: `chaosblink down` first")
     try:
         yield open_target(name)
     finally:

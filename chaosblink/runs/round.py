@@ -154,7 +154,7 @@ class RoundUnderWay:
             fault = self._fault()
             self._streams.recovered(self._folder, fault["injecting"])
             try:
-                until(calm, self._settles_within, "every path goes on after recovery", every=0.2)
+                until(calm, self._settles_within, "all clients succeed again after the recovery", every=0.2)
             except Timeout as timeout:
                 self._mark("mark", text=str(timeout))
                 self._progress(f"  {timeout}")

@@ -50,9 +50,9 @@ def run(
     """
     options, earlier = options.settled(), earlier or Earlier()
     if earlier.baseline and options.slow_machine:
-        raise PlatformError("--baseline compares times and --slow-machine counts none: leave out one of them")
+        raise PlatformError("--baseline compares times, but --slow-machine ignores them: leave out one of them")
     if options.strict and options.slow_machine:
-        raise PlatformError("--strict counts every late time and --slow-machine none: leave out one of them")
+        raise PlatformError("--strict and --slow-machine contradict each other: leave out one of them")
     chosen = experiment.chosen(options, progress)
     if cluster := cluster_life.of(name):
         if options.storm:
@@ -70,7 +70,7 @@ def run(
         code = _once(target, chosen, options, folder, earlier)
         broken = reruns.to_repeat(folder, options.slow_machine) if options.confirm and code == BROKEN else ()
         if broken:
-            progress(f"once more, to see whether it stays broken: {', '.join(broken)}")
+            progress(f"running again to confirm the failure: {', '.join(broken)}")
             again = [each for each in chosen if each.name in broken]
             code = _once(target, again, options, reruns.second(folder), earlier)
     return code or earlier.exit_code(folder)
@@ -91,7 +91,7 @@ def _once(
         if run_folder.begun(folder):
             run_folder.conclude(folder, earlier)
     if options.slow_machine and (late := reruns.only_late(folder)):
-        click.echo(f"{len(late)} promises were kept too late, which does not count here (--slow-machine)")
+        click.echo(f"{len(late)} time limits were missed; --slow-machine ignores them")
         return 0
     return code or (0 if kept(folder) else BROKEN)
 
@@ -99,7 +99,7 @@ def _once(
 def _command(chosen: list[Experiment], options: Options) -> list[str]:
     """Return the command for the same run in a pod, whose image has only the shipped experiments."""
     if absent := [each.argument for each in chosen if each.argument != each.name]:
-        raise PlatformError(f"{absent[0]} is in no image: to run it in a cluster, put it into experiments/ and deploy")
+        raise PlatformError(f"{absent[0]} is not in the suite's image: put it into experiments/ and deploy again")
     named = tuple(each.name for each in chosen) if options.experiments else ()
     return ["run", *replace(options, experiments=named).arguments()]
 

@@ -58,7 +58,7 @@ def check_parent() -> None:
     runs = parent()
     if not names.in_pod() and (why := preflight.unwritable(runs)):
         chown = f"sudo chown -R {os.geteuid()} reports, or use sudo"
-        step = chown if runs.parent.exists() else "go to a folder of yours"
+        step = chown if runs.parent.exists() else "change to a folder that you own"
         raise PlatformError(f"no run can be written to {runs}: {why}; {step}")
     free = shutil.disk_usage(preflight.nearest(runs)).free / 1e6
     if free < ROOM_MB:

@@ -1,6 +1,6 @@
-title: The identity is scaled out and in again
+title: Identity is scaled out and in again
 description: >-
-  The identity's Deployment gets one more pod, as with `kubectl scale`. It reads its secrets from Vault through the
+  Identity's Deployment gets one more pod, as with `kubectl scale`. It reads its secrets from Vault through the
   injector and takes its share of the logins for 15 s; then the ReplicaSet removes a pod of its choice. No login may
   fail, neither when a node joins nor when one leaves.
 tags: [identity, scale, kubernetes]

@@ -1,4 +1,4 @@
-title: An identity pod is deleted while the Vault Agent Injector is away
+title: An identity pod is deleted while the Vault Agent Injector is down
 description: >-
   The injector is scaled to zero, and one identity pod is deleted. The webhook's failure policy is `Fail`, so the API
   refuses to create another pod, which could not start without its secrets. The other identity node serves alone. After

@@ -1,4 +1,4 @@
-title: The node under the PostgreSQL primary is cut off
+title: The node of the PostgreSQL primary is cut off
 description: >-
   Every packet that enters or leaves the node is dropped for 40 s. Its servers keep running and reach each other: a
   primary with its own identity node, PgPool and edge, on the wrong side of the partition.

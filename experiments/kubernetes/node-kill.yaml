@@ -1,4 +1,4 @@
-title: The node under the PostgreSQL primary is lost
+title: The node of the PostgreSQL primary is lost
 description: >-
   The node's container is killed with everything on it: the PostgreSQL primary, a Vault node, Redis and Sentinel
   servers, a PgPool, an identity node and an edge, and the kubelet that would restart them. No connection is closed:

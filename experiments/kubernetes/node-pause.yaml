@@ -1,4 +1,4 @@
-title: The node under the PostgreSQL primary is frozen
+title: The node of the PostgreSQL primary is frozen
 description: >-
   Every process on the node stops for 40 s, including its kubelet, while its kernel still accepts connections that no
   process answers. When they resume, the primary, a Vault node and a Redis master do not know that they were replaced.

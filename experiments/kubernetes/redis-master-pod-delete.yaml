@@ -1,4 +1,4 @@
-title: The pod of the master of a Redis set is deleted
+title: The pod of a Redis master is deleted
 description: >-
   The pod of one set's master is deleted as a person or an upgrade would. The Sentinels must promote its replica,
   once, and follow host names whose addresses change; writes wait until the new pod is back as replica. A login must

@@ -1,4 +1,4 @@
-title: The pod of the master of a Redis set is deleted by force
+title: The pod of a Redis master is deleted by force
 description: >-
   The pod of one set's master is deleted without a grace period: the API forgets it at once and the kubelet kills it
   after 2 s, while its controller already creates a pod of the same name on the same data. A login must not notice.

@@ -1,6 +1,6 @@
-title: The tokens with which the identity logs in to Vault are revoked
+title: Identity's tokens for Vault are revoked
 description: >-
-  The identity's service account is deleted and created again. Tokens are bound to its UID, so the tokens of all its
+  Identity's service account is deleted and created again. Tokens are bound to its UID, so the tokens of all its
   pods become invalid; the experiment checks that Vault refuses each of them. Running nodes keep the secrets that they
   have read. After 10 s every pod is replaced, one after the other, and logs in to Vault with a token of the new
   account.

@@ -1,4 +1,4 @@
-title: Vault is given another configuration while it serves
+title: Vault is reconfigured under load
 description: >-
   A Helm upgrade changes one of Vault's settings, Raft's performance multiplier, and a rollback changes it back. Every
   node restarts twice, one after the other. Writes pause only for elections, and logins do not need Vault.

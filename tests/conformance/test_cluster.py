@@ -47,7 +47,7 @@ def test_a_finished_pod_of_a_job_does_not_count_as_serving(target: KubernetesTar
 
 def test_a_refused_list_is_not_treated_as_empty(api: fake_api.FakeApi, target: KubernetesTarget) -> None:
     api.refused.add("/api/v1/namespaces/ingress/pods")
-    with pytest.raises(PlatformError, match="pods in namespace ingress was answered 403"):
+    with pytest.raises(PlatformError, match="pods in namespace ingress returned 403"):
         cluster.listed(target, "api/v1:pods")
 
 

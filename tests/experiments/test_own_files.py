@@ -190,7 +190,7 @@ def test_secrets_come_from_the_callers_vault(vault: str, tmp_path: Path, monkeyp
     assert SECRET not in text
     assert load_secrets(json.loads(text)["secrets"]) == {"portal": {"token": SECRET}}
     experiment.read.cache_clear()
-    with pytest.raises(PlatformError, match="Vault does not give the secret other"):
+    with pytest.raises(PlatformError, match="Vault did not return the secret other"):
         _found(tmp_path, configuration=configuration, secrets={"portal": {"type": "vault", "path": "other"}})
 
 

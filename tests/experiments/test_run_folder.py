@@ -59,7 +59,7 @@ def test_a_file_where_the_folder_should_be(tmp_path: Path, monkeypatch: pytest.M
     (tmp_path / "reports").write_text("")
     with pytest.raises(PlatformError, match="reports is not a folder"):
         run_folder.check_parent()
-    with pytest.raises(PlatformError, match="a file stands where a folder should be"):
+    with pytest.raises(PlatformError, match="there is a file where a folder should be"):
         run_folder.place("local")
 
 

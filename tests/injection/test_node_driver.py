@@ -90,12 +90,12 @@ def test_a_kill_without_effect_is_an_error_and_leaves_nothing(driver: Any, monke
 
 
 def test_the_suites_node_is_never_a_victim(driver: Any) -> None:
-    with pytest.raises(PlatformError, match="suite carries the suite"):
+    with pytest.raises(PlatformError, match="suite hosts the suite"):
         _victims(driver, name="suite")
     (victim,) = _victims(driver, name="worker")
     (suite,) = [node for node in driver.engine.nodes() if node.name == "suite"]
     forged = {**victim, "instance": "suite", "place": {**victim["place"], "name": "suite", "uid": suite.id}}
-    with pytest.raises(PlatformError, match="suite carries the suite"):
+    with pytest.raises(PlatformError, match="suite hosts the suite"):
         driver.client().ask("kill", _body([forged], "kill"))
     assert _running(driver, "suite")
 

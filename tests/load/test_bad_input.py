@@ -17,7 +17,7 @@ from chaosblink.platforms import PlatformError
     [
         (["--mix", "nonsense"], "no mix 'nonsense'; there are logins, everyday"),
         (["--find-knee", "--users", "9"], "--find-knee chooses Locust's options itself; leave out --users 9"),
-        (["--workers", "2"], "--workers are pods and need a cluster: --target kind, or --context NAME"),
+        (["--workers", "2"], "--workers needs a cluster: --target kind, or --context NAME"),
         (["--target", "kind", "--workers", "two"], "--workers two: numbers of pods, as in 1,2,4"),
     ],
 )

@@ -102,7 +102,7 @@ def application(verbs: Verbs, guardian: Guardian, holds: Callable[[str], bool]) 
         received = time.monotonic_ns()
         token = request.headers.get("Authorization", "").removeprefix("Bearer ")
         if not await asyncio.to_thread(holds, token):
-            return _refused(401, "the token is not the present run's")
+            return _refused(401, "the token does not belong to the current run")
         verb = verbs.known.get(request.match_info["verb"])
         if verb is None:
             return _refused(404, f"no verb {request.match_info['verb']!r}; there are {', '.join(verbs.known)}")

@@ -31,7 +31,7 @@ class Admission:
             )
         (node,) = found
         if node.name in self._kept:
-            raise FaultError(f"{node.name} carries the suite (chaosblink.io/suite=true) and is never a victim")
+            raise FaultError(f"{node.name} hosts the suite (chaosblink.io/suite=true) and is never a victim")
         if not node.runs:
             raise FaultError(f"{node.name} is already down: there is nothing to break")
         return Machine(name=node.name, uid=node.id, role=node.role, network=node.network, address=node.address)

@@ -88,7 +88,7 @@ def _namespaces(network_kind: str) -> bool:
         # nothing can be tried without its programs: report those first
         refusal = network.refusal() if not missing_packages(True) or not network.namespaces_possible() else ""
     if network_kind == "namespaces" and refusal:
-        raise PlatformError(f"--network namespaces: {refusal}; `--network loopback` does without them")
+        raise PlatformError(f"--network namespaces: {refusal}; `--network loopback` needs none")
     return not refusal
 
 
@@ -125,7 +125,7 @@ def _account() -> str:
 def _state_folder(name: str) -> str:
     folder = state_of(name)
     if re.search(r"""[\s"'`$%:;#\\]""", str(folder)):
-        why = "the servers' files allow no such path"
+        why = "the servers do not support this path"
     elif len(os.fsencode(folder)) > LONGEST_PATH:
         why = f"over {LONGEST_PATH} characters"
     elif not (why := unwritable(folder.parent) or _unusable(nearest(folder.parent))):
@@ -153,7 +153,7 @@ def _servers_users() -> str:
         except KeyError:
             continue  # its package is missing, which `missing_packages` reports
         except PermissionError:
-            return f"root may not become {user} here, as a server must: add SETUID and SETGID, or use another user"
+            return f"root may not switch to the user {user} here: add SETUID and SETGID, or use another user"
         if enters.returncode:
             return (
                 f"a server runs as {user}, who may not enter {place}: "

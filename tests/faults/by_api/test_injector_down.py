@@ -55,7 +55,7 @@ def test_if_the_injector_stays_the_fault_fails_and_deletes_no_pod(
 ) -> None:
     monkeypatch.setattr("chaosblink.faults.scale.SCALED_S", 2.0)
     injector.obeys, old = False, identity.uids()
-    with pytest.raises(FaultError, match="vault-agent-injector is away: no pod, no endpoint: not within"):
+    with pytest.raises(FaultError, match="vault-agent-injector has no pod and no endpoint left: not within"):
         inject(target, "injector-down", "identity/any", seed=1)
     assert identity.uids() == old
 
@@ -81,6 +81,6 @@ def test_pods_refused_for_another_reason_prove_nothing(
 
 
 def test_only_identity_is_injected(injector: FakeDeployment, target: KubernetesTarget) -> None:
-    with pytest.raises(FaultError, match="only identity's pods are injected"):
+    with pytest.raises(FaultError, match="only identity's pods use the injector"):
         inject(target, "injector-down", "postgresql/any", seed=1)
     assert injector.scaled == []

@@ -169,7 +169,7 @@ def test_a_blocking_budget_ends_the_drain_and_the_node_is_uncordoned(
 def test_the_suites_node_is_never_drained(cluster: FakeCluster, target: KubernetesTarget) -> None:
     for found in cluster.pods.values():
         found["spec"]["nodeName"] = "worker3"
-    with pytest.raises(FaultError, match="worker3 carries the suite itself"):
+    with pytest.raises(FaultError, match="worker3 hosts the suite itself"):
         inject(target, "drain", "postgresql/any", seed=1)
     assert cluster.cordoned == []
 
