@@ -54,7 +54,7 @@ class Operation:
     `vault/fresh`, `vault/persistent`, `redis-1/persistent` (set 1), `redis-1/fresh`, `redis-1/read`, `login`,
     `eventrelay/persistent`, `videoapp/upload`.
     `id` is unique in the run and is what a final read looks for; for logins it only labels.
-    `fail` is certain (it did not and will not happen); everything not certain is `unknown`.
+    `fail` is certain (it did not and will not happen); every other failure is `unknown`.
     """
 
     path: str

@@ -1,4 +1,4 @@
-"""Chaos Toolkit probes: is the platform steady, is a component redundant, is anything of a fault left."""
+"""Chaos Toolkit probes: is the platform steady, is a component redundant, is every fault undone?"""
 
 from __future__ import annotations
 

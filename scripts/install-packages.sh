@@ -158,7 +158,7 @@ unconfigured() { grep -vxF -e locales -f <(sed -n 's/ config-files$//p' "$RECORD
 # purge NAMES: remove packages, and their configuration if it was not there before. Remaining ones stay in the record.
 purge() {
   local left
-  # shellcheck disable=SC2046,SC2086  # a word a package
+  # shellcheck disable=SC2046,SC2086  # one word per package
   { quietly dpkg --remove $1 && quietly dpkg --purge $(unconfigured "$1"); } || echo "not all of it was removed" >&2
   left=$(join <(sort -u "$RECORD") <(dpkg-query --show --showformat='${Package} ${db:Status-Status}\n' |
     sed -n 's/ installed$//p' | sort))

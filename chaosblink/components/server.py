@@ -144,7 +144,7 @@ class Group:
 class Server:
     """A component of a running platform. By default, all its instances are equal and one is enough.
 
-    The report reads these facts on machines without client libraries, so modules import those with `library`.
+    The report reads these facts on machines without client libraries, so modules import those with `Library`.
     """
 
     name: str

@@ -78,7 +78,7 @@ def shifted(pid: int) -> bool:
 
 
 def patchable(pid: int) -> bool:
-    """Return whether every thread has stopped, and none in the middle of the bytes that a jump replaces."""
+    """Return whether every thread has stopped, and none is inside the bytes that a jump replaces."""
     entries = [_mapping(pid).start + entry for entry in _original()[1].values()]
     for task in Path(f"/proc/{pid}/task").iterdir():
         if (task / "stat").read_bytes().rpartition(b")")[2].split()[0] not in b"Tt":

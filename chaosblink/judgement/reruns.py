@@ -49,7 +49,7 @@ def to_repeat(run: Path, slow_machine: bool = False) -> tuple[str, ...]:
 
 
 def only_late(run: Path) -> list[Verdict]:
-    """Return the broken promises of a judged run if all were only kept too late; else none."""
+    """Return the broken promises of a judged run if all are missed time limits; else none."""
     broken, checkers = _broken(run), _checkers(run)
     return broken if all(_late(verdict, checkers) for verdict in broken) else []
 
@@ -63,7 +63,7 @@ def _checkers(run: Path) -> dict[str, str]:
 
 
 def _late(verdict: Verdict, checkers: dict[str, str]) -> bool:
-    """Return whether a verdict is about lateness and has a figure in every round: what never came has none."""
+    """Return whether a verdict is about lateness and has a figure in every round, so that all recovered."""
     name, rounds = checkers.get(verdict.promise), verdict.measured["rounds"]
     about_time = name is not None and (checker(name).TIMING or name in ABOUT_LEADERS)
     return verdict.verdict == "fail" and about_time and bool(rounds) and None not in rounds

@@ -300,7 +300,7 @@ def _waits(checked: _Checked) -> bool:
 
 
 def _measured(rounds: list[float | None]) -> dict[str, Any]:
-    """Return every round's figure, the median, the maximum and the count; no p95 for under 20 rounds (rule 5)."""
+    """Return every round's figure, the median, the maximum and the count (rule 5)."""
     known = [value for value in rounds if value is not None]
     middle = round(median(known), 1) if known else None
     return {"rounds": rounds, "median": middle, "max": max(known, default=None), "n": len(known)}

@@ -180,7 +180,7 @@ class RoundUnderWay:
         }
         file = self._experiment.write(self._folder / "experiment.json")
         command = [sys.executable, "-m", "chaostoolkit", "--no-version-check"]
-        command += ["--settings", os.devnull]  # the user's own may report every experiment to a team
+        command += ["--settings", os.devnull]  # the user's settings may send notifications
         command += ["--log-file", str(self._logs / "chaostoolkit.log"), "run"]
         command += ["--journal-path", str(self._folder / "journal.json")]
         command += ["--hypothesis-strategy", "after-method-only"] if weakened else []

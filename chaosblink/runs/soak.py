@@ -1,4 +1,4 @@
-"""Sends very many events during a series of kills: written like ZITADEL's, delivered by the event relay and a consumer.
+"""Sends thousands of events during a series of kills: written like ZITADEL's, delivered by the event relay and a consumer.
 
 Events are written all the time; each kill waits until the platform is redundant again.
 """

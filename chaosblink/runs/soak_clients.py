@@ -1,4 +1,4 @@
-"""Sends very many mails or films during a series of kills, with the clients of a round, and reads back each one."""
+"""Sends thousands of mails or films during a series of kills, with the clients of a round, and reads back each one."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Runs the clients that last for a whole experiment (login prober, observer, Locust), and splits their data by round.
 
-Integrity writers live for one round and have their own keys. But there are only five logins a second, so that waiting
+Writers live for one round and have their own keys. Logins span rounds, because at five a second, waiting
 for the successes that a recording needs before and after a fault would cost each round up to 40 s.
 """
 
@@ -40,7 +40,7 @@ SOURCES = {
     "logins.jsonl": ("start", "end"),
     APPLICATIONS: ("start", "end"),
 }
-"""Stream files and the fields with a line's begin and end: what the next fault interrupts counts only for its round."""
+"""Stream files, and the fields with each line's start and end. A line that a fault interrupts belongs to its round."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -245,11 +245,11 @@ def test_a_fault_ends_at_its_time_to_live_although_the_run_is_there(agent: Any, 
     client = agent.client()
     client.ask("pause", _body(victims, "pause", ttl=1))
 
-    def mended() -> bool:
+    def undone() -> bool:
         client.ask("contact", {})
         return psutil.STATUS_STOPPED not in _states(_pids(victims))
 
-    until(mended, 5, "the fault expired", every=0.1)
+    until(undone, 5, "the fault expired", every=0.1)
 
 
 def test_a_fault_ends_when_the_run_is_lost(agent: Any, pods: Any, monkeypatch: pytest.MonkeyPatch) -> None:

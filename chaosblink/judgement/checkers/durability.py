@@ -129,7 +129,7 @@ IN_FLIGHT_MS = 100.0
 def bounded_loss(
     recorded: Round, bound: float, stores: str, copies: Mapping[str, int], side: Literal["before", "after"]
 ) -> Finding:
-    """No acknowledged write is lost but those acknowledged within `bound` ms `before` or `after` t0.
+    """Only writes acknowledged within `bound` ms `before` or `after` t0 may be lost.
 
     If several servers are killed at once, the last may live for a second longer than the first: its acknowledgements
     until its own death also count as before the fault. The figure is the distance from t0 to the farthest lost

@@ -1,4 +1,4 @@
-"""How often leaders change: once for one fault, never for a fault on no leader, and an old leader steps down."""
+"""Counts leader changes: one if a leader is hit, none otherwise. An old leader must step down."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ class Logins:
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def check(recorded: Round, bound: float) -> Finding:
-    """At most `bound` logins failed beside those in flight at t0."""
+    """At most `bound` logins failed, not counting those in flight at t0."""
     found = logins(recorded)
     if len(found.failed) > bound:
         reasons = Counter(op.reason or op.outcome for op in found.failed).most_common(5)

@@ -1,4 +1,4 @@
-"""How long a path was away after the fault (rule 5): in total, at a time, after the fault's end, by the formula."""
+"""Measures how long a path was unavailable after the fault (rule 5), and compares that with a bound."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Outage:
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def check(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
-    """Every one of `paths` is back within `bound` ms and is not away longer than that in total."""
+    """Every one of `paths` is back within `bound` ms and is not down for longer than that in total."""
     outages = [outage(recorded.on(recorded.named(path)), recorded.hit_at, recorded.named(path)) for path in paths]
     return worst([_judge(recorded, found, bound) for found in outages])
 
@@ -134,7 +134,7 @@ def _series(after: list[Operation]) -> list[tuple[int, int]]:
 
 
 def _downtimes(after: list[Operation]) -> list[int]:
-    """Return how long (ns) the path was away each time: from the first failure's start to the next success.
+    """Return how long (ns) the path was down each time: from the first failure's start to the next success.
 
     Queued operations end late, so that these times can overlap; overlapping ones count as one.
     """
@@ -160,7 +160,7 @@ def _longest_gap(after: list[Operation], t0: int) -> int:
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def each_outage(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
-    """After t0 none of `paths` is away longer than `bound` ms at a time, and each is back at the end."""
+    """After t0 none of `paths` is down for longer than `bound` ms at a time, and each is back at the end."""
     return worst([_each(recorded, recorded.named(path), recorded.hit_at, bound) for path in paths])
 
 

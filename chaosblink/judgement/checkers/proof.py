@@ -117,7 +117,7 @@ def _answers(recorded: Round) -> list[Event]:
 
 
 def _regained_ms(answers: list[Event], t0: int) -> float:
-    """Return the ms from t0 to the first yes after the last no: an early yes may precede the fault. 0 without a no."""
+    """Return the ms from t0 until redundancy returned for good; 0 if it was never seen to be lost."""
     noes = [position for position, event in enumerate(answers) if not event.data.get("redundant")]
     return milliseconds(answers[noes[-1] + 1].at - t0) if noes else 0.0
 

@@ -14,7 +14,7 @@ from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE, Round, store
 from chaosblink.judgement.checkers.single_leader import terms
 
 IN_A_ROW = 10
-"""Successful logins, those of two seconds, after which logins count as back between two waves."""
+"""Consecutive successful logins (two seconds' worth) after which logins count as back between two waves."""
 
 
 @checks(TIMELINE, timing=True)

@@ -1,4 +1,4 @@
-"""Do transfers between two accounts keep their total, and does each find what the last one before it left?"""
+"""Do transfers between two accounts keep their total, and does each read what the previous one wrote?"""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0)
 def check(recorded: Round, bound: float) -> Finding:
-    """At most `bound` acknowledged transfers show that not all were done whole and one after another."""
+    """At most `bound` acknowledged transfers violate atomicity or serializability."""
     done = acknowledged(recorded)
     if len(done) > MOST:
         return unknown(f"there are more than {MOST} transfers")
@@ -64,10 +64,10 @@ def accesses(operations: Iterable[Operation], done: Iterable[tuple[Operation, Tr
 
 
 def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) -> list[Transfer]:
-    """Return transfers that cannot all have been done whole and one after another; empty if there is an order.
+    """Return a minimal set of transfers that no serial order explains; empty if there is an order.
 
-    No smaller part shows it. Those in `unsure` were not acknowledged: they may have been done or not, and left any
-    balance. Each transfer raises b by 1, so comparing it with the one before also rules out a circle.
+    Those in `unsure` were not acknowledged: they may have been done or not, and left any
+    balance. Each transfer raises b by 1, so comparing it with the one before also rules out a cycle.
     """
     transfers = list(transfers)
     by_id = {transfer.id: transfer for transfer in transfers}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs one Alertmanager. They tell each other what they have sent, so that every alert is sent once.
+# Runs one Alertmanager. The instances tell each other what they have sent, so that every alert is sent once.
 # Debian packages: prometheus-alertmanager
 #
 # Environment: INSTANCE ADDRESS PORT PEERS DATA (docs/reference/configuration.md); RECEIVER_SERVERS: the servers that store the alerts, in the

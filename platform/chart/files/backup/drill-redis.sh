@@ -10,7 +10,7 @@ as_owner "$@"
 
 remove() {
   trap '' TERM INT
-  # shellcheck disable=SC2046 # a word a process; one that has just been started may miss any other signal
+  # shellcheck disable=SC2046 # one word per process; one that has just been started may miss any other signal
   { kill -KILL $(jobs -p) && wait; } 2>/dev/null
   rm -rf "$RESTORED-redis"
 }

@@ -16,7 +16,7 @@ WITHIN_S=60
 
 remove() {
   trap '' TERM INT
-  # shellcheck disable=SC2046 # a word a process
+  # shellcheck disable=SC2046 # one word per process
   { kill -KILL $(jobs -p) && wait; } 2>/dev/null
   rm -rf "$HOME"
 }

@@ -2,8 +2,8 @@
 # Shared by backups and the restore drill: settings with defaults, the repository, the servers; sourced.
 # shellcheck disable=SC2034  # read by the scripts that source this one
 
-# as_owner ARGUMENT...: the rest is done by the user whose files these are: root, as `kubectl exec` and `chaosblink exec`
-# come in, starts the script again.
+# as_owner ARGUMENT...: if called as root, as by `kubectl exec` and `chaosblink exec`, restart the script
+# as the user who owns the files.
 as_owner() {
   [[ $EUID != 0 || -z ${RUN_AS:-} ]] ||
     exec setpriv --reuid="$RUN_AS" --regid="$(id -g "$RUN_AS")" --init-groups "$BASH" "$0" "$@"

@@ -50,7 +50,7 @@ copy_cluster() {
 # start_standby [PORT]
 start_standby() {
   SERVED=${1:-$PORT}
-  # shellcheck disable=SC2086 # a word an option
+  # shellcheck disable=SC2086 # one word per option
   postgres -D "$STANDBY" $ALONE -c port="$SERVED" \
     -c primary_conninfo="$(cluster primary) passfile=$PGPASSFILE" -c primary_slot_name= -c archive_mode=always \
     -c archive_command="pgbackrest --config=$DATA/pgbackrest.conf --stanza=blinkchamber archive-push %p" &
