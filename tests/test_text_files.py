@@ -95,7 +95,7 @@ def test_a_full_disk_leaves_the_old_file(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     ("name", "step"),
-    [("a" * 300, "choose a shorter name"), ("file/page", "a file stands"), ("nowhere/page", "make its folder first")],
+    [("a" * 300, "choose a shorter name"), ("file/page", "a file where"), ("nowhere/page", "make its folder first")],
 )
 def test_why_a_file_cannot_be_written(tmp_path, name, step):
     (tmp_path / "file").write_text("")

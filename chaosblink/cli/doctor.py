@@ -100,9 +100,7 @@ def _machine() -> list[Check]:
     disk = psutil.disk_usage(str(preflight.nearest(root))).free / 2**30
     return [
         Check("CPython 3.11 or later", python >= (3, 11), f"{python.major}.{python.minor}.{python.micro}", (LOCAL,)),
-        Check(
-            "two cores", cores >= 2, f"{cores:g}", (LOCAL, KIND), "use a larger machine: clients and servers share the cores"
-        ),
+        Check("two cores", cores >= 2, f"{cores:g}", (LOCAL, KIND), "clients and servers share them: add cores"),
         *[
             Check(f"{need:g} GiB of memory for a {purpose}", free >= need, f"{free:.1f} GiB available", (purpose,))
             for purpose, need in MEMORY_GIB.items()
@@ -120,9 +118,7 @@ def _machine() -> list[Check]:
             "a container: --pids-limit; a user: ulimit -u",
         ),
         Check("open files", files == resource.RLIM_INFINITY or files >= FILES, f"limit {files}", (LOCAL,)),
-        Check(
-            "a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", (), "timings would be unreliable now"
-        ),
+        Check("a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", (), "timings are unreliable now"),
     ]
 
 

@@ -18,7 +18,7 @@ def _option(default: Any, flag: str, text: str, least: int | None = None) -> Any
 class Options:
     """The options of one run; a tuple is a repeatable option, a bool is a flag."""
 
-    experiments: tuple[str, ...] = _option((), "--experiment", "Run only this experiment, by name or file (repeatable).")
+    experiments: tuple[str, ...] = _option((), "--experiment", "Run only this experiment or file (repeatable).")
     everything: bool = _option(False, "--all", "Run every experiment, not only the default ones.")
     rounds: int | None = _option(None, "--rounds", "Rounds of each experiment (3, or what its file says).", 1)
     only_round: int | None = _option(None, "--round", "Repeat just this round of the plan.", 1)

@@ -1,4 +1,4 @@
-"""Sends thousands of events during a series of kills: written like ZITADEL's, delivered by the event relay and a consumer.
+"""Writes thousands of events as ZITADEL does, and kills servers while the relay and a consumer deliver them.
 
 Events are written all the time; each kill waits until the platform is redundant again.
 """

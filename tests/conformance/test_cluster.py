@@ -56,7 +56,7 @@ def test_another_platform_is_in_no_cluster() -> None:
         name = "x"
 
     other: Any = Elsewhere()
-    with pytest.raises(PlatformError, match="in no cluster"):
+    with pytest.raises(PlatformError, match="not in a cluster"):
         cluster.of(other)
 
 

@@ -193,10 +193,10 @@ def test_a_ttl_is_needed_and_bounded(agent: Any, pods: Any) -> None:
 
 def test_no_answer_without_the_runs_token(agent: Any, tmp_path: Path, pods: Any) -> None:
     write_private(tmp_path / "guessed", b"guessed")
-    with pytest.raises(PlatformError, match="not the present run's"):
+    with pytest.raises(PlatformError, match="does not belong to the current run"):
         agent.client(Credentials(tmp_path / "run", tmp_path / "guessed")).ask("contact", {})
     pods.digest = ""  # the run is over
-    with pytest.raises(PlatformError, match="not the present run's"):
+    with pytest.raises(PlatformError, match="does not belong to the current run"):
         agent.client(Credentials(tmp_path / "run", tmp_path / "guessed")).ask("contact", {})
 
 

@@ -134,7 +134,7 @@ def test_nodes_have_no_other_verb(driver: Any, verb: str) -> None:
 
 def test_no_answer_without_the_runs_token(driver: Any, pods: Any) -> None:
     pods.digest = ""
-    with pytest.raises(PlatformError, match="not the present run's"):
+    with pytest.raises(PlatformError, match="does not belong to the current run"):
         _victims(driver, name="worker")
 
 

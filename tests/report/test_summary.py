@@ -140,5 +140,5 @@ def test_names_chosen_by_a_user_stay_text(broken: Path) -> None:
 
 
 def test_a_fault_has_the_title_of_its_experiment() -> None:
-    assert title("node-kill") == "The node under the PostgreSQL primary is lost"
+    assert title("node-kill") == "The node of the PostgreSQL primary is lost"
     assert title("no such experiment") == "no such experiment"
