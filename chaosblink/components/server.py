@@ -144,7 +144,7 @@ class Group:
 class Server:
     """A component of a running platform. By default, all its instances are equal and one is enough.
 
-    The report reads these facts on machines without client libraries, so modules import those with `library`.
+    The report reads these facts on machines without client libraries, so modules import those with `Library`.
     """
 
     name: str
@@ -278,7 +278,7 @@ class Server:
 
     def bound(self) -> Bound:
         """Return the longest outage that the live configuration allows; PlatformError if there is no such bound."""
-        raise PlatformError(f"{self.name} has no formula for its outage: it is not promised on its own")
+        raise PlatformError(f"{self.name} has no formula for its longest outage")
 
     def reply(self, instance: Instance) -> Any | None:
         """Return the complete reply; None if there is none."""

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from chaosblink import components
+from chaosblink.cli import main
 from chaosblink.environment import CHART
 
 RULES = CHART / "files" / "prometheus" / "rules.yml"
@@ -128,6 +131,7 @@ LOGINS = {
     "haproxy_backend_http_responses_total{proxy='identity', code='5xx', instance='edge-0'}": "0+2x100",
     "haproxy_backend_http_requests_total{proxy='identity', instance='edge-0'}": "0+50x100",
 }
+ANSWERS = "zitadel_http_requests_duration_seconds_count{{route='{}', status='{}', instance='identity-0'}}"
 
 
 def fired(tmp_path: Path, series: dict[str, object], expected: set[str]) -> str:
@@ -164,6 +168,23 @@ def test_failing_logins_fire_their_alert(tmp_path: Path) -> None:
     assert fired(tmp_path, HEALTHY | LOGINS, {"LoginsFail"}) == ""
 
 
+@pytest.mark.parametrize(
+    ("route", "status", "expected"),
+    [
+        pytest.param("/oauth/v2/authorize", 404, {"LoginsFail"}, id="no database at the start of a login"),
+        pytest.param("/oauth/v2/token", 404, {"LoginsFail"}, id="no database at its end"),
+        pytest.param("/oauth/v2/token", 400, set(), id="an expired code"),
+        pytest.param("/v2/sessions", 404, set(), id="a mistyped user name"),
+        pytest.param("other", 404, set(), id="an unknown path"),
+    ],
+)
+def test_a_404_counts_only_where_users_cannot_cause_it(
+    tmp_path: Path, route: str, status: int, expected: set[str]
+) -> None:
+    answers = {ANSWERS.format("/oauth/v2/token", 200): "0+50x100", ANSWERS.format(route, status): "0+2x100"}
+    assert fired(tmp_path, HEALTHY | answers, expected) == ""
+
+
 def test_every_alert_is_tested_and_says_what_to_do() -> None:
     from chaosblink import text_files
 
@@ -171,3 +192,9 @@ def test_every_alert_is_tested_and_says_what_to_do() -> None:
     alerts = {rule["alert"]: rule for rule in rules if "alert" in rule}
     assert set(alerts) == {name for names, _ in WRONG.values() for name in names} | {"LoginsFail"}
     assert all(rule["annotations"]["runbook"] and rule["annotations"]["summary"] for rule in alerts.values())
+
+
+def test_runbooks_name_only_commands_that_work() -> None:
+    for command, word in re.findall(r"chaosblink ([\w-]+) ?(\w*)", RULES.read_text()):
+        assert command in main.commands
+        assert command != "status" or word not in components.ALL, "status takes no component"

@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning, component: eventrelay}
         annotations:
           summary: "Events wait to be delivered"
-          runbook: "chaosblink status eventrelay: is one relay active and a consumer working; Redis set 1 must take writes"
+          runbook: "chaosblink status: one relay must be active, a consumer must work, and Redis set 1 must accept writes"
       - alert: NobodyLogsIn
         expr: login_succeeded == 0
         for: 1m
@@ -114,12 +114,17 @@ groups:
           summary: "No login has succeeded for a minute"
           runbook: "chaosblink logs canary-0 names the step that fails; chaosblink status, which server it needs"
       # 14.4 times the rate that uses up a monthly budget of 0.1 %, in a long and a short window.
+      # Without its database, identity answers 404. That counts only on two routes where users cannot cause a 404.
       - alert: LoginsFail
         expr: >-
           min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[5m])
           / ignoring (code) rate(haproxy_backend_http_requests_total{proxy="identity"}[5m])) > 0.0144
           and min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[30s])
           / ignoring (code) rate(haproxy_backend_http_requests_total{proxy="identity"}[30s])) > 0.0144
+          or sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)", status="404"}[5m]))
+          / sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)"}[5m])) > 0.0144
+          and sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)", status="404"}[30s]))
+          / sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)"}[30s])) > 0.0144
         for: 2m
         labels: {severity: warning, component: identity}
         annotations:
@@ -145,7 +150,7 @@ groups:
         labels: {severity: warning, component: backup}
         annotations:
           summary: "Backups do not run, or none was made yet"
-          runbook: "chaosblink status backup, chaosblink logs backup-0"
+          runbook: "chaosblink status, then chaosblink logs backup-0"
       - alert: DiskNearlyFull
         expr: max by (mountpoint) (1 - node_filesystem_avail_bytes / node_filesystem_size_bytes) > 0.9
         for: 5m
