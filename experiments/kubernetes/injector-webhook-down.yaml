@@ -3,7 +3,7 @@ description: >-
   The injector is scaled to zero, and one identity pod is deleted. The webhook's failure policy is `Fail`, so the API
   refuses to create another pod, which could not start without its secrets. The other identity node serves alone. After
   10 s the injector is back. The ReplicaSet retries at growing intervals, so the new pod may take as long again as the
-  injector was away.
+  injector was down.
 tags: [identity, injector, kubernetes]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 120}]

@@ -20,7 +20,7 @@ T = TypeVar("T")
 DATABASE = 10
 """ZITADEL's `Caches.Connectors.Redis.DBOffset`."""
 MAX_AGE = 3600
-"""Seconds; ZITADEL's maximum age of an entry. An invalidation lost while Redis is away lasts this long at most."""
+"""Seconds; ZITADEL's maximum age of an entry. An invalidation lost while Redis is down lasts this long at most."""
 FAILURES_TO_OPEN = 5
 """Consecutive failures; ZITADEL's `CircuitBreaker.MaxConsecutiveFailures`."""
 

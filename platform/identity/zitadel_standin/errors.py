@@ -63,7 +63,7 @@ class RedirectedError(Exception):
 
 
 def no_instance(path: str) -> Response:
-    """Return ZITADEL's 404 for an instance that it cannot look up: the host is unknown, or the database is away."""
+    """Return ZITADEL's 404 for an instance that it cannot look up: the host is unknown, or the database is down."""
     message = "unable to set instance using origin: Instance not found"
     if not path.startswith(("/v2/", "/zitadel.")):
         return PlainTextResponse(message, 404)
