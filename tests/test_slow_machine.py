@@ -71,6 +71,13 @@ def test_what_the_machine_does_not_explain_breaks_the_promise() -> None:
     assert "does not explain it" in verdict.why
 
 
+@pytest.mark.parametrize(("usual", "once", "verdict"), [(1.8, 1.0, "not timed"), (1.0, 3.0, "fail")])
+def test_one_sample_does_not_decide_the_pace(usual: float, once: float, verdict: str) -> None:
+    """A shared core switches between two speeds within seconds."""
+    samples = [*signals(waited=0.0, work=once)[:1], *signals(waited=0.0, work=usual)[1:]]
+    assert judged(back_after(8, samples)).verdict == verdict
+
+
 def test_a_slow_machine_gets_proportionally_more_time() -> None:
     assert judged(back_after(8, signals(waited=0.0, work=1.5))).verdict == "not timed"
     assert judged(back_after(9.5, signals(waited=0.0, work=1.5))).verdict == "fail"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from math import inf
+from statistics import median
 
 from chaosblink.history import MACHINE, Event, Operation
 from chaosblink.judgement.checkers.coverage import others_share
@@ -22,7 +23,7 @@ class Machine:
     """A round's signals; None where one was not recorded.
 
     `waited` is the share of the time, from the fault until full redundancy, in which a task waited for a CPU. `pace` is
-    the time of the fixed piece of work in the calm before the fault, divided by its time on the reference machine.
+    the median time of the fixed piece of work before the fault, divided by its time on the reference machine.
     `others` is the share of the machine's CPU that other programs used in the worst 5 s after the fault.
     """
 
@@ -49,7 +50,7 @@ def measured(recorded: Round) -> Machine | None:
     if not samples or recorded.t0 is None:
         return None
     calm = [event.data["work_us"] for event in samples if event.at <= recorded.hit_at]
-    pace = round(min(calm) / REFERENCE_US, 2) if calm else None
+    pace = round(median(calm) / REFERENCE_US, 2) if calm else None
     return Machine(_waited(recorded, samples), pace, others_share(recorded))
 
 
