@@ -29,7 +29,10 @@ class MixedUser(IdentityUser):
         self._api_secret = secret("LOGIN_API_SECRET_FILE", setting("LOGIN_CLIENT_TOKEN_FILE"))
         self._tokens: Tokens | None = None
         self._machine = f"machine-{secrets.token_hex(8)}"
-        self._machine_id = self._field(token_requests.add_machine(self._person, self._machine), "id")
+        organization = self._judged(token_requests.find_user(self._person), token_requests.organization_of)
+        if organization is None:
+            raise StopUser
+        self._machine_id = self._field(token_requests.add_machine(self._person, self._machine, organization), "id")
         added = token_requests.add_secret(self._person, self._machine_id)
         self._machine_secret = self._field(added, "clientSecret")
 

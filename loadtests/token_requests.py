@@ -46,9 +46,23 @@ def introspected(answer: Answer, tokens: Tokens) -> None:
         raise LoginFailed("introspect:other-subject")
 
 
-def add_machine(person: Person, name: str) -> Request:
+def find_user(person: Person) -> Request:
+    """Search for a user, as the login client."""
+    body = {"queries": [{"loginNameQuery": {"loginName": person.login_name}}]}
+    return _service(person, "machine-setup", "POST", "/v2/users", body)
+
+
+def organization_of(answer: Answer) -> str:
+    """Return the id of the organization of the user who was found; LoginFailed if there is none."""
+    try:
+        return str(_object("machine-setup", answer)["result"][0]["details"]["resourceOwner"])
+    except (LookupError, TypeError):
+        raise LoginFailed("machine-setup:no-user") from None
+
+
+def add_machine(person: Person, name: str, organization: str) -> Request:
     """Create a machine user, as the login client."""
-    body = {"username": name, "machine": {"name": name}}
+    body = {"organizationId": organization, "username": name, "machine": {"name": name}}
     return _service(person, "machine-setup", "POST", "/v2/users/new", body)
 
 

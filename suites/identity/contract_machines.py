@@ -6,6 +6,7 @@ Imported by test modules with the fixtures `issuer`, `person` and `machine`.
 from __future__ import annotations
 
 import base64
+import datetime
 import hmac
 import json
 import secrets
@@ -31,7 +32,8 @@ def add_machine(issuer: Issuer) -> Person:
     """Add a machine user, which has a secret instead of a password."""
     name = f"machine-{secrets.token_hex(6)}"
     machine = sdk.UserServiceMachine(name="A machine", description="for the conformance suite")
-    user = issuer.sdk.users.create_user(sdk.UserServiceCreateUserRequest(username=name, machine=machine))
+    request = sdk.UserServiceCreateUserRequest(organization_id=issuer.organization_id, username=name, machine=machine)
+    user = issuer.sdk.users.create_user(request)
     given = issuer.sdk.users.add_secret(sdk.UserServiceAddSecretRequest(user_id=user.id))
     return Person(user.id, name, given.client_secret)
 
@@ -73,7 +75,7 @@ def test_a_role_opens_what_it_names(issuer: Issuer, machine: Person, person: Per
 
 
 def test_a_machine_logs_in_by_the_key_file_the_issuer_wrote(issuer: Issuer, machine: Person, tmp_path: Path) -> None:
-    added = issuer.sdk.users.add_key(sdk.UserServiceAddKeyRequest(user_id=machine.user_id))
+    added = issuer.sdk.users.add_key(sdk.UserServiceAddKeyRequest(user_id=machine.user_id, expiration_date=tomorrow()))
     file = tmp_path / "key.json"
     file.touch(mode=0o600)
     file.write_bytes(base64.b64decode(added.key_content))
@@ -159,11 +161,16 @@ def test_a_wrong_assertion_is_refused(issuer: Issuer, machine: Person, wrong: di
     assert (answer.status_code, answer.json()["error"]) == (400, "invalid_grant"), answer.text
 
 
+def tomorrow() -> datetime.datetime:
+    """Return an expiry for a key, which ZITADEL requires."""
+    return datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+
+
 def own_key(issuer: Issuer, machine: Person) -> tuple[RSAKey, str]:
     """Generate a key and register its public part with the issuer."""
     key = RSAKey.generate_key(2048, private=True)
     public = base64.b64encode(key.as_pem(private=False)).decode()
-    request = sdk.UserServiceAddKeyRequest(user_id=machine.user_id, public_key=public)
+    request = sdk.UserServiceAddKeyRequest(user_id=machine.user_id, public_key=public, expiration_date=tomorrow())
     return key, issuer.sdk.users.add_key(request).key_id
 
 

@@ -75,6 +75,12 @@ class Issuer:
         """The issuer's metadata."""
         return dict(self.http.get("/.well-known/openid-configuration").raise_for_status().json())
 
+    @cached_property
+    def organization_id(self) -> str:
+        """The organization of one of its users, because ZITADEL creates no machine user without one."""
+        found = self.http.post("/v2/users", json={"query": {"limit": 1}}, headers=self.service).raise_for_status()
+        return str(found.json()["result"][0]["details"]["resourceOwner"])
+
     @property
     def service(self) -> dict[str, str]:
         """The authorization header of the login client."""

@@ -58,6 +58,7 @@ class Fake:
                 web.post("/oauth/v2/revoke", self.logout, name="revoke"),
                 web.get("/debug/ready", self.logout, name="ready"),
                 web.get("/v1/secret/data/zitadel/login-client", self.logout, name="read"),
+                web.post("/v2/users", self.find_user, name="find-user"),
                 web.post("/v2/users/new", self.add_machine, name="add-machine"),
                 web.post("/v2/users/{id}/secret", self.add_secret, name="add-secret"),
                 web.delete("/v2/users/{id}", self.remove_machine, name="remove-machine"),
@@ -124,7 +125,11 @@ class Fake:
         assert (await request.post())["token"] == "a"
         return web.json_response({"active": self.active, "sub": "7"})
 
+    async def find_user(self, _request: web.Request) -> web.Response:
+        return web.json_response({"result": [{"details": {"resourceOwner": "o-1"}}]})
+
     async def add_machine(self, request: web.Request) -> web.Response:
+        assert (await request.json())["organizationId"] == "o-1"  # ZITADEL requires it
         self.machines.add((await request.json())["username"])
         return web.json_response({"id": "m-1"}, status=201)
 

@@ -82,7 +82,8 @@ def test_no_secret_shows_in_a_requests_text() -> None:
     made = [
         requests.refresh(PERSON, TOKENS),
         requests.introspect(TOKENS, "api-secret"),
-        requests.add_machine(PERSON, "m"),
+        requests.find_user(PERSON),
+        requests.add_machine(PERSON, "m", "1"),
         requests.machine_login("m", "machine-secret"),
     ]
     shown = " ".join(repr(each) for each in [*made, TOKENS, PERSON])
