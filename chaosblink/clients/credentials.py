@@ -33,7 +33,9 @@ def login_route(target: Target) -> LoginRoute:
     """Return how a browser reaches the identity; with the stand-in's fixed ids if Vault provides no others."""
     password, token = (str(target.secret_file(name)) for name in ("user-password", "login-client-token"))
     route = LoginRoute(*entrance(target, "identity"), str(target.ca_file), password, token)
-    set_up = target.settings["zitadel"].get("generatedIds") and target.settings["vault"]["setup"]["enabled"]
+    zitadel = target.settings["zitadel"]
+    generated = zitadel.get("generatedIds") or not zitadel.get("enabled", True)  # ZITADEL itself has no fixed ids
+    set_up = generated and target.settings["vault"]["setup"]["enabled"]
     if not set_up or (in_cluster(target) and not names.in_pod()):
         return route
     # Vault is read once, so that logins do not depend on it during a fault. A pod's state would outlive the platform.

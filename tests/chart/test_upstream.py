@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 from chaosblink import text_files
+from chaosblink.clients.zitadel_setup import BCRYPT_COST
 from chaosblink.platforms.chart_values import complete, merged
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.upstream import UPSTREAM, releases, replaced, values_of
@@ -160,6 +161,17 @@ def test_zitadel_creates_its_schemas_and_its_page_has_its_version() -> None:
     # zitadel-charts 9.34.0: without this Job, nothing creates the schemas; the page's default is the chart's version.
     assert value("zitadel", "initJob") == {"enabled": True, "command": "zitadel"}
     assert value("zitadel", "login.image.tag") == value("zitadel", "image.tag")
+
+
+def test_only_a_real_zitadel_gets_a_role_that_writes_to_vault(render: Callable[[str], Objects]) -> None:
+    for options, wanted in (("", False), ("zitadel.enabled=false", True)):
+        (job,) = (each for each in of_kind(render(options), "Job") if "vault-setup" in each["metadata"]["name"])
+        assert ("vault-clients-password" in str(job)) is wanted
+
+
+def test_zitadel_need_not_hash_the_test_users_passwords_again() -> None:
+    hasher = value("zitadel", "zitadel.configmapConfig.SystemDefaults.PasswordHasher.Hasher")
+    assert hasher == {"Algorithm": "bcrypt", "Cost": BCRYPT_COST}
 
 
 def test_zitadel_knows_every_setting_of_its_caches() -> None:

@@ -14,17 +14,24 @@ from click.testing import CliRunner
 
 from chaosblink import text_files
 from chaosblink.cli import deploy
+from chaosblink.clients.spec import LoginRoute
+from chaosblink.clients.zitadel_setup import Order
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import generated, release, upstream
-from chaosblink.platforms.kubernetes.api import Api
+from chaosblink.platforms.chart_values import complete
+from chaosblink.platforms.kubernetes import generated, release, upstream, zitadel
+from chaosblink.platforms.kubernetes.api import Api, Missing
 from tests.chart.kept import Kept
+from tests.chart.pod_security import refused
 
 Json = dict[str, Any]
 GATEWAY = "gateway.networking.k8s.io"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 VOLUMES = "/api/v1/namespaces/blinkchamber/persistentvolumeclaims"
+EDGE = "/api/v1/namespaces/ingress/services/edge"
+SERVERS = "/apis/apps/v1/namespaces/blinkchamber/statefulsets"
+GENERATED = {"client_id": "1", "api_client_id": "2", "login_client_id": "3", "token": "token", "api_secret": "secret"}
 KINDS = {
-    "/api/v1": [("Service", "services")],
+    "/api/v1": [("Service", "services"), ("Pod", "pods")],
     "/apis/apps/v1": [("StatefulSet", "statefulsets")],
     "/apis/networking.k8s.io/v1": [("NetworkPolicy", "networkpolicies")],
     "/apis/apiextensions.k8s.io/v1": [("CustomResourceDefinition", "customresourcedefinitions")],
@@ -50,9 +57,12 @@ class Cluster(Kept):
         self.done: list[str] = []
         self.releases: dict[tuple[str, str], str] = {}
         """Namespace and name of Helm's releases, and their status."""
-        self.objects: dict[str, Json] = {VOLUMES: {"items": []}}
+        self.objects: dict[str, Json] = {VOLUMES: {"items": []}, EDGE: {"spec": {"clusterIP": "127.0.0.1"}}}
         self.nodes = [{"spec": {"podCIDRs": [f"10.244.{number}.0/24", "fd00::/64"]}} for number in range(3)]
         self.values: dict[str, Json] = {}
+        self.servers = {"canary", "videoapp"}
+        self.pod: Json = {}
+        self.order: Order | None = None
 
     def ask(self, what: str, path: str, method: str = "GET", body: Any = None, *_: object, **query: str) -> Any:
         if path in KINDS:
@@ -69,6 +79,16 @@ class Cluster(Kept):
             return {"items": [{"metadata": each} for each in found]}
         if path.endswith("/pods"):
             return {"items": []}
+        if "/pods/" in path and method == "PATCH":
+            self.pod = self.objects[path] = body | {"status": {"conditions": [{"type": "Ready", "status": "True"}]}}
+            return body
+        if path.startswith(SERVERS) and (name := path.rpartition("/")[2]) in self.servers:
+            self.done += [f"new {name}"] if method == "PATCH" else []
+            metadata = {"name": name, "namespace": "", "generation": 1, "labels": {"app.kubernetes.io/component": name}}
+            status = {"observedGeneration": 1, "readyReplicas": 1, "updatedReplicas": 1}
+            return {"metadata": metadata, "spec": {}, "status": status}
+        if path.startswith(SERVERS):
+            raise Missing(what)
         if method == "DELETE":
             self.done.append(f"no {self.objects.pop(path)['kind']}")
             return {}
@@ -80,6 +100,12 @@ class Cluster(Kept):
             return body
         return super().ask(what, path, method, body)
 
+    def execute(self, _api: Api, _place: object, _command: object, given: bytes, _within: float) -> str:
+        """ZITADEL's set-up in its pod."""
+        self.order = Order(**json.loads(given))
+        self.done.append("set-up")
+        return json.dumps(GENERATED)
+
     def helm(self, namespace: str) -> SimpleNamespace:
         """Helm's library for a namespace."""
 
@@ -88,6 +114,8 @@ class Cluster(Kept):
             self.releases[namespace, name] = "deployed"
             self.values[name] = values
             self.done.append(name)
+            if name == "zitadel":
+                self.secrets.setdefault(zitadel.ADMINISTRATOR, {"pat": base64.b64encode(b"admin-token\n").decode()})
 
         def uninstall(name: str, **_: Any) -> None:
             del self.releases[namespace, name]
@@ -109,6 +137,8 @@ def kept(monkeypatch: pytest.MonkeyPatch) -> Cluster:
         return httpx.Response(200, text=manifest, request=httpx.Request("GET", address))
 
     monkeypatch.setattr(upstream.httpx, "get", download)
+    monkeypatch.setattr(upstream, "of_release", lambda _: complete(cluster.values["blinkchamber"]))
+    monkeypatch.setattr(zitadel, "output_of", cluster.execute)
     monkeypatch.setattr(upstream.helm, "Config", lambda **of: contextlib.nullcontext(cluster.helm(of["namespace"])))
     return cluster
 
@@ -122,6 +152,7 @@ def platform(kept: Cluster, api: Api, monkeypatch: pytest.MonkeyPatch) -> Simple
     def install(chosen: Json, *_: object) -> None:
         assert chosen["vault"]["enabled"] is False
         kept.done.append("blinkchamber")
+        kept.values["blinkchamber"] = chosen
         made.status = "deployed"
 
     made = SimpleNamespace(api=api, status="", helm_status=lambda: made.status, install=install, upgrade=install)
@@ -145,6 +176,10 @@ def test_each_product_is_installed_after_its_prerequisites(platform: SimpleNames
         "zitadel",
         "StatefulSet mailu-redis",
         "mailu",
+        "set-up",
+        "no Pod",
+        "new canary",
+        "new videoapp",
     ]
 
 
@@ -153,7 +188,7 @@ def test_an_installation_that_failed_is_continued(platform: SimpleNamespace, kep
     kept.releases["mail", "mailu"] = "pending-install"
     kept.done.clear()
     install(platform)
-    assert kept.done[-2:] == ["no mailu", "mailu"]
+    assert [each for each in kept.done if each.endswith("mailu")][-2:] == ["no mailu", "mailu"]
     assert "blinkchamber" in kept.done
 
 
@@ -179,6 +214,52 @@ def test_zitadel_gets_its_passwords_and_keeps_its_master_key(platform: SimpleNam
     kept.secrets["blinkchamber", generated.SECRET]["masterkey"] = "eA=="
     install(platform)
     assert kept.secrets["identity", "zitadel-masterkey"]["masterkey"] == key
+
+
+def test_the_servers_get_the_ids_that_zitadel_has_generated(platform: SimpleNamespace, kept: Cluster) -> None:
+    kept.servers = {"canary"}  # without the part `storage`
+    install(platform)
+    own, suite = (platform.api.secret(namespace, generated.SECRET) for namespace in ("blinkchamber", "chaosblink"))
+    assert LoginRoute("", 0, "", "", "", **json.loads(own["client-ids"])).api_client_id == "2"  # as the canary does
+    for held in (own, suite):
+        assert (held["login-client-token"], held["api-secret"]) == (b"token", b"secret")
+    assert "login-client-token" not in kept.secrets["database", generated.SECRET]
+    assert kept.done[-1] == "new canary"
+
+
+def test_the_set_up_pod_is_admitted_and_shows_no_secret(platform: SimpleNamespace, kept: Cluster) -> None:
+    install(platform, {"imagePullSecrets": ["registry"]})
+    assert refused("restricted", kept.pod["spec"]) == []
+    assert kept.pod["spec"]["imagePullSecrets"] == [{"name": "registry"}]
+    assert kept.order
+    assert (kept.order.admin_token, kept.order.users) == ("admin-token", 50)
+    for secret in (kept.order.admin_token, kept.order.user_password, kept.order.vault_password):
+        assert secret not in json.dumps(kept.pod)
+
+
+def test_a_failed_set_up_leaves_no_pod(
+    platform: SimpleNamespace, kept: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object) -> str:
+        raise PlatformError("refused")
+
+    monkeypatch.setattr(zitadel, "output_of", fail)
+    with pytest.raises(PlatformError, match="set-up failed: refused; run the installation again"):
+        install(platform)
+    assert kept.done[-1] == "no Pod"
+
+
+def test_a_missing_token_of_the_administrator_is_named(platform: SimpleNamespace, kept: Cluster) -> None:
+    kept.secrets[zitadel.ADMINISTRATOR] = {}
+    with pytest.raises(PlatformError, match="IAM_OWNER as `pat` in identity/iam-admin-pat"):
+        install(platform)
+
+
+def test_a_vault_that_is_set_up_by_hand_has_no_role_for_it(platform: SimpleNamespace, kept: Cluster) -> None:
+    said: list[str] = []
+    upstream.install_all(platform, {"vault": {"setup": {"enabled": False}}}, False, 600, said.append)
+    assert "set-up" not in kept.done
+    assert said[-1].endswith("the suite cannot log in")
 
 
 def test_mailu_trusts_only_the_pods(platform: SimpleNamespace, kept: Cluster) -> None:

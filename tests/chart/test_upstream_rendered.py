@@ -16,7 +16,7 @@ import pytest
 
 from chaosblink import text_files
 from chaosblink.platforms.chart_values import merged
-from chaosblink.platforms.kubernetes import generated, layouts, names
+from chaosblink.platforms.kubernetes import generated, layouts, names, zitadel
 from chaosblink.platforms.kubernetes.upstream import UPSTREAM, releases, replaced, values_of
 from tests.chart.conftest import Objects, pod_templates
 from tests.chart.pod_security import refused
@@ -86,6 +86,14 @@ def referred(part: Any) -> Iterator[tuple[str, str]]:
         if key in REFERS and name and not inner.get("optional"):
             yield REFERS[key], name
         yield from referred(inner)
+
+
+def test_zitadels_chart_stores_the_token_that_the_set_up_reads(deployed: Objects) -> None:
+    namespace, name = zitadel.ADMINISTRATOR
+    (job,) = (item for item in deployed if (item["kind"], item["metadata"]["name"]) == ("Job", "zitadel-setup"))
+    scripts = [" ".join(box.get("command", [])) for box in job["spec"]["template"]["spec"]["containers"]]
+    wanted = f"--namespace={namespace} create secret generic {name} \\ --from-file=pat="
+    assert any(wanted in " ".join(script.split()) for script in scripts)
 
 
 def test_every_route_and_webhook_leads_to_a_service(deployed: Objects) -> None:

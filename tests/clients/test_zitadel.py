@@ -68,6 +68,11 @@ def test_ids_and_secrets_are_read_from_vault_once(fake: Fake, target: SimpleName
     assert credentials.login_route(target) == route
 
 
+def test_zitadel_itself_never_has_the_fixed_ids(target: SimpleNamespace) -> None:
+    target.settings["zitadel"] = {"enabled": False, "generatedIds": False}
+    assert credentials.login_route(target).client_id == "1"
+
+
 def test_a_vault_from_an_earlier_release_leaves_the_fixed_ids(fake: Fake, target: SimpleNamespace) -> None:
     fake.status_of["read"] = 403
     route = credentials.login_route(target)

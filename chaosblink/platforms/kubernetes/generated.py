@@ -39,6 +39,7 @@ _HOLDERS: dict[str, tuple[str, ...]] = {
         "login-client-token",
         "user-password",
         "vault-backup-password",
+        "vault-clients-password",
         "mail-password",
         "webmail-key",
         "client-ids",

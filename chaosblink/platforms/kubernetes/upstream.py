@@ -14,12 +14,13 @@ from chaosblink import text_files
 from chaosblink.environment import PLATFORM, SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.chart_values import complete, laid_over, merged
-from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes import names, zitadel
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing, of_context
 from chaosblink.platforms.kubernetes.generated import held_secret, put_secret
 from chaosblink.platforms.kubernetes.listing import COMPONENT, PART_OF, ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.platforms.kubernetes.release import Progress, Release
+from chaosblink.platforms.kubernetes.values import of_release
 from chaosblink.waiting import Timeout, until
 
 UPSTREAM = PLATFORM / "upstream"
@@ -52,7 +53,7 @@ def replaced() -> dict[str, Any]:
 
 
 def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int, progress: Progress) -> None:
-    """Install these products and our own release between them; after a failure, call it again to continue.
+    """Install these products and our own release, then set up ZITADEL; after a failure, call it again to continue.
 
     `chosen` are the values for our chart, `within` is in seconds for each release.
     """
@@ -71,6 +72,7 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
     else:
         platform.install(laid_over(replaced(), chosen), allow_chaos, within)
     install(context, True, within, progress)
+    progress(f"the suite's clients in ZITADEL: {zitadel.set_up(platform.api, of_release(platform.api), within)}")
 
 
 def install(context: str, after: bool, within: int, progress: Progress) -> None:

@@ -4,6 +4,7 @@
 {{- if .Values.zitadel.generatedIds }}{{ $secrets = concat $secrets (list "client-ids" "api-secret") }}{{ end -}}
 {{- if .Values.backup.enabled }}{{ $secrets = append $secrets "vault-backup-password" }}{{ end -}}
 {{- if .Values.certificates.enabled }}{{ $secrets = append $secrets "vault-certificates-password" }}{{ end -}}
+{{- if not .Values.zitadel.enabled }}{{ $secrets = append $secrets "vault-clients-password" }}{{ end -}}
 {{- $pod := include "blinkchamber.pod" (merge (dict "command" (list "/files/setup-kubernetes.sh") "size" "job" "restart" "OnFailure" "token" true
   "secrets" $secrets "tls" "vault-tls"
   "env" (dict "PEERS" (include "blinkchamber.vaultPods" $) "SETUP_DIR" "/data/setup" "SETUP_WITHIN" "900"

@@ -139,7 +139,7 @@ enable_engines() {
 }
 
 write_policies() {
-  for policy in postgres zitadel redis mailu chaos operator backup certificates; do
+  for policy in postgres zitadel redis mailu chaos operator backup certificates clients; do
     jq -n --rawfile policy "$FILES/policy-$policy.hcl" '{$policy}' | api_write "sys/policies/acl/$policy"
   done
 }
@@ -176,7 +176,7 @@ write_roles() {
   fi
   approle chaos chaos 24h
   approle operator operator 1h
-  for server in backup certificates; do
+  for server in backup certificates clients; do
     [ ! -s "$SECRETS/vault-$server-password" ] || known_role "$server"
   done
 }
