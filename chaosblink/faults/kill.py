@@ -56,20 +56,24 @@ class Kill:
                 self._target.start(instance)
         for victim, instance in pairs(self._target, effect.victims):
             try:
-                until(partial(alive, self._target, instance), RESTART_S, f"{victim.instance} is restarted")
+                until(partial(self._over, instance), RESTART_S, f"{victim.instance} is restarted")
             except Timeout:
                 self._target.start(instance)
 
     def residue(self, victims: list[Victim]) -> list[str]:
         lines = []
         for victim, instance in pairs(self._target, victims):
-            if not alive(self._target, instance):
+            if not self._over(instance):
                 lines.append(f"{victim.instance} is down")
             left = [pid for pid, tick in victim.processes.items() if processes.started(pid) == tick]
             # a victim that was planned but never killed is still alive, which is fine
             if left and victim.pid not in left:
                 lines.append(f"{victim.instance}: processes {left} of the killed life still run")
         return lines
+
+    def _over(self, instance: Instance) -> bool:
+        """Return whether the instance runs again, or never will because it was removed."""
+        return alive(self._target, instance) or self._target.removed(instance)
 
     def _hold_down(self, victims: list[Victim]) -> None:
         """Keep the victims down after the kill. Stopping them first would be an orderly shutdown.

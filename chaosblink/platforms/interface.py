@@ -106,5 +106,8 @@ class Supervised(Breakable, Protocol):
     def start(self, instance: Instance) -> None:
         """Let the supervisor run the instance; no error when it already runs."""
 
+    def removed(self, instance: Instance) -> bool:
+        """Return whether the instance no longer exists, like a pod that an operator has replaced."""
+
     def empty(self, instance: Instance) -> int:
         """Remove the data of a stopped instance, and return the number of files removed."""

@@ -10,8 +10,9 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -70,6 +71,25 @@ def restarts(container: str) -> int:
     return sum(map(int, kubectl("shop", "get", "pods", counts).split()))
 
 
+@contextmanager
+def operator(selector: str) -> Iterator[None]:
+    """Meanwhile, delete the first of these pods whose server is killed, as some operators do."""
+    shown = '-ojsonpath={.metadata.name} {.status.containerStatuses[*].lastState.terminated.exitCode}{"\\n"}'
+    watch = ["kubectl", "--context", "mine", "--namespace", "shop", "get", "pods", "-l", selector, "--watch", shown]
+
+    def replace(lines: Iterable[str]) -> None:
+        if killed := next((line.split()[0] for line in lines if line.endswith(" 137\n")), ""):
+            kubectl("shop", "delete", "pod", killed)
+
+    with subprocess.Popen(watch, stdout=subprocess.PIPE, text=True) as pods, ThreadPoolExecutor() as pool:
+        replaced = pool.submit(replace, pods.stdout or ())
+        try:
+            yield
+        finally:
+            pods.terminate()
+    replaced.result()
+
+
 def test_describe_writes_a_valid_first_file() -> None:
     typed(DESCRIBE)
     found = {kind: part.service for kind, part in platform_file.read(Path("shop.yaml")).items()}
@@ -123,7 +143,8 @@ def test_rows_that_the_standby_never_got_are_named() -> None:
 
 
 def test_every_described_server_is_killed_and_comes_back() -> None:
-    typed(RUN_ALL, 0, 1)
+    with operator("app=accounts"):
+        typed(RUN_ALL, 0, 1)
     _, verdicts = last_run()
     for (kind, promise), verdict in verdicts.items():
         may_lose = kind != "vault" and any(word in promise for word in ("is-lost", "go-back", "their-total"))
@@ -134,6 +155,12 @@ def test_every_described_server_is_killed_and_comes_back() -> None:
         assert verdicts[kind, "fault-bites"]["verdict"] == "pass"
         assert verdicts[kind, f"{kind}-logins-within"]["measured"]["n"] == 1
     assert "failed over" in verdicts["redis", "one-failover"]["why"]
+
+
+def test_no_fault_stays_open_although_a_killed_pod_was_replaced() -> None:
+    assert restarts("web") == 0
+    statuses = ("sh", "-c", "jq -r .status /var/lib/chaosblink-agent/faults/*.json")
+    assert kubectl(names.NAMESPACE, "exec", "daemonset/chaosblink-agent", "--", *statuses).split() == ["reverted"] * 5
 
 
 def test_no_scratch_data_and_no_secret_is_left() -> None:

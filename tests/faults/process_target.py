@@ -68,6 +68,9 @@ class ProcessTarget:
         self._own.append(process)
         (self.state / f"{instance.name}.pid").write_text(str(process.pid))
 
+    def removed(self, instance: Instance) -> bool:
+        return instance not in self.instances()
+
     def stop(self, instance: Instance) -> None:
         if main := self._main(instance):
             os.killpg(main.pid, signal.SIGTERM)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -80,6 +81,13 @@ class FakePods:
             (place / "cgroup").write_text(f"0::/kubelet.slice/{group}\n")
             (place / "comm").write_text(f"{comm}\n")
         return main.pid
+
+    def delete(self, name: str) -> None:
+        """Remove a pod from the API, and its processes from the node's cgroups."""
+        uid = self.pods.pop(name)["metadata"]["uid"].replace("-", "_")
+        for cgroup in list(self.proc.glob("*/cgroup")):
+            if uid in cgroup.read_text():
+                shutil.rmtree(cgroup.parent)
 
     def server(self, name: str) -> str:
         """Id of the server's container."""

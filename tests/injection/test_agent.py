@@ -91,6 +91,20 @@ def test_a_kill_ends_the_server_and_spares_its_sidecar(agent: Any, pods: Any) ->
     agent.client().ask("undo", _body(victims, "kill"))
 
 
+@pytest.mark.parametrize("undone_by", ["the run", "the agent"])
+def test_a_kill_is_closed_when_an_operator_replaces_the_pod(agent: Any, pods: Any, undone_by: str) -> None:
+    body = _body(_victims(agent, pods.add("postgresql-0")), "kill")
+    agent.client().ask("kill", body)
+    pods.delete("postgresql-0")
+    pods.add("postgresql-0")
+    if undone_by == "the run":
+        agent.client().ask("undo", body)
+    else:
+        agent.stop()
+        agent.start()
+    assert journal.open_faults(agent.node) == []
+
+
 class Cuts:
     """A partition that only records its calls, because these containers have no network of their own."""
 

@@ -188,6 +188,10 @@ class Node(Subjects[Pod]):
 
     start = rejoin
 
+    def removed(self, instance: Instance) -> bool:
+        """Return whether the pod has left this node; between two containers, its pause process is still there."""
+        return self._cgroups.anyone(self.subject(instance).uid) is None
+
     def usage(self, pods: list[Pod]) -> dict[str, tuple[float, int]]:
         """Return the CPU seconds and resident bytes of each pod's server processes, by the pod's name."""
         everyone, boxes = read_processes(), self._cgroups.by_pod([pod.uid for pod in pods])

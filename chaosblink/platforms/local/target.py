@@ -160,6 +160,9 @@ class LocalTarget:
     def start(self, instance: Instance) -> None:
         self.supervisor.start(instance.name)
 
+    def removed(self, instance: Instance) -> bool:
+        return instance not in self.instances()
+
     def empty(self, instance: Instance) -> int:
         data = self.state / "instances" / instance.name / "data"
         if self.processes(instance):

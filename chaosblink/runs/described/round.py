@@ -151,9 +151,7 @@ class Round:
         self._say(f"  {instance.name} is killed")
         self._recover(effect, clients, within)
         try:
-            now = target.member(instance).pod
-            if now and now["metadata"]["uid"] == pod["uid"]:  # an operator may have replaced the pod
-                fault.revert(effect)
+            fault.revert(effect)
             self._mark("fault", event="healed", **label)
         except FaultError as error:
             self.about["residue"].append(str(error))
