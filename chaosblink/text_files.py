@@ -153,6 +153,13 @@ class _EachKeyOnce(LOADER):  # type: ignore[misc, valid-type]
         _check_keys(node, set())
         return super().construct_document(node)
 
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Name the line of a text that only looks like a date or a number, such as 2020-13-45."""
+        try:
+            return super().construct_object(node, deep)
+        except ValueError as error:
+            raise yaml.MarkedYAMLError(problem=f"{error}; put text in quotes", problem_mark=node.start_mark) from None
+
 
 def _check_keys(node: yaml.Node, checked: set[int]) -> None:
     if id(node) in checked:
@@ -196,7 +203,7 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
         Draft7Validator, {"additionalProperties": _others}, type_checker=Draft4Validator.TYPE_CHECKER
     )
     for error in kind(schema).iter_errors(content):
-        place = ".".join(map(str, error.absolute_path))
+        place = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
         if error.validator == "additionalProperties":
             yield f"there is no {place}{did_you_mean(place, list(keys(schema, schema)))}"
         elif error.validator == "required":
