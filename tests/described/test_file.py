@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import fields
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ from chaosblink.cli import main
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.platforms.kubernetes import platform_file
+from chaosblink.platforms.kubernetes import described, platform_file
 from chaosblink.runs.described import promises
 from tests.described.guide import TEXT, blocks
 from tests.kubernetes.conftest import api as api
@@ -33,6 +34,16 @@ def test_the_guide_shows_every_kind_and_key(tmp_path: Path) -> None:
     assert set(re.findall(r"\w+", first_cells)) == set(platform_file.KEYS)
 
 
+def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:
+    kinds = platform_file.KINDS.values()
+    assert f"| {', '.join(str(kind.port) for kind in kinds)} |" in TEXT
+    defaults = {field.name: field.default for field in fields(platform_file.Part) if isinstance(field.default, str)}
+    for key, default in defaults.items():
+        assert not default or re.search(rf"^\| `{key}` \|.*\| `{default}` \|$", TEXT, re.MULTILINE), key
+    for keys in (*(kind.credentials for kind in kinds), described.ZITADEL):
+        assert ", ".join(f"`{key}`" for key in keys) in TEXT
+
+
 @pytest.mark.parametrize(
     ("text", "command", "said"),
     [
@@ -41,6 +52,8 @@ def test_the_guide_shows_every_kind_and_key(tmp_path: Path) -> None:
         pytest.param("#" * 70_000, "run", "at most 64 KiB", id="large"),
         (SHOP.replace("postgresql", "postgres"), "run", "did you mean postgresql?"),
         (SHOP.replace("secret", "5"), "run", "there is no postgresql.5"),
+        (SHOP.replace("secret", '"a\\nb"'), "run", r"there is no postgresql.'a\nb'"),
+        (SHOP.replace("shop", "2020-13-45"), "run", "line 1: month must be in 1..12; put text in quotes"),
         (SHOP.replace("7s", "7"), "run", "as in 30s"),
         (SHOP.replace("app=orders", "''"), "run", "labels of the pods"),
         (SHOP.replace("app=orders", "{app: orders}"), "run", "no list or mapping"),

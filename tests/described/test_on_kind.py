@@ -27,7 +27,7 @@ from tests.described.cluster import VAULT, call, kubectl, sql
 from tests.described.guide import ROOT, blocks
 
 pytestmark = [pytest.mark.kind, pytest.mark.usefixtures("mine")]
-DESCRIBE, LABEL, ALLOW, RUN_ONE, RUN_ALL, DISALLOW = blocks("sh").splitlines()
+DESCRIBE, BUILD, LABEL, ALLOW, RUN_ONE, RUN_ALL, DISALLOW = blocks("sh").splitlines()
 TABLES = "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
 IDS = "SELECT id FROM chaosblink_scratch_ops"
 
@@ -95,6 +95,11 @@ def test_describe_writes_a_valid_first_file() -> None:
     found = {kind: part.service for kind, part in platform_file.read(Path("shop.yaml")).items()}
     assert found == {"postgresql": "orders-rw:5432", "redis": "", "sentinel": "", "vault": "vault-active:8200"}
     assert platform_file.read(Path("shop.yaml"))["postgresql"].selector == "app=orders"
+
+
+def test_the_build_names_the_file_with_the_images_tag() -> None:
+    tags = typed(f"cd {ROOT} && {BUILD}").split()[-1]
+    assert f"suite={cluster.images()['suite']}" in Path(tags).read_text().split()
 
 
 def test_nothing_is_touched_until_it_is_allowed() -> None:
