@@ -129,3 +129,6 @@ jobs:
           pinned() { yq ".releases[] | select(.name == \"vault\") | .$1" platform/upstream/releases.yaml; }
           helm pull vault --untar --untardir "$RUNNER_TEMP/charts" --repo "$(pinned repository)" --version "$(pinned version)"
       - run: sudo --preserve-env CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" make test-your-platform
+      - name: The platform's own chart with HashiCorp Vault
+        if: ${{ !cancelled() }}
+        run: sudo --preserve-env .venv/bin/tox run -q -e chaos -- --target kind --set vault.product=vault --rounds 2 vault-leader-kill
