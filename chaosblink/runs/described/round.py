@@ -45,8 +45,8 @@ CLEAN_WITHIN_S = 45.0
 """Seconds to wait for a leader that removes the scratch data: half of the pod's grace period."""
 
 
-class Round:
-    """A planned round, run once. `about` collects what belongs into its round.json."""
+class DescribedRound:
+    """A planned round on a described platform, run once. `about` collects what belongs into its round.json."""
 
     def __init__(
         self,

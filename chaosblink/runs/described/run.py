@@ -26,7 +26,7 @@ from chaosblink.runs import cluster_life, experiment, plan, run_folder
 from chaosblink.runs.cluster_life import Progress
 from chaosblink.runs.described import promises
 from chaosblink.runs.described.promises import EXPERIMENTS
-from chaosblink.runs.described.round import Round
+from chaosblink.runs.described.round import DescribedRound
 from chaosblink.runs.options import Options
 from chaosblink.runs.round import write_round
 
@@ -77,9 +77,9 @@ def _in_pod(target: described.DescribedTarget, reasons: dict[str, str], options:
     planned = plan.make(chosen.values(), options, command_options(target.name))
     folder, copies = run_folder.place("described"), Counter(one.component for one in target.instances())
 
-    def round_of(this: plan.PlannedRound) -> Round:
+    def round_of(this: plan.PlannedRound) -> DescribedRound:
         kind = EXPERIMENTS[this.experiment][0]
-        return Round(target, kind, copies[kind], folder, this, progress)
+        return DescribedRound(target, kind, copies[kind], folder, this, progress)
 
     by_kind = {EXPERIMENTS[each.experiment][0]: each for each in planned}
     versions = {kind: round_of(each).check() for kind, each in by_kind.items()} | {"kubernetes": target.version()}
