@@ -8,7 +8,7 @@ from chaosblink.history import Event
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import outage
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
 
 
 @checks(TIMELINE)
@@ -44,6 +44,23 @@ def proven(proof: dict[str, Any]) -> list[str]:
 def _complete(entry: dict[str, Any]) -> bool:
     """Return whether all values are there: `gone_at: null` proves nothing."""
     return all(value is not None for value in entry.values())
+
+
+@checks(JOURNAL)
+def steady_state(recorded: Round, bound: float) -> Finding:
+    """At most `bound` probes of the experiment's steady state were outside their tolerance, and it ran to its end."""
+    if not (journal := recorded.journal):
+        return unknown(f"{JOURNAL} is missing")
+    states = journal.get("steady_states") or {}
+    looks = [states.get("before"), *(states.get("during") or ()), states.get("after")]
+    probes = [probe for look in looks if look for probe in look.get("probes", ())]
+    missed = list(dict.fromkeys(probe["activity"]["name"] for probe in probes if not probe.get("tolerance_met")))
+    if len(missed) > bound:
+        return Finding("fail", len(missed), f"outside its tolerance: {names(missed)}")
+    if journal["status"] != "completed":
+        failed = [step["activity"]["name"] for step in journal.get("run", ()) if step.get("status") == "failed"]
+        return unknown(f"the experiment was {journal['status']}{'; failed: ' * bool(failed)}{names(failed)}")
+    return Finding("pass", len(missed), f"the experiment ran to its end; probes of its steady state: {len(probes)}")
 
 
 @checks(TIMELINE)

@@ -36,8 +36,9 @@ __all__ = ["Round", "load", "store_of"]
 STORES = ("postgresql", "redis", "vault", "dovecot")  # only for callers written for earlier releases
 HISTORY, TIMELINE = "history.jsonl", "timeline.jsonl"
 FINAL_READS, EVENT_READS, LOAD = "final_reads.jsonl", "event_reads.jsonl", "logins.jsonl"
-ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS)
-"""Files that the rounds of early releases do not have; run.json lists under `records` which a run has."""
+JOURNAL = "journal.json"
+ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL)
+"""Files that early releases did not record or judge; run.json lists under `records` which a run has."""
 T0 = "t0"
 """What a checker may need: files of the round, and the moment at which the fault hit."""
 
@@ -82,6 +83,11 @@ class Round:
     def t0(self) -> int | None:
         """When the fault took effect (ns), None if the timeline has no such event."""
         return next((event.at for event in self.faults("bitten")), None)
+
+    @property
+    def journal(self) -> dict[str, Any]:
+        """The Chaos Toolkit's journal, read on demand; empty if there is none."""
+        return _object(self.folder / JOURNAL) if (self.folder / JOURNAL).is_file() else {}
 
     @property
     def hit_at(self) -> int:
