@@ -11,6 +11,8 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+from chaoslib import substitute
+from chaoslib.control import get_controls
 from chaoslib.exceptions import InterruptExecution
 from chaoslib.types import Activity, Experiment, Hypothesis, Run, Secrets
 
@@ -46,6 +48,8 @@ _holds = threading.Event()
 _held = ExitStack()
 SECRETS = "EXPERIMENT_SECRET_"
 """Prefix of the variables by which a round gives an experiment its secrets."""
+GIVEN = "given by chaosblink"
+"""The group of `secrets` with those that a round has taken out of the experiment's file."""
 SHORTEST_SECRET = 4
 """Characters. If shorter values (`1`, `yes`) were removed, logs would be unreadable."""
 _secrets: set[str] = set()
@@ -65,6 +69,9 @@ def configure_control(experiment: Experiment, secrets: Secrets | None = None, **
         probe["provider"] = {**provider, "arguments": {"components": [component]}}
         experiment["steady-state-hypothesis"] = {"title": title, "probes": [probe]}
     _secrets.update(_texts(secrets))
+    for control in get_controls(experiment) if secrets and GIVEN in secrets else ():
+        if "arguments" in (theirs := control.get("provider", {})):  # the toolkit configures a control with them as is
+            theirs["arguments"] = substitute(theirs["arguments"], None, {GIVEN: (secrets or {})[GIVEN]})
 
 
 def before_experiment_control(context: Experiment, **_: Any) -> None:

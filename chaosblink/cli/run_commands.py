@@ -16,7 +16,7 @@ from chaosblink.cli import completion
 from chaosblink.cli.options import clear_errors, name_option, or_in_cluster, platform_option, progress, values_options
 from chaosblink.cli.programs import exit_code_of
 from chaosblink.cli.signoff_commands import earlier_options
-from chaosblink.platforms import PlatformError, open_target
+from chaosblink.platforms import TARGET, PlatformError, open_target
 from chaosblink.platforms.holding import holding
 from chaosblink.runs.options import Options
 
@@ -31,8 +31,10 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
         }
         if isinstance(choice.default, bool):
             kind = {"is_flag": True}
-        elif isinstance(choice.default, tuple):
+        elif choice.name == "experiments":
             kind = {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments}
+        elif isinstance(choice.default, tuple):
+            kind = {"multiple": True, "metavar": "FILE" if choice.name == "var_files" else "NAME=VALUE"}
         text = choice.metadata["help"]
         command = click.option(choice.metadata["flag"], choice.name, default=choice.default, help=text, **kind)(command)
     return command
@@ -76,6 +78,8 @@ def run(
     choices["experiments"] += named
     promises.load()  # report its mistakes now, not after minutes of kills
     earlier = Earlier.named(choices.pop("baseline"), choices.pop("history"))
+    if (choices["variables"] or choices["var_files"]) and (file or os.environ.get(TARGET, "local") != "local"):
+        raise PlatformError("--var and --var-file need a local platform: write the values into the experiment's file")
     if file and (keep or overrides):
         raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
     if file:

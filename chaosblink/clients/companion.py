@@ -73,11 +73,12 @@ class Companion:
     def _read(self) -> None:
         assert self._process.stdout is not None
         for line in self._process.stdout:
-            if line.startswith(b"{"):
-                self.status = json.loads(line)
-            else:
-                with self.log.open("ab") as log:
-                    log.write(line)
+            with contextlib.suppress(ValueError):  # a user's own step may print anything
+                if line.startswith(b"{"):
+                    self.status = json.loads(line)
+                    continue
+            with self.log.open("ab") as log:
+                log.write(line)
 
     def succeeded(self, path: str) -> int:
         """Return a path's successful operations so far; PlatformError if the process has died."""

@@ -30,6 +30,7 @@ class Redis(Server):
     )
     question = Commands((("ROLE",),))
     leading = "master"
+    working = ("master", "replica")
     has_sets = True
     intervals: ClassVar = {"persistent": 10, "fresh": 25, "read": 50}
 

@@ -29,9 +29,7 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     """
     parts = PATTERN.fullmatch(selector)
     if parts is None:
-        raise SelectorError(
-            f"{selector!r} is not a selector; write component/role, like vault/leader or redis/master@2"
-        )
+        raise SelectorError(mistake(selector))
     component = components.of(target, parts["component"])
     candidates = _of_set(selector, component, parts["set"])
     if parts["role"] in ("*", "any"):
@@ -46,6 +44,17 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     if parts["role"] in components.LEADING:
         _one_a_set(selector, found)
     return found if parts["role"] == "*" else _draw(found, int(parts["count"] or 1), selector, seed)
+
+
+def mistake(selector: str) -> str:
+    """Return why a selector matches nothing on any platform; empty if it may match."""
+    if not (parts := PATTERN.fullmatch(selector)):
+        return f"{selector!r} is not a selector; write component/role, like vault/leader or redis/master@2"
+    if not (kind := components.ALL.get(parts["component"])):
+        return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.ALL)}"
+    roles = (*kind.working, "any", "*")
+    known = parts["role"] in (*roles, "sealed", "waiting")
+    return "" if known else f"{selector}: no role {parts['role']!r}; there are {', '.join(roles)}"
 
 
 def _of_set(selector: str, component: components.Component, number: str | None) -> list[Instance]:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cache
 from importlib.util import find_spec
 from pathlib import Path
+from string import Template
 from typing import Any
 
 from chaoslib import substitute
@@ -20,10 +21,11 @@ from chaosblink import components, text_files
 from chaosblink.clients.spec import usable_paths
 from chaosblink.environment import EXPERIMENTS, ROOT
 from chaosblink.faults import BY_CLUSTER, NAMES, OF_NODES, refusal
+from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
 from chaosblink.judgement import promises
-from chaosblink.platforms import PlatformError, Target
-from chaosblink.runs.given import OURS, by_environment
+from chaosblink.platforms import PlatformError, Target, selectors
+from chaosblink.runs.given import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
 from chaosblink.text_files import did_you_mean
@@ -81,10 +83,12 @@ class Experiment:
 
     def write(self, file: Path) -> Path:
         """Write it for one run of the Chaos Toolkit, with this product's control and rollbacks that always run."""
-        told = dict(self.content)
+        told = as_callers(self.content) if for_commands() else dict(self.content)
         if CONTROL not in [control.get("provider") for control in told.get("controls", ())]:
             ours = {"name": "keep off a platform that is not ready", "provider": CONTROL}
             told = {"steady-state-hypothesis": ANY_STATE, **told, "controls": [ours, *told.get("controls", ())]}
+        # Ours comes first, because it gives the others their secrets.
+        told["controls"] = sorted(told["controls"], key=lambda control: control.get("provider") != CONTROL)
         if "rollbacks" in told:
             told["runtime"] = {**told.get("runtime", {}), "rollbacks": {"strategy": "always"}}
         file.write_text(json.dumps(told, indent=1, default=str), encoding="utf-8")
@@ -105,20 +109,21 @@ class Experiment:
 
 
 @cache
-def read(file: Path) -> Experiment:
+def read(file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = ()) -> Experiment:
     """Return the experiment of a file; where it cannot be used, `broken` names the file and what is wrong."""
     try:
         content = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file)
-        return _described(file, content)
+        content = {key: value for key, value in content.items() if value is not None}
+        return _described(file, with_variables(content, variables, var_files))
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
-        why = f"{file} is no experiment ({error}): `chaos validate {file}` tells more"
+        wrong = f"{error} is missing" if isinstance(error, KeyError) else error
+        why = f"{file} is no experiment ({wrong}): `chaos validate {file}` tells more"
         return Experiment(file.stem, file, {}, broken=why)
 
 
 def _described(file: Path, content: dict[str, Any]) -> Experiment:
-    content = {key: value for key, value in content.items() if value is not None}
     tags = tuple(map(str, content.get("tags", ())))
     providers = [step["provider"] for step in _method(file, content) if step["type"] == "action"]
     ours = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
@@ -127,9 +132,14 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         alone = f"to run it without load and verdicts: `chaos run {file}`"
         raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
     content = by_environment(content, file)
-    settings = {name: entry for name, entry in content.get("configuration", {}).items() if OURS not in str(entry)}
+    entries = content.get("configuration", {})
+    later = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
+    settings = {name: entry for name, entry in entries.items() if name not in later}
     victims = [each["arguments"]["victim"] for each in ours if "victim" in each.get("arguments", ())]
     victims = substitute(victims, load_configuration(settings), None)
+    for victim in victims:
+        if why := _misnamed(victim, later):
+            raise PlatformError(f"{file}: {why}")
     named = [*tags, *(victim.partition("/")[0] for victim in victims)]
     component = next((name for name in named if name in components.ALL), "")
     if not component:
@@ -155,6 +165,14 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         also_used=also_used,
         storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
     )
+
+
+def _misnamed(victim: str, later: set[str]) -> str:
+    """Return why a victim can never be found; `later` are the settings that have no value before a round."""
+    if not (open_names := Template(victim).get_identifiers()):
+        return selectors.mistake(victim.partition(WITHOUT)[0]) if victim not in ("", selectors.CONTROL_PLANE) else ""
+    unset = [name for name in open_names if name not in later]
+    return f"{victim} needs a value: add it to `configuration`, or use --var {unset[0]}=..." if unset else ""
 
 
 def _method(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
@@ -194,7 +212,7 @@ def every(complain: Callable[[str], None]) -> list[Experiment]:
     return found
 
 
-def find(said: str) -> Experiment:
+def find(said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = ()) -> Experiment:
     """Return the experiment with this name or file; PlatformError if it cannot be run."""
     files, path = known(), Path(said)
     places = [files.get(said, path), ROOT / path, EXPERIMENTS / path]
@@ -204,7 +222,7 @@ def find(said: str) -> Experiment:
         if "://" in said:
             hint = ": download it and name the file"
         raise PlatformError(f"no experiment {said!r}{hint}")
-    found = read(file)
+    found = read(file, variables, var_files)
     if found.broken:
         raise PlatformError(found.broken)
     try:
@@ -219,6 +237,8 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
 
     A broken one that has promises is included, because a promise that cannot be tested is not kept.
     """
+    if (options.variables or options.var_files) and not options.experiments:
+        raise PlatformError("--var and --var-file set values of an experiment's file: name the file")
     if options.storm is not None:
         if options.experiments or options.everything:
             raise PlatformError("--storm draws its own faults: leave out --all and the names of experiments")
@@ -232,7 +252,8 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
         ]
     if options.everything:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
-    found = {each.file: each for each in map(find, options.experiments)}
+    asked = (find(said, options.variables, options.var_files) for said in options.experiments)
+    found = {each.file: each for each in asked}
     names = [each.name for each in found.values()]
     if twice := {name for name in names if names.count(name) > 1}:
         raise PlatformError(f"two files are called {twice.pop()}: rename one, because results are stored by name")

@@ -1,16 +1,20 @@
-"""Give the Chaos Toolkit an experiment's secrets by environment, so that no file of the run's folder holds them."""
+"""Gives an experiment the caller's variables and secrets by environment, so that no file of a run holds them."""
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
+import shlex
 from pathlib import Path
 from typing import Any
 
+from chaoslib import convert_vars
 from chaoslib.configuration import load_configuration
 from chaoslib.secret import load_secrets
 
-from chaosblink.controls import SECRETS
+from chaosblink import text_files
+from chaosblink.controls import GIVEN, SECRETS
 from chaosblink.environment import CALLERS, as_called
 from chaosblink.text_files import FileError
 
@@ -20,6 +24,78 @@ SECRET = re.compile(r"authorization|cookie|credential|passw|secret|token|api.?ke
 """Names of arguments, headers and configuration whose values are secrets."""
 REFERENCE = re.compile(r"\$[{\w]")
 """What the toolkit replaces in a text with configuration or a secret."""
+INSIDE = re.compile(
+    r"""(://[^/\s:@]*:(?=[^/\s]*@) | \b(?:Bearer|Basic)[ ] | --(?:password|token)[ ]
+    | (?:passw(?:or)?d|secret|token|api.?key)(?:=|:[ ]))
+    ((?!Bearer[ ]|Basic[ ])[^\s'"&$@;\\]+)""",
+    re.IGNORECASE | re.VERBOSE,
+)
+"""A secret within a URL or a command line (group 2), after the text that gives it away (group 1)."""
+DROPPED = "EXPERIMENT_CALLERS"
+"""Environment: shell commands that export the caller's variables which this process has dropped."""
+_numbers = itertools.count(1)
+
+
+def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple[str, ...]) -> dict[str, Any]:
+    """Return the experiment with the values of `--var-file` and `--var`, as `chaos run` takes them; later ones win."""
+    configuration, secrets = dict(content.get("configuration", {})), dict(content.get("secrets", {}))
+    for file in map(Path, files):
+        found = _var_file(file)
+        configuration |= found.get("configuration", {})
+        secrets |= found.get("secrets", {})
+    for pair in pairs:
+        name, equals, _ = pair.partition("=")
+        if equals and (SECRET.search(name) or INSIDE.search(pair)):
+            raise FileError(f"--var {name}: the process list and the report would show a secret; use --var-file")
+        try:
+            configuration |= convert_vars([pair])
+        except ValueError:
+            raise FileError(f"--var {name}: write it as NAME=TEXT, or as NAME:int=5") from None
+    return content | {name: block for name, block in (("configuration", configuration), ("secrets", secrets)) if block}
+
+
+def _var_file(file: Path) -> dict[str, Any]:
+    """Return the blocks of a YAML or JSON file; the lines of any other file count as the caller's environment."""
+    if file.suffix in (".yaml", ".yml", ".json"):
+        found = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file) or {}
+        blocks = isinstance(found, dict) and set(found) <= {"configuration", "secrets"}
+        if not blocks or not all(isinstance(block, dict) for block in found.values()):
+            raise FileError(f"{file}: write it as `configuration: {{NAME: VALUE}}`, and `secrets` likewise")
+        return dict(found)
+    for number, line in enumerate(map(str.strip, text_files.read_text(file).splitlines()), 1):
+        if line and not line.startswith("#"):
+            name, equals, value = line.partition("=")
+            if not (equals and name.isidentifier()):
+                raise FileError(f"{file}, line {number}: write it as NAME=VALUE")
+            CALLERS[name] = value
+    return {}
+
+
+def for_commands() -> dict[str, str]:
+    """Return the variables with which `as_callers` works; empty if this process has all of the caller's.
+
+    Without `PGHOST` or `VAULT_ADDR`, a user's `psql` or `vault` would silently talk to another server.
+    """
+    own = {name: value for name, value in CALLERS.items() if re.fullmatch(rf"(?a)(?!{OURS}|PATH$|\d)\w+", name)}
+    dropped = {name: value for name, value in own.items() if os.environ.get(name) != value}
+    exports = "".join(f"export {name}={shlex.quote(value)};" for name, value in dropped.items())
+    hidden = {f"{SECRETS}{name}": value for name, value in dropped.items() if SECRET.search(name)}
+    return {DROPPED: exports, **hidden} if dropped else {}
+
+
+def as_callers(node: Any) -> Any:
+    """Return an experiment whose commands (`type: process`) start in a shell that restores the caller's variables."""
+    if isinstance(node, list):
+        return [as_callers(each) for each in node]
+    if not isinstance(node, dict):
+        return node
+    if node.get("type") != "process" or "path" not in node:
+        return {name: value if name == "arguments" else as_callers(value) for name, value in node.items()}
+    start, arguments = f'eval "${DROPPED}"; ', node.get("arguments") or []
+    if isinstance(arguments, str):
+        return node | {"path": "sh", "arguments": ["-c", f"{start}{shlex.quote(node['path'])} {arguments}"]}
+    words = [word for pair in arguments.items() for word in pair] if isinstance(arguments, dict) else arguments
+    return node | {"path": "sh", "arguments": ["-c", f'{start}exec "$@"', "sh", node["path"], *words]}
 
 
 def by_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
@@ -30,11 +106,11 @@ def by_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
     """
     given = _Given(file)
     told = {**content, "configuration": given.configuration(content.get("configuration", {}))}
-    for part in {"steady-state-hypothesis", "method", "rollbacks"} & set(content):
+    for part in {"steady-state-hypothesis", "method", "rollbacks", "controls"} & set(content):
         told[part] = given.activities(content[part])
     told["secrets"] = given.secrets(content.get("secrets", {}), told["configuration"])
     if given.literals:
-        told["secrets"]["given by chaosblink"] = given.literals
+        told["secrets"][GIVEN] = given.literals
     return {key: value for key, value in told.items() if value or key in content}
 
 
@@ -42,18 +118,18 @@ class _Given:
     """The values for one experiment's file."""
 
     def __init__(self, file: Path) -> None:
-        self._file, self._number = file, 0
+        self._file = file
         self.literals: dict[str, Any] = {}
         """Secrets from the arguments and headers of activities, as a group of `secrets`."""
 
     def configuration(self, entries: dict[str, Any]) -> dict[str, Any]:
         """Return a `configuration` block."""
-        return {
-            name: self._put(value, secret=True)
-            if isinstance(value, str) and SECRET.search(name)
-            else self.activities(self._read(value, secret=bool(SECRET.search(name))))
-            for name, value in entries.items()
-        }
+        return {name: self._setting(value, bool(SECRET.search(name))) for name, value in entries.items()}
+
+    def _setting(self, value: Any, secret: bool) -> Any:
+        if isinstance(value, str):
+            return self._put(value, secret) if secret or INSIDE.search(value) else value
+        return self.activities(self._read(value, secret))
 
     def secrets(self, entry: Any, configuration: dict[str, Any]) -> Any:
         """Return a `secrets` block, or an entry of one; `configuration` says where the caller's Vault is."""
@@ -65,15 +141,23 @@ class _Given:
         return self._put(str(entry), secret=True) if is_literal else self._read(entry, secret=True)
 
     def activities(self, node: Any, inside: bool = False) -> Any:
-        """Return activities that refer to the secrets among their arguments and headers."""
+        """Return activities that refer to the secrets among their arguments, headers and URLs."""
+        if isinstance(node, str) and inside:
+            return INSIDE.sub(lambda found: found[1] + self._refer(found[2]), node)
         if isinstance(node, list):
-            return [self.activities(each, inside) for each in node]
+            after_option = [False, *(bool(re.fullmatch("--(password|token)", str(each))) for each in node)]
+            return [
+                self._refer(each)
+                if inside and secret and isinstance(each, str) and not REFERENCE.search(each)
+                else self.activities(each, inside)
+                for each, secret in zip(node, after_option, strict=False)
+            ]
         if not isinstance(node, dict):
             return node
         return {
             name: self._refer(value)
             if inside and isinstance(value, str) and SECRET.search(str(name)) and not REFERENCE.search(value)
-            else self.activities(value, inside or name in ("arguments", "headers"))
+            else self.activities(value, inside or name in ("arguments", "headers", "url"))
             for name, value in node.items()
         }
 
@@ -95,7 +179,7 @@ class _Given:
         """Return an entry whose variable exists even though this process drops the original."""
         if not isinstance(entry, dict) or entry.get("type") != "env" or str(entry["key"]).startswith(OURS):
             return entry
-        value = os.environ.get(entry["key"], CALLERS.get(entry["key"]))
+        value = CALLERS.get(entry["key"], os.environ.get(entry["key"]))
         if value is not None:
             return entry | self._put(value, secret)
         if "default" in entry:
@@ -103,7 +187,8 @@ class _Given:
         raise FileError(f"{self._file} reads {entry['key']}, which is not set: export {entry['key']}=...")
 
     def _put(self, value: str, secret: bool) -> dict[str, str]:
-        self._number += 1
-        key = f"{SECRETS if secret else 'EXPERIMENT_VALUE_'}{self._file.stem}_{self._number}"
+        for found in () if secret else INSIDE.finditer(value):
+            self._put(found[2], secret=True)
+        key = f"{SECRETS if secret else 'EXPERIMENT_VALUE_'}{next(_numbers)}"
         os.environ[key] = value
         return {"type": "env", "key": key}

@@ -30,6 +30,8 @@ class Options:
     )
     strict: bool = _option(False, "--strict", "Also fail if the machine was too busy or too slow to time a promise.")
     storm: int | None = _option(None, "--storm", "Inject random faults, two at a time, for 30 to 1800 seconds.")
+    variables: tuple[str, ...] = _option((), "--var", "Set a value of your experiment's configuration (repeatable).")
+    var_files: tuple[str, ...] = _option((), "--var-file", "The same from a YAML, JSON or .env file (repeatable).")
 
     def settled(self) -> Options:
         """Return the same options with a seed."""

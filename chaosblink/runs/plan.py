@@ -66,6 +66,7 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
     first_set = random.Random(f"{seed}/{name}").randrange(REDIS_SETS)
     chance = random.Random(f"{seed}/{name}/{number}")
     again = Options((experiment.argument,), seed=seed, only_round=number, weakened=options.weakened)
+    again = replace(again, variables=options.variables, var_files=options.var_files)
     if options.storm:
         again = replace(again, experiments=(), storm=options.storm)
     return PlannedRound(

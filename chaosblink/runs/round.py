@@ -29,6 +29,7 @@ from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.runs import specs, storm_plan
 from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.given import for_commands
 from chaosblink.runs.monitored import monitored
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.streams import FEW, NEEDED, Streams
@@ -172,6 +173,7 @@ class RoundUnderWay:
         Its control delays the method until the go file exists. The verdicts deal with a deviation.
         """
         environment = {
+            **for_commands(),
             GO: str(self._go),
             "CHAOSBLINK_PLATFORM": self._target.name,
             "CHAOSBLINK_ROUND": str(self._folder),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import threading
 from collections.abc import Iterator
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
@@ -13,12 +14,14 @@ import pytest
 from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
+from chaoslib.provider.process import run_process_activity
 from chaoslib.secret import load_secrets
 
 from chaosblink import environment
 from chaosblink.platforms import PlatformError
-from chaosblink.runs import experiment
+from chaosblink.runs import experiment, given, plan
 from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.options import Options
 
 SECRET = "correct-horse-battery"
 
@@ -27,7 +30,11 @@ def _python(module: str, func: str, **arguments: Any) -> dict[str, Any]:
     return {"type": "python", "module": module, "func": func, "arguments": arguments}
 
 
-KILL = {"type": "action", "name": "kill", "provider": _python("chaosblink.actions", "kill", victim="vault/leader")}
+def _kill(victim: str) -> dict[str, Any]:
+    return {"type": "action", "name": "kill", "provider": _python("chaosblink.actions", "kill", victim=victim)}
+
+
+KILL = _kill("vault/leader")
 LOOK = {"type": "probe", "name": "look", "provider": _python("os.path", "exists", path="/")}
 WEB = {"type": "http", "url": "http://127.0.0.1:1/", "headers": {"Authorization": f"Bearer {SECRET}"}}
 
@@ -106,6 +113,11 @@ def test_every_kind_of_tolerance_is_accepted(tolerance: Any, tmp_path: Path) -> 
         ({"method": [KILL | {"provider": WEB}]}, "no action whose fault can be proven"),
         ({"method": [KILL | {"provider": _python("chaosk8s.pod.actions", "terminate_pods")}]}, "no action whose fault"),
         ({"method": [KILL | {"provider": _python("chaosaws.ec2.actions", "stop_instance")}]}, "no action whose fault"),
+        ({"method": [_kill("vault/leeder")]}, "no role 'leeder'; there are leader, standby"),
+        ({"method": [_kill("postgres/primary")]}, "no component 'postgres'"),
+        ({"method": [_kill("vault-0")]}, "'vault-0' is not a selector"),
+        ({"method": [_kill("${who}")]}, "--var who="),
+        ({"title": None}, "'title' is missing"),
         ({"method": []}, "no action whose fault"),
         ({"method": [KILL, {"ref": "nothing"}]}, "`ref: nothing` names no step"),
         ({"rollbacks": [{"ref": "nothing"}]}, "`ref: nothing` names no step"),
@@ -141,6 +153,77 @@ def test_the_victim_may_come_from_the_configuration(tmp_path: Path) -> None:
     kill = KILL | {"provider": _python("chaosblink.actions", "kill", victim="${who}")}
     mine = _found(tmp_path, tags=[], method=[kill], configuration={"who": "redis/master@2"})
     assert (mine.component, mine.redis_set) == ("redis", 2)
+
+
+def test_the_victim_may_come_from_a_probe(tmp_path: Path) -> None:
+    assert _found(tmp_path, method=[_kill("${who}")], configuration={"who": LOOK}).component == "vault"
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("vars.yaml", "configuration: {who: redis/master@2}"),
+        ("vars.json", '{"configuration": {"who": "redis/master@2"}}'),
+        (".env", "# staging\nWHO=redis/master@2\n"),
+    ],
+)
+def test_variables_come_from_files_and_options(
+    name: str, text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(environment.CALLERS, "WHO", "vault/leader")
+    (tmp_path / name).write_text(text)
+    mine = _found(tmp_path, tags=[], method=[_kill("${who}")], configuration={"who": {"type": "env", "key": "WHO"}})
+    options = Options((str(mine.file),), seed=1, var_files=(str(tmp_path / name),))
+    assert experiment.chosen(options, print)[0].component == "redis"
+    options = replace(options, variables=("who=edge/any",))
+    [chosen] = experiment.chosen(options, print)
+    assert chosen.component == "edge"
+    assert f"--var who=edge/any --var-file {tmp_path / name}" in plan.make([chosen], options)[0].command
+
+
+@pytest.mark.parametrize(
+    ("variables", "text", "why"),
+    [
+        (("who",), "", "--var who: write it as NAME=TEXT"),
+        ((f"token={SECRET}",), "", "--var token: .* use --var-file$"),
+        ((), "who: vault/leader", "write it as `configuration:"),
+    ],
+)
+def test_bad_variables_are_refused(variables: tuple[str, ...], text: str, why: str, tmp_path: Path) -> None:
+    (tmp_path / "vars.yaml").write_text(text)
+    with pytest.raises(PlatformError, match=why):
+        experiment.find(str(_found(tmp_path).file), variables, (str(tmp_path / "vars.yaml"),))
+
+
+@pytest.mark.parametrize("arguments", ["$PGHOST", ["-c", "echo $PGHOST"], {"-c": "echo $PGHOST"}], ids=str)
+def test_a_command_sees_the_callers_variables(arguments: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(environment.CALLERS, "PGHOST", "it's mine")
+    provider = {"type": "process", "path": "echo" if isinstance(arguments, str) else "sh", "arguments": arguments}
+    mine = _found(tmp_path, method=[KILL, LOOK | {"provider": provider}])
+    text = mine.write(tmp_path / "told.json").read_text()
+    assert "it's mine" not in text
+    for name, value in given.for_commands().items():
+        monkeypatch.setenv(name, value)
+    assert run_process_activity(json.loads(text)["method"][1], {"any": 1}, {})["stdout"] == "it's mine\n"
+
+
+@pytest.mark.parametrize(
+    "provider",
+    [
+        {"type": "http", "url": f"http://jane:{SECRET}@127.0.0.1:1/"},
+        {"type": "http", "url": f"http://127.0.0.1:1/?access_token={SECRET}&page=2"},
+        {"type": "process", "path": "echo", "arguments": f"-H 'Authorization: Bearer {SECRET}'"},
+        {"type": "process", "path": "echo", "arguments": ["-H", f"X-Vault-Token: {SECRET}"]},
+        {"type": "process", "path": "echo", "arguments": ["--password", SECRET, f"--token={SECRET}"]},
+        _python("os.path", "exists", path=f"host=db password={SECRET}"),
+    ],
+)
+def test_a_secret_within_a_text_stays_out_of_the_run_folder(provider: dict[str, Any], tmp_path: Path) -> None:
+    address = {"database": f"postgresql://jane:{SECRET}@db/shop"}
+    told = _found(tmp_path, method=[KILL, LOOK | {"provider": provider}], configuration=address).content
+    assert SECRET not in json.dumps(told)
+    assert load_configuration(told["configuration"]) == address
+    assert substitute(told["method"][1]["provider"], {}, load_secrets(told["secrets"])) == provider
 
 
 def test_the_callers_environment_is_found_although_our_libraries_must_not_see_it(

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from chaosblink.clients.companion import Companion
 from chaosblink.runs import experiment, round
 
 SECRET = "correct-horse-battery"
@@ -21,6 +22,8 @@ PLUGIN = """
 from pathlib import Path
 def notify(*_: object) -> None:
     Path(__file__).with_name("told").touch()
+def configure_control(token: str) -> None:
+    Path(__file__).with_name("configured").write_text(token)
 """
 
 
@@ -34,7 +37,9 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
     (tmp_path / ".chaostoolkit").mkdir()
     (tmp_path / ".chaostoolkit/settings.yaml").write_text(NOTIFY)
     kill = {"type": "python", "module": "chaosblink.actions", "func": "kill", "arguments": {"victim": "vault/leader"}}
+    theirs = {"type": "python", "module": "told_the_team", "arguments": {"token": f"{SECRET}-too"}}
     content = {
+        "controls": [{"name": "theirs", "provider": theirs}, {"name": "ours", "provider": experiment.CONTROL}],
         "title": "Mine",
         "description": "N/A",
         "secrets": {"portal": {"token": SECRET}},
@@ -63,3 +68,10 @@ def test_no_notification_is_sent_and_no_file_holds_a_secret(tmp_path: Path, monk
     written = {path.name: path.read_text() for path in folder.iterdir()} | {"its output": done.stdout + done.stderr}
     assert [name for name, text in written.items() if SECRET in text] == []
     assert not (tmp_path / "told").exists()
+    assert (tmp_path / "configured").read_text() == f"{SECRET}-too"
+
+
+def test_whatever_a_step_prints_reaches_the_log(tmp_path: Path) -> None:
+    with Companion("step", ["printf", "{'a': 1}\\nnext\\n"], tmp_path / "log") as step:
+        step.wait(30)
+    assert (tmp_path / "log").read_text() == "{'a': 1}\nnext\n"
