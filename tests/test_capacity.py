@@ -8,10 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms import capacity
+from chaosblink.platforms import PlatformError, capacity
 from chaosblink.platforms.capacity import PARTS, Machine
 from chaosblink.platforms.kubernetes import release
 from chaosblink.platforms.local.layout import load_values
+from chaosblink.runs import platform_life
 
 GIB = 2**30
 
@@ -108,3 +109,20 @@ def test_the_tightest_nested_limit_counts_and_unlimited_groups_are_ignored(tmp_p
     assert found.processes == 400
     assert found.memory_gib > 1
     assert machine(tmp_path / "none", "0::/\n", {"cpu.max": "max 100000\n"}).processes == math.inf
+
+
+@pytest.mark.parametrize(
+    ("machine", "why"),
+    [
+        (Machine(2, 1), "needs 1.25 GiB of memory, and 1.00 are allowed here: .*--memory"),
+        (Machine(2, 8, processes=300), r"needs 800 processes .* 300 more .*ulimit -u\)$"),
+        (Machine(2, 8, processes=512), "or use --set monitoring.enabled=false,"),
+    ],
+)
+def test_up_refuses_limits_that_would_kill_its_servers(
+    machine: Machine, why: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(capacity, "here", lambda: machine)
+    monkeypatch.setattr(platform_life.local, "up", lambda *_: pytest.fail("it was brought up"))
+    with pytest.raises(PlatformError, match=why):
+        platform_life.bring_up("small", (), "auto", print)

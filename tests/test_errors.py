@@ -105,6 +105,9 @@ def test_without_any_writable_folder_the_details_follow_the_line(monkeypatch: py
         (OSError(errno.EROFS, "Read-only", "/a"), "/a cannot be written: Read-only; choose another folder"),
         (OSError(errno.ENOSPC, "Full", "/a"), "/a cannot be written: Full; make room there"),
         (FileNotFoundError(errno.ENOENT, "None", "nft"), "there is no program nft: `chaosblink doctor` says"),
+        (OSError(errno.EMFILE, "Many"), "OSError: [Errno 24] Many: raise the limit for open files"),
+        (RuntimeError("can't start new thread"), "RuntimeError: can't start new thread: raise the limit for processes"),
+        (MemoryError(), "MemoryError: raise the limit for memory"),
         (OSError(errno.EADDRINUSE, "Taken: port 9"), "Taken: port 9: stop the program that listens there"),
     ],
 )

@@ -35,8 +35,6 @@ MEMORY_GIB = {LOCAL: capacity.CORE["local"].memory_gib, KIND: capacity.CORE["kin
 DISK_GIB = {LOCAL: 1.0, KIND: 10.0}
 FILES = 4096
 """supervisord's `minfds` (platform/local/supervisord.conf.j2)."""
-PROCESSES = 800
-"""Processes and threads of a local platform with all its parts and of a run on it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,8 +111,8 @@ def _machine() -> list[Check]:
         ],
         *[_room(purpose, target, machine) for purpose, target in ((LOCAL, "local"), (KIND, "kind"))],
         Check(
-            f"{PROCESSES} processes",
-            machine.processes >= PROCESSES,
+            f"{capacity.PROCESSES} processes",
+            machine.processes >= capacity.PROCESSES,
             "no limit" if math.isinf(machine.processes) else f"{machine.processes:.0f} more are allowed",
             (LOCAL,),
             "a container: --pids-limit; a user: ulimit -u",

@@ -98,6 +98,8 @@ def foreseen(error: BaseException) -> str:
         return f"{error}; `chaosblink status` says what is missing"
     if SILENT & {kind.__name__ for kind in type(error).__mro__}:
         return f"a server does not answer ({_said(error)}): `chaosblink status` says which"
+    if limit := _limit(error):
+        return f"{_said(error)}: raise the limit for {limit}; `chaosblink doctor` shows it"
     if not isinstance(error, OSError):
         return ""
     if error.errno == errno.EADDRINUSE:
@@ -107,6 +109,19 @@ def foreseen(error: BaseException) -> str:
     if error.errno in FULL:  # this error names no file
         return str(unwritten(error.filename or _full(), error))
     return str(unwritten(error.filename, error)) if error.filename and error.errno in REMEDIES else ""
+
+
+def _limit(error: BaseException) -> str:
+    """Return what has run out, if the error says so."""
+    number = getattr(error, "errno", None)
+    not_forked = number == errno.EAGAIN and any(
+        frame.name in ("_execute_child", "spawnv_passfds") for frame in traceback.extract_tb(error.__traceback__)
+    )
+    if not_forked or (isinstance(error, RuntimeError) and "can't start new thread" in str(error)):
+        return "processes (a container: --pids-limit; a user: ulimit -u)"
+    if isinstance(error, MemoryError) or number == errno.ENOMEM:
+        return "memory (a container: --memory; a user: ulimit -v)"
+    return "open files (ulimit -n)" if number == errno.EMFILE else ""
 
 
 def _said(error: BaseException) -> str:

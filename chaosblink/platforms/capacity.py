@@ -43,6 +43,8 @@ PARTS = {
     "storage": Size(0.1, 0.2),
 }
 """Parts that `--set PART.enabled=false` leaves out. If not all fit, the first ones are deployed."""
+PROCESSES, PROCESSES_OF_CORE = 800, 400
+"""Processes and threads of a local platform and a run on it: with all optional parts, and with none."""
 
 
 def whole(target: str) -> Size:
@@ -61,6 +63,23 @@ def fitting(target: str, machine: Machine) -> dict[str, Any]:
             cores, memory = cores - size.cores, memory - size.memory_gib
         values[part] = {"enabled": fits}
     return values
+
+
+def too_small(machine: Machine, values: dict[str, Any]) -> str:
+    """Return which limit would kill a local platform's servers at random, and the next step; empty if none would."""
+    if machine.memory_gib < (least := CORE["local"].memory_gib):
+        return (
+            f"a local platform needs {least:g} GiB of memory, and {machine.memory_gib:.2f} are allowed here: "
+            "raise the limit (a container: --memory)"
+        )
+    parts = [f"{part}.enabled=false" for part in PARTS if values[part]["enabled"]]
+    if machine.processes >= (needed := PROCESSES if parts else PROCESSES_OF_CORE):
+        return ""
+    fewer = f", or use --set {','.join(parts)}" if machine.processes >= PROCESSES_OF_CORE else ""
+    return (
+        f"this platform needs {needed} processes and threads, and {machine.processes:.0f} more are allowed here: "
+        f"raise the limit (a container: --pids-limit; a user: ulimit -u){fewer}"
+    )
 
 
 def said(target: str, machine: Machine, values: dict[str, Any]) -> str:

@@ -15,11 +15,12 @@ from rich.console import Console
 from rich.table import Table
 
 from chaosblink import components
-from chaosblink.platforms import Instance, PlatformError, Target, capacity, open_target
+from chaosblink.platforms import Instance, PlatformError, Target, capacity, chart_values, open_target
 from chaosblink.platforms.holding import refuse_while_held
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.local import bring_up as local
-from chaosblink.platforms.local.layout import load_values
+from chaosblink.platforms.local.layout import Layout, load_values
+from chaosblink.platforms.local.network import host as host_address
 from chaosblink.platforms.local.target import LocalTarget, state_of
 from chaosblink.runs import run_folder
 from chaosblink.waiting import Timeout, until
@@ -33,6 +34,8 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     began = time.monotonic()
     machine = capacity.here()
     values = load_values((json.dumps(capacity.fitting("local", machine)), *overrides))
+    if why := capacity.too_small(machine, values):
+        raise PlatformError(why)
     progress(capacity.said("local", machine, values))
     target = local.up(name, values, network, progress)
     try:
@@ -45,7 +48,17 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     progress(f"platform {name} is up and redundant after {time.monotonic() - began:.1f} s")
     for each in target.instances("prometheus")[:1]:
         progress(f"metrics and alerts: http://{each.address}:{each.port}")
+        if warning := unreachable_webhook(target.layout):
+            progress(warning)
     return target
+
+
+def unreachable_webhook(layout: Layout) -> str:
+    """Return a warning if the user's webhook is outside the platform's network, which has no route and no DNS."""
+    host = chart_values.webhook_host(layout.values)
+    if not host or not layout.namespaces or host.startswith(f"{layout.prefix}."):
+        return ""
+    return f"ALERT_WEBHOOK: the Alertmanager reaches only this machine, at {host_address(layout)}, and not {host}"
 
 
 @contextlib.contextmanager

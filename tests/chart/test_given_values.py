@@ -10,6 +10,7 @@ from chaosblink.platforms import PlatformError
 from chaosblink.platforms.chart_values import complete, defaults, given, means_itself, webhook_host
 from chaosblink.platforms.kubernetes.release import values as for_cluster
 from chaosblink.platforms.local.layout import Layout, environment, load_values
+from chaosblink.runs.platform_life import unreachable_webhook
 
 
 def refused(*sets):
@@ -48,6 +49,13 @@ def test_local_alert_addresses_are_distinguished_from_remote_ones(host):
     assert not means_itself("198.18.0.254")
     assert not means_itself("alerts.test")
     assert not means_itself(webhook_host(load_values()))
+
+
+@pytest.mark.parametrize(("host", "reached"), [("198.18.1.254", True), ("198.18.0.254", False), ("alerts.test", False)])
+def test_up_warns_of_an_alert_address_outside_the_platforms_network(host, reached):
+    values = load_values((f"servers.alertmanager.env.ALERT_WEBHOOK=http://{host}:8000/",))
+    assert ("at 198.18.1.254" not in unreachable_webhook(Layout("x", values, "198.18.1", namespaces=True))) == reached
+    assert not unreachable_webhook(Layout("x", values, "127.18.1", namespaces=False))
 
 
 def test_later_files_win_over_earlier_ones_and_set_over_all(tmp_path):
