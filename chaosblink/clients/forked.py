@@ -11,7 +11,8 @@ import runpy
 import signal
 import subprocess
 import sys
-from multiprocessing import get_context
+import tempfile
+from multiprocessing import forkserver, get_context
 from multiprocessing.connection import Connection
 from typing import IO
 
@@ -20,6 +21,21 @@ LIBRARIES = ["chaosblink.cli", "chaostoolkit.cli", "aiohttp", "httpx", "hvac", "
 _PR_SET_PDEATHSIG = 1
 _context = get_context("forkserver")
 _context.set_forkserver_preload(LIBRARIES)
+LONGEST_TMPDIR = 107 - len("/pymp-12345678/listener-12345678")
+"""Bytes: the kernel limits the path of the fork server's socket."""
+
+
+def _ensure_server() -> None:
+    """Start the fork server, even if TMPDIR is long or the current folder has a file such as `secrets.py`."""
+    usual, added = tempfile.gettempdir(), "PYTHONSAFEPATH" not in os.environ
+    tempfile.tempdir = usual if len(os.fsencode(usual)) <= LONGEST_TMPDIR else "/tmp"
+    os.environ.setdefault("PYTHONSAFEPATH", "1")
+    try:
+        forkserver.ensure_running()
+    finally:
+        tempfile.tempdir = usual
+        if added:
+            del os.environ["PYTHONSAFEPATH"]
 
 
 class Forked:
@@ -27,6 +43,7 @@ class Forked:
 
     def __init__(self, module: str, arguments: list[str], errors: IO[bytes], env: dict[str, str]) -> None:
         """Standard error goes to `errors`."""
+        _ensure_server()
         theirs_in, stdin = _context.Pipe(duplex=False)
         stdout, theirs_out = _context.Pipe(duplex=False)
         streams = theirs_in, theirs_out, Connection(os.dup(errors.fileno()), readable=False)

@@ -21,7 +21,7 @@ from chaosblink.platforms import TARGET, PlatformError, open_target
 from chaosblink.platforms.interface import Platform
 from chaosblink.waiting import Timeout, until
 
-PROGRAM: tuple[str, ...] = (sys.executable, "-m", "chaosblink.injection.guardian")
+PROGRAM: tuple[str, ...] = (sys.executable, "-P", "-m", "chaosblink.injection.guardian")
 ARMED = b"armed\n"
 ARMED_S = 30.0
 AGAIN_S = 5.0

@@ -66,3 +66,14 @@ if __name__ == "__main__":
     ended = subprocess.run([sys.executable, tmp_path / "run.py"], capture_output=True, text=True, check=False)
     assert ended.returncode == -signal.SIGKILL, ended.stderr
     until(lambda: not os.path.exists(f"/proc/{ended.stdout}/exe"), 10, "the kernel ends it", every=0.05)  # noqa: PTH110
+
+
+def test_neither_a_long_tmpdir_nor_the_files_of_the_current_folder_matter(tmp_path: Path) -> None:
+    (long := tmp_path / ("x" * 100)).mkdir()
+    (tmp_path / "secrets.py").write_text("raise SystemExit('a file of the user')")
+    code = (
+        "import sys; from chaosblink.clients import forked; forked._context.set_forkserver_preload(['secrets']);"
+        "print(forked.Forked('platform', [], sys.stderr.buffer, {}).stdout.read())"
+    )
+    variables = {**os.environ, "TMPDIR": str(long)}
+    assert b"Linux" in subprocess.check_output([sys.executable, "-P", "-c", code], cwd=tmp_path, env=variables)

@@ -42,7 +42,7 @@ def driver(context: str, progress: Callable[[str], None]) -> Iterator[str]:
     address = engine.gateway()
     _check_port(address)
     log = state_of(engine.cluster) / "driver.log"
-    serving = Companion("node driver", [sys.executable, "-m", "chaosblink.injection.node_driver", context], log)
+    serving = Companion("node driver", [sys.executable, "-P", "-m", "chaosblink.injection.node_driver", context], log)
     try:
         _until_ready(serving, address)
         yield address
