@@ -34,6 +34,8 @@ def junit(run: Path) -> Path:
     for experiment, members in by_experiment.items():
         suites.append(_suite(experiment, members, _seconds(run, experiment)))
     suites.set("time", _sum_of_times(suites))
+    for count in ("tests", "failures", "errors"):
+        suites.set(count, str(sum(int(suite.get(count, 0)) for suite in suites)))
     ElementTree.indent(suites)
     path = run / "junit.xml"
     text_files.write_text(path, ElementTree.tostring(suites, encoding="unicode", xml_declaration=True) + "\n")

@@ -220,6 +220,8 @@ def test_junit_has_the_fields_that_each_ci_system_reads(slow: Path) -> None:
     suites = ElementTree.parse(junit(slow)).getroot()
     times = [float(one.get("time", "missing")) for one in suites.iter() if one.tag.startswith("test")]
     assert times[0] == times[1] > 0
+    assert suites.get("tests") == str(len(list(suites.iter("testcase"))))
+    assert suites.get("failures") == str(len(list(suites.iter("failure"))))
     assert sum(times[2:]) == pytest.approx(times[0], abs=0.01)
     for told in (*suites.iter("failure"), *suites.iter("skipped")):
         assert told.get("message")
