@@ -89,6 +89,7 @@ def _once(
     finally:
         terminal.close()
         if run_folder.begun(folder):
+            (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
             run_folder.conclude(folder, earlier)
     if options.slow_machine and (late := reruns.only_late(folder)):
         click.echo(f"{len(late)} promises were kept too late, which does not count here (--slow-machine)")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -11,6 +12,7 @@ import pytest
 
 from chaosblink.judgement import verdicts
 from chaosblink.platforms import PlatformError
+from chaosblink.report.publish import publish
 from chaosblink.runs import experiment, plan, run
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
@@ -59,6 +61,17 @@ def test_the_run_follows_the_seeded_plan(session: run.Session, rounds: Rounds) -
         session.recording(name)
     assert rounds.done == [(name, number) for name in drawn for number in (1, 2)]
     assert {each.verdict for each in session.recording("node-kill").verdicts} == {"not run"}
+
+
+def test_a_report_written_during_the_run_is_replaced(
+    session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    publish(session.folder)
+    early = (session.folder / "verdicts.json").read_text()
+    monkeypatch.setattr(run, "opened", lambda *_: nullcontext(session))
+    run._once(session._target, CHOSEN, Options(), session.folder)
+    assert rounds.done
+    assert (session.folder / "verdicts.json").read_text() != early
 
 
 def test_a_disturbed_round_is_run_again_at_most_twice(

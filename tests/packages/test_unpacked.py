@@ -66,3 +66,9 @@ def test_only_the_servers_that_need_them_see_them(needing: Path) -> None:
     seen = ["unshare", "--mount", "sh", "-ec", f"{unpacked.LAY_OVER} cat /etc/haproxy.cfg /etc/hostname", str(needing)]
     assert subprocess.run(seen, capture_output=True, text=True, check=True).stdout.startswith("as packaged\n")
     assert "packages on /usr" not in subprocess.run(["mount"], capture_output=True, text=True, check=True).stdout
+
+
+def test_two_platforms_may_unpack_at_the_same_time(needing: Path) -> None:
+    others: list[Path] = []
+    place = unpacked.provide(["thing"], needing, lambda _: others.append(unpacked.provide(["thing"], needing, print)))
+    assert others == [place] == list(place.parent.iterdir())

@@ -73,7 +73,11 @@ def provide(components: Iterable[str], root: Path, progress: Callable[[str], Non
             tree = Path(folder, "tree")
             _unpack([name.split()[0] for name in lacking], Path(folder), tree)
             _add_users(users, tree / "etc")
-            tree.rename(place)
+            try:
+                tree.rename(place)
+            except OSError:
+                if not place.exists():  # else another platform's `up` was quicker
+                    raise
     return place
 
 
