@@ -8,6 +8,7 @@ import errno
 import json
 import os
 import re
+import sys
 from collections.abc import Collection, Iterator
 from difflib import get_close_matches
 from pathlib import Path
@@ -118,6 +119,13 @@ def unwritten(path: Path | str, error: OSError) -> FileError:
     """Return the error that says why a file cannot be written, and what to do."""
     remedy = REMEDIES.get(error.errno or 0, "choose another folder")
     return FileError(f"{path} cannot be written: {error.strerror or error}; {remedy}")
+
+
+def check_names(*paths: Path | str) -> None:
+    """Raise FileError for a path that this process spells differently from its children, which all use UTF-8."""
+    for path in paths if sys.getfilesystemencoding() != "utf-8" else ():
+        if not str(path).isascii():
+            raise FileError(f"{path} has a letter outside ASCII, which needs a UTF-8 locale: set LC_ALL=C.UTF-8")
 
 
 def check_format(stored: Any, path: Path) -> None:

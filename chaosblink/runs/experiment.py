@@ -222,6 +222,7 @@ def find(said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] 
         if "://" in said:
             hint = ": download it and name the file"
         raise PlatformError(f"no experiment {said!r}{hint}")
+    text_files.check_names(file.name)
     found = read(file, variables, var_files)
     if found.broken:
         raise PlatformError(found.broken)

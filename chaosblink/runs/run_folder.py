@@ -9,6 +9,7 @@ import json
 import os
 import platform
 import shutil
+import sys
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -39,6 +40,7 @@ OPTIONAL_STAND_INS = {
 }
 """By the component that shows whether they are deployed."""
 
+REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
 """MB of free space that a run needs at least; a round writes some megabytes."""
 
@@ -50,12 +52,16 @@ def parent() -> Path:
     try:
         return RUNS.absolute()
     except FileNotFoundError:
-        raise PlatformError("the current folder has been removed: go to another one") from None
+        raise PlatformError(REMOVED) from None
 
 
 def check_parent() -> None:
     """Raise PlatformError if no run can be written, before the run begins."""
     runs = parent()
+    try:
+        text_files.check_names(runs, Path.cwd(), sys.prefix)
+    except FileNotFoundError:
+        raise PlatformError(REMOVED) from None
     if not names.in_pod() and (why := preflight.unwritable(runs)):
         chown = f"sudo chown -R {os.geteuid()} reports, or use sudo"
         step = chown if runs.parent.exists() else "go to a folder of yours"

@@ -76,3 +76,14 @@ def test_a_full_disk_is_detected_before_anything_starts(tmp_path: Path, monkeypa
 def test_every_deployed_stand_in_is_named(deployed: tuple[str, ...], named: set[str]) -> None:
     target = SimpleNamespace(kind="local", settings={}, instances=lambda name: [name] * (name in deployed))
     assert set(run_folder._stand_ins(target)) == {"Vault", "ZITADEL", "KMS", "Kubernetes", *named}
+
+
+def test_a_folder_that_child_processes_would_misread_is_refused(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "jürgen").mkdir()
+    monkeypatch.chdir(tmp_path / "jürgen")
+    run_folder.check_parent()
+    monkeypatch.setattr("sys.getfilesystemencoding", lambda: "iso8859-1")
+    with pytest.raises(PlatformError, match="needs a UTF-8 locale"):
+        run_folder.check_parent()

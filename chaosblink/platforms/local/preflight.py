@@ -7,12 +7,13 @@ import pwd
 import re
 import shutil
 import subprocess
+import sys
 from importlib.util import find_spec
 from pathlib import Path
 
 import psutil
 
-from chaosblink import components
+from chaosblink import components, text_files
 from chaosblink.environment import CHART, minimal
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import DEFAULT_NAME
@@ -69,6 +70,7 @@ def check(network_kind: str, name: str = DEFAULT_NAME) -> bool:
 
     Everything is checked before anything starts.
     """
+    text_files.check_names(state_of(name), sys.prefix, CHART)
     namespaces = _namespaces(network_kind)
     if missing := missing_packages(namespaces):
         raise PlatformError(
