@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import threading
+from configparser import ConfigParser
 from pathlib import Path
 
 import click
@@ -23,6 +24,7 @@ from click.testing import CliRunner, Result
 
 from chaosblink.cli import errors
 from chaosblink.cli.errors import CommandLine, foreseen, without_secrets
+from chaosblink.environment import ROOT
 from chaosblink.instances import PlatformError
 from chaosblink.waiting import Timeout, until
 
@@ -199,3 +201,27 @@ def test_nohup_keeps_a_command_alive() -> None:
         assert signal.getsignal(signal.SIGHUP) == signal.SIG_IGN
     finally:
         signal.signal(signal.SIGHUP, before)
+
+
+def test_an_interrupt_that_tox_passes_on_does_not_abort_the_clean_up() -> None:
+    code = """
+import signal
+from chaosblink.cli.options import clear_errors
+@clear_errors
+def command():
+    try:
+        signal.raise_signal(signal.SIGTERM)
+    finally:
+        signal.raise_signal(signal.SIGINT)
+        print("removed")
+command()
+"""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (130, "removed\n")
+
+
+def test_tox_waits_for_the_clean_up() -> None:
+    settings = ConfigParser()
+    settings.read(ROOT / "tox.ini")
+    assert settings.getfloat("testenv", "interrupt_timeout") >= 60
+    assert settings.getboolean("testenv", "interrupt_post_commands"), "they remove the kind cluster"

@@ -10,7 +10,7 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, NoReturn
+from typing import Any
 
 import click
 
@@ -18,6 +18,8 @@ from chaosblink.cli import completion
 from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
 
 BAD_INPUT = 2
+ECHO_S = 2.0
+"""Seconds within which tox, make or `timeout` pass on a signal that this process has already received."""
 
 
 def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
@@ -29,7 +31,7 @@ def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., A
     def clear(command: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(command)
         def wrapped(*arguments: Any, **options: Any) -> Any:
-            signal.signal(signal.SIGTERM, _interrupt)
+            _interrupt_once()
             try:
                 return command(*arguments, **options)
             except PlatformError as error:
@@ -49,8 +51,19 @@ def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., A
 clear_errors = clear_errors_of("chaosblink", "cleaned up")
 
 
-def _interrupt(_number: int, _frame: object) -> NoReturn:
-    raise KeyboardInterrupt
+def _interrupt_once() -> None:
+    """Raise KeyboardInterrupt for SIGINT and SIGTERM, but not for an echo, which would abort the clean-up."""
+    quiet_until = 0.0
+
+    def interrupt(_number: int, _frame: object) -> None:
+        nonlocal quiet_until
+        if time.monotonic() >= quiet_until:
+            quiet_until = time.monotonic() + ECHO_S
+            raise KeyboardInterrupt
+
+    signal.signal(signal.SIGTERM, interrupt)
+    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # a background job ignores it
+        signal.signal(signal.SIGINT, interrupt)
 
 
 def _to_environment(variable: str) -> Callable[[click.Context, click.Parameter, str | None], None]:
