@@ -218,12 +218,13 @@ def report(run: Path, promises: Path | None, baseline: Path | None, history: Pat
     from chaosblink.judgement.promises import ask
     from chaosblink.judgement.recorded_run import check_folder
     from chaosblink.report import load_page
-    from chaosblink.report.earlier import Earlier
+    from chaosblink.report.earlier import Earlier, check_distinct
     from chaosblink.report.publish import kept, print_table, publish, writable
     from chaosblink.signoff.signature import is_signed
 
     if not (run / load_page.KNEE).exists():
         check_folder(run)
+    check_distinct(baseline, run)
     earlier = Earlier.named(baseline, history)
     if (place := writable(run)) != run:
         click.echo(f"{run} is {'signed' if is_signed(run) else 'not writable'}: its report goes to {place}", err=True)

@@ -45,9 +45,10 @@ def compare(old: Path, new: Path, everything: bool) -> None:
     Exit code 1 for a regression, 2 when the runs cannot be compared, otherwise 0. Neither folder is changed.
     """
     from chaosblink.report.comparison_view import lines
-    from chaosblink.report.earlier import check_comparable, snapshot_of
+    from chaosblink.report.earlier import check_comparable, check_distinct, snapshot_of
     from chaosblink.signoff import comparison
 
+    check_distinct(old, new)
     compared = comparison.compare(snapshot_of(old), snapshot_of(new))
     if not compared.refused or everything:
         _print(*lines(compared, everything))
@@ -77,7 +78,7 @@ def sign(
 
     Each promise that was broken or could not be judged needs a waiver. Later runs are compared with this one.
     """
-    from chaosblink.report import signing
+    from chaosblink.report import signing, summary
     from chaosblink.signoff import signature
 
     key = key or signature.usual_key()
@@ -86,6 +87,8 @@ def sign(
     now = datetime.now().astimezone().isoformat(timespec="seconds")
     decision = signature.Decision(comment if by is None else by, fingerprint, now, not reject, waivers, note)
     signing.sign(run, decision, key)
+    if compared := summary.read(run).comparison:
+        _print(compared)
     _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}", f"report: {run / 'index.html'}")
 
 
@@ -129,5 +132,7 @@ def verify(run: Path, signers: Path | None) -> None:
 
 def _print(*lines: str) -> None:
     """Print lines with their control characters escaped: names in a folder from elsewhere may contain any."""
+    from chaosblink.signoff.signature import is_text
+
     for line in lines:
-        click.echo("".join(each if each.isprintable() else ascii(each)[1:-1] for each in line))
+        click.echo("".join(each if is_text(each) else ascii(each)[1:-1] for each in line))

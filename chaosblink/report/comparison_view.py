@@ -7,7 +7,7 @@ from itertools import pairwise
 from statistics import median
 
 from chaosblink.report.conditions import moment
-from chaosblink.report.verdict_view import NO_FIGURE, PASS, Row, amount
+from chaosblink.report.verdict_view import FAIL, NO_FIGURE, PASS, Row, amount
 from chaosblink.signoff.comparison import (
     BETTER,
     BROKEN,
@@ -23,43 +23,55 @@ from chaosblink.signoff.comparison import (
     Comparison,
 )
 from chaosblink.signoff.rank_test import ALPHA
-from chaosblink.signoff.snapshot import Figure, Snapshot
+from chaosblink.signoff.snapshot import Figure, Snapshot, started
 from chaosblink.signoff.trend import Entry
 
 WIDTH, HEIGHT, MARGIN = 240, 56, 5
 """Of a trend chart, in SVG units."""
+HIGHER = "higher in every round"
 LISTED = 25
 """The most differences that a terminal shows without `--all`."""
 
 
 def sentence(compared: Comparison) -> str:
     """Say in one sentence what is worse, better, new or not run, and how many rounds the test needs."""
-    old = f"the {'signed' if compared.old.signed_by else 'earlier'} run of {moment(compared.old.wall)}"
+    later = started(compared.old.wall) > started(compared.new.wall) > 0
+    kind = "later" if later else "signed" if compared.old.signed_by else "earlier"
+    old = f"the {kind} run of {moment(compared.old.wall)}"
     if compared.refused:
         return f"Not compared with {old}: {compared.refused}."
     parts: list[str] = []
     for word in (WORSE, BROKEN, UNCLEAR, BETTER, NEW, NOT_RUN):
         if found := compared.of(word):
             noun = "" if parts else f" promise{'s' * (len(found) > 1)}"
-            parts.append(f"{len(found)}{noun} {word}{'' if parts else _example(found)}")
+            example = "" if parts else _example(found)
+            if word == NEW and (broken := sum(bool(each.new and each.new.verdict == FAIL) for each in found)):
+                example = f"{broken} broken"
+            parts.append(f"{len(found)}{noun} {word}" + f" ({example})" * bool(example))
     if few := len(compared.of(TOO_FEW)):
-        higher = sum(change.suspect for change in compared.of(TOO_FEW))
-        hint = f" ({higher} higher in every round)" * bool(higher)
+        higher = [change for change in compared.of(TOO_FEW) if change.suspect]
+        example = f", {_example(higher)}" if higher and not compared.of(WORSE, BROKEN, UNCLEAR, BETTER) else ""
+        hint = f" ({len(higher)} {HIGHER}{example})" * bool(higher)
         parts.append(f"too few rounds to compare {few} figure{'s' * (few > 1)}{hint}")
     elif not compared.of(WORSE, BROKEN, UNCLEAR):
         parts.append("nothing found worse" if parts else SAME)
     power = f"; finding a slowdown takes at least {compared.needed} rounds in each run" * bool(compared.tested)
-    return f"Since {old}: {', '.join(parts)}{power}."
+    return f"{'Compared with' if later else 'Since'} {old}: {', '.join(parts)}{power}."
 
 
 def _example(changes: list[Change]) -> str:
-    most = max(changes, key=lambda change: abs(change.ranked.shift) if change.ranked else 0)
+    most = max(changes, key=_share)
     if not most.old or not most.new:
         return ""
     if most.word == UNCLEAR:
-        return f" ({most.why})"
+        return most.why
     figures = f": {_median(most.old)}, now {_median(most.new)}" if most.ranked else ""
-    return f" ({'such as ' * (len(changes) > 1)}“{most.new.sentence}”{figures})"
+    return f"{'such as ' * (len(changes) > 1)}“{most.new.sentence}”{figures}"
+
+
+def _share(change: Change) -> float:
+    """Return a figure's shift as a share of its old median, so that times and counts can be ranked together."""
+    return abs(change.ranked.shift) / max(median(change.old.known), 1) if change.old and change.ranked else 0
 
 
 def _median(figure: Figure | None) -> str:
@@ -93,12 +105,13 @@ def rows(compared: Comparison) -> Iterator[Row]:
         row = dict.fromkeys(("old", "new", "rounds", "shift", "delta", "p"), NO_FIGURE)
         row |= {
             "word": change.word,
-            "why": change.why,
+            "why": change.why or HIGHER * (change.word == TOO_FEW and change.suspect),
             "fault": experiments[name].title if name in experiments else name,
         }
         if name not in old & new:
             seen.add(name)
-            yield row | {"key": name, "sentence": "All promises"}
+            broken = sum(each.experiment == name and each.verdict == FAIL for each in compared.new.figures.values())
+            yield row | {"key": name, "sentence": "All promises", "why": f"{broken} broken" * bool(broken)}
             continue
         row |= {"key": change.key, "sentence": figure.sentence, "old": _median(change.old), "new": _median(change.new)}
         if test and change.old and change.new and change.p is not None:
@@ -159,7 +172,8 @@ def _chart(figure: Figure, points: dict[float, tuple[float | None, str]]) -> Row
     drawn = {x: value for x, (value, _) in points.items() if value is not None}
     return {
         "sentence": figure.sentence,
-        "now": amount(values[-1]),
+        "now": amount(values[-1], _unit(figure)),
+        "constant": len({*points.values()}) == 1,
         "bound": amount(figure.bound, figure.unit),
         "values": "; ".join(map(amount, values)),
         "limit": "" if figure.bound is None else f"M0 {y(figure.bound)}h{WIDTH}",

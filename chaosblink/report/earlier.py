@@ -6,6 +6,7 @@ import contextlib
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
+from itertools import chain
 from pathlib import Path
 from statistics import median
 
@@ -108,7 +109,7 @@ class Earlier:
     def named(cls, baseline: Path | None, history: Path | None) -> Earlier:
         """Read both now, so that a mistake shows before a run begins."""
         if history:
-            trend.read(history)
+            trend.check(history)
             if not os.access(history if history.exists() else history.parent, os.W_OK):
                 raise PlatformError(f"{history} cannot be written: name a file in an existing folder of yours")
             signature.check_unsigned(history.parent)
@@ -120,15 +121,15 @@ class Earlier:
         baseline = self.baseline or (None if (folder / BASELINE).exists() else _last_signed(beside, own))
         if baseline:
             snapshot.write(folder / BASELINE, baseline)
-        entries = [trend.entry(baseline)] if baseline else []
+        last, entries = trend.entry(own), [trend.entry(baseline)] if baseline else []
         for run in [folder, *beside[: trend.SHOWN]]:
             with _or_skipped():
                 entries += trend.read(run / trend.TREND)
         if self.history:
             with _or_skipped():  # it was usable when the run began, and must not cost the run its report
-                entries += trend.read(self.history)
-                trend.append(self.history, trend.entry(own))
-        trend.write(folder / trend.TREND, trend.until(trend.entry(own), entries))
+                entries = trend.until(last, chain(entries, trend.read(self.history)))
+                trend.append(self.history, last)
+        trend.write(folder / trend.TREND, trend.until(last, entries))
 
     def exit_code(self, folder: Path) -> int:
         """Return 1 if a figure is worse than in the named baseline; PlatformError if that cannot be told.
@@ -142,6 +143,12 @@ class Earlier:
             return 1
         check_comparable(compared)
         return 0
+
+
+def check_distinct(baseline: Path | None, run: Path) -> None:
+    """Raise PlatformError if a run is its own baseline, which could never show a regression."""
+    if baseline and baseline.samefile(run):
+        raise PlatformError(f"{run} would be compared with itself: name an earlier run as the baseline")
 
 
 def check_comparable(compared: Comparison) -> None:

@@ -15,7 +15,7 @@ from markupsafe import Markup
 from chaosblink import text_files
 from chaosblink.judgement.recorded_run import Run, is_strict, read_run
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.report import comparison_view, conditions
+from chaosblink.report import comparison_view, conditions, first_page
 from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
 from chaosblink.report.figures import measure_run
@@ -124,6 +124,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         method=compared and comparison_view.method(compared),
         trend=comparison_view.trend_view(own, runs),
         decision=decision,
+        first=first_page.view(summary, own, compared, decision),
     )
 
 

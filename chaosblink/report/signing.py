@@ -43,7 +43,10 @@ def sign(run: Path, decision: Decision, key: Path) -> None:
             raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
         _check_waivers(decision, judged, is_strict(run))
         junit(draft)
-        render(draft, decision=decision)
+        try:
+            render(draft, decision=decision)
+        except text_files.FileError as error:  # the user can only repair the original
+            raise text_files.FileError(str(error).replace(str(draft), str(run))) from None
         written = {file.name: signature.digest(file) for file in draft.iterdir() if file.is_file()}
         signature.sign(draft, Statement(decision, files | written), key)
         _install(draft, run, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
@@ -71,7 +74,9 @@ def _check_wording(decision: Decision) -> None:
         if not waiver.reason.strip():
             raise PlatformError(f"the waiver of {waiver.promise} has no reason: give one")
     for text in (decision.by, decision.note, *(waiver.reason for waiver in decision.waivers)):
-        if len(text) > LONGEST or not text.isprintable():
+        if control := [each for each in text if not signature.is_text(each)]:
+            raise PlatformError(f"{text[:30]!r} contains {control[0]!a}: use one line without control characters")
+        if len(text) > LONGEST:
             raise PlatformError(f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST} characters")
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from statistics import median
 
 from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
-from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot
+from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot, other_versions
 
 WORSE, BROKEN, BETTER, NEW, NOT_RUN = "worse", "newly broken", "better", "new", "not run"
 UNCLEAR, TOO_FEW, SAME = "not comparable", "too few rounds", "no change found"
@@ -77,9 +77,11 @@ class Comparison:
         old, new = self.old, self.new
         shared = old.live_settings.keys() & new.live_settings.keys()  # a run reads only those of its victims
         old_live, new_live = ({name: run.live_settings[name] for name in shared} for run in (old, new))
+        if old.commit != new.commit:
+            yield "commit", old.commit, new.commit
+        for name in other_versions(old.versions, new.versions):
+            yield f"version of {name}", old.versions.get(name, _UNSET), new.versions.get(name, _UNSET)
         for kind, before, after in (
-            ("", {"commit": old.commit}, {"commit": new.commit}),
-            ("version of ", old.versions, new.versions),
             ("live setting ", old_live, new_live),
             ("machine: ", old.machine, new.machine),
             ("value ", old.values, new.values),
@@ -141,8 +143,10 @@ def _vary(old: Figure, new: Figure) -> bool:
 
 def _by_verdicts(key: str, old: Figure | None, new: Figure | None) -> Change:
     """Return what the verdicts alone say: one round breaks a promise, so that needs no statistics."""
-    if not old or not new:
-        return Change(key, NEW if new else NOT_RUN, old, new)
+    if not new:
+        return Change(key, NOT_RUN, old, new)
+    if not old:
+        return Change(key, NEW, old, new, "the promise is broken" * (new.verdict == "fail"))
     if new.verdict == "fail" and old.verdict != "fail":
         return Change(key, BROKEN, old, new, "the promise is now broken")
     for which, figure in (("new", new), ("old", old)):

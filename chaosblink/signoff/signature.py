@@ -7,6 +7,7 @@ import os
 import shutil
 import stat
 import subprocess
+import unicodedata
 from dataclasses import dataclass
 from datetime import UTC, date, datetime
 from pathlib import Path
@@ -67,6 +68,11 @@ class Statement:
 
     decision: Decision
     files: dict[str, str]
+
+
+def is_text(character: str) -> bool:
+    """Return whether a character is no control; no-break spaces and the joiners in names and emoji are text."""
+    return character.isprintable() or unicodedata.category(character) == "Zs" or character in "\u200c\u200d"
 
 
 def is_signed(run: Path) -> bool:

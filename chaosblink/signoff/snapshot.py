@@ -14,6 +14,8 @@ from chaosblink import text_files
 
 FIGURES, BASELINE = "figures.json", "baseline.json"
 """In a run's folder: its own snapshot, and that of the run it is compared with."""
+NO_VERSION = "not told"
+"""What a run records for a server that does not report its version."""
 Stored = TypeVar("Stored")
 
 
@@ -73,9 +75,17 @@ def started(wall: str) -> float:
         return 0.0
 
 
+def other_versions(old: dict[str, str], new: dict[str, str]) -> list[str]:
+    """Name the servers whose version differs; adding or removing one that reports no version changes none."""
+    return [name for name in sorted(old | new) if old.get(name, NO_VERSION) != new.get(name, NO_VERSION)]
+
+
 def read(file: Path, kind: type[Stored]) -> Stored:
     """Return the dataclass that a JSON file holds; FileError if it holds something else."""
-    content = text_files.read_json(file)
+    try:
+        content = text_files.read_json(file)
+    except text_files.FileError as error:
+        raise text_files.FileError(f"{error}: restore or remove it") from None
     text_files.check_format(content, file)
     try:
         return msgspec.convert(content, kind)

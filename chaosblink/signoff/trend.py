@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import codecs
 import hashlib
 import json
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 import msgspec
 
 from chaosblink import text_files
-from chaosblink.signoff.snapshot import Snapshot, started
+from chaosblink.signoff.snapshot import Snapshot, other_versions, started
 
 TREND = "trend.jsonl"
 """In a run's folder: the runs that its page shows, itself last."""
@@ -40,13 +42,12 @@ class Entry:
 
     def changed_since(self, before: Entry) -> list[str]:
         """Name the versions and values that differ from an earlier run's."""
-        versions = [f"{name} {self.versions.get(name, 'removed')}" for name in _differ(before.versions, self.versions)]
-        values = _differ(before.values, self.values)
+        names = other_versions(before.versions, self.versions)
+        versions = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
+        values = [
+            name for name in sorted(before.values | self.values) if before.values.get(name) != self.values.get(name)
+        ]
         return versions + [f"values of {', '.join(values)}"] * bool(values)
-
-
-def _differ(old: dict[str, str], new: dict[str, str]) -> list[str]:
-    return [name for name in sorted(old | new) if old.get(name) != new.get(name)]
 
 
 def entry(run: Snapshot) -> Entry:
@@ -65,23 +66,42 @@ def entry(run: Snapshot) -> Entry:
 
 def until(last: Entry, entries: Iterable[Entry]) -> list[Entry]:
     """Return the latest runs on the same target up to this one, oldest first; of two lines of a run, the later."""
-    merged = {each.identity: each for each in entries if each.target == last.target and each.figures}
-    return [*(merged[identity] for identity in sorted(merged) if identity < last.identity), last][-SHOWN:]
+    latest: dict[tuple[float, str, str], Entry] = {}
+    for each in entries:
+        if each.target == last.target and each.figures and each.identity < last.identity:
+            latest[each.identity] = each
+            if len(latest) == SHOWN:
+                del latest[min(latest)]
+    return [*(latest[identity] for identity in sorted(latest)), last]
 
 
-def read(file: Path) -> list[Entry]:
-    """Return the runs of a file, none if it does not exist; FileError names a line that is no run."""
-    entries = []
-    for number, line in enumerate(text_files.read_text(file).split("\n") if file.exists() else [], 1):
-        if line.strip():
-            try:
-                content = msgspec.json.decode(line)
+def read(file: Path) -> Iterator[Entry]:
+    """Yield the runs of a file one at a time, none if it does not exist; FileError names a line that is no run."""
+    decoder = msgspec.json.Decoder()
+    for number, line in enumerate(_lines(file), 1):
+        try:  # concatenated files may lack a last newline, or each begin with a byte order mark
+            for content in decoder.decode_lines(line.replace(codecs.BOM_UTF8, b"")):
                 text_files.check_format(content, file)
-                entries.append(msgspec.convert(content, Entry))
-            except msgspec.DecodeError as error:
-                step = "remove the line, or name another file"
-                raise text_files.FileError(f"{file}, line {number} is not a run's figures ({error}): {step}") from None
-    return entries
+                yield msgspec.convert(content, Entry)
+        except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:
+            utf_16 = line.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+            step = "save the file as UTF-8" if utf_16 else "remove the line, or name another file"
+            raise text_files.FileError(f"{file}, line {number} is not a run's figures ({error}): {step}") from None
+
+
+def _lines(file: Path) -> Iterator[bytes]:
+    try:
+        with file.open("rb") as lines:
+            yield from lines
+    except FileNotFoundError:
+        return
+    except OSError as error:
+        raise text_files.FileError(f"{file} cannot be read: {error.strerror}; name another file") from None
+
+
+def check(file: Path) -> None:
+    """Raise FileError if a line of the file is no run."""
+    deque(read(file), maxlen=0)
 
 
 def write(file: Path, entries: Iterable[Entry]) -> None:
@@ -91,8 +111,8 @@ def write(file: Path, entries: Iterable[Entry]) -> None:
 
 def append(file: Path, run: Entry) -> None:
     """Add a run unless the file has it; a single write, so that several runs can share the file."""
-    if run not in read(file)[-SHOWN:]:
-        open_line = file.exists() and file.read_bytes()[-1:] not in (b"", b"\n")
+    if run not in deque(read(file), maxlen=SHOWN):
+        open_line = any(not line.endswith(b"\n") for line in _lines(file))
         with file.open("ab") as lines:
             lines.write(b"\n" * open_line + _line(run).encode())
 

@@ -10,13 +10,18 @@ import re
 import shutil
 import subprocess
 from dataclasses import replace
+from datetime import date
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from chaosblink.environment import EXPERIMENTS
 from chaosblink.report.earlier import Earlier, snapshot_of
-from chaosblink.report.publish import publish
+from chaosblink.report.publish import mirror, publish, render
+from chaosblink.report.summary import read
+from chaosblink.report.verdict_view import title
+from chaosblink.signoff.signature import Decision, Waiver
 from tests.synthetic_run import build
 
 BROWSER = shutil.which("chromium") or shutil.which("google-chrome") or ""
@@ -129,13 +134,25 @@ def test_a_fault_on_the_first_page_leads_to_its_open_details(run: Path) -> None:
         assert len(re.findall(r'<details class="fold experiment" open', shown)) == opened
 
 
-def test_the_summary_fits_on_two_printed_pages_before_the_details(run: Path, tmp_path: Path) -> None:
-    """With as many faults as there are experiments on one machine."""
-    text = (run / "index.html").read_text(encoding="utf-8")
-    row = re.search(r"<tbody.*?</tbody>", text, re.DOTALL)
-    assert row
-    kept = re.sub(r'<tr class="broken">.*?</tr>', "", row[0], flags=re.DOTALL)
-    page = tmp_path / "first.html"
-    page.write_text(re.sub(r"<main>.*</main>", "", text, flags=re.DOTALL).replace(row[0], row[0] + 24 * kept), "utf-8")
+@pytest.mark.parametrize(("broken", "waived"), [(0, 0), (20, 8)])
+def test_the_summary_fits_on_two_printed_pages_before_the_details(
+    run: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, broken: int, waived: int
+) -> None:
+    """With a baseline, a signature, and a fault for every experiment that exists."""
+    summary = read(run)
+    titles = [title(file.stem) for file in EXPERIMENTS.rglob("*.yaml")]
+    faults = [replace(summary.faults[0], title=each) for each in titles]
+    faults[broken:] = [replace(each, verdict="pass", broken=[]) for each in faults[broken:]]
+    monkeypatch.setattr("chaosblink.report.publish.summarise", lambda *_: replace(summary, faults=faults))
+    monkeypatch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
+    monkeypatch.setattr("chaosblink.report.svg._svg", lambda *_: "")
+    waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * waived
+    decision = Decision(
+        "release@example.org", "SHA256:" + "x" * 43, "2026-01-02T00:00:00+00:00", True, waivers, "x " * 150
+    )
+    page = render(mirror(run, tmp_path), decision=decision)
+    text = page.read_text(encoding="utf-8")
+    assert text.count('data-label="Promises kept"') == len(titles), "the other faults follow in the details"
+    page.write_text(re.sub(r"<main>.*</main>", "", text, flags=re.DOTALL), "utf-8")
     _browse(page, f"--print-to-pdf={tmp_path / 'first.pdf'}")
     assert 1 <= len(re.findall(rb"/Type /Page\b", (tmp_path / "first.pdf").read_bytes())) <= 2

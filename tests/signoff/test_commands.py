@@ -141,6 +141,7 @@ def test_no_command_changes_a_signed_run(runs, keys):
         (("--waive", "vault-writes-back", "2020-01-01", "x"), "ended on"),
         (("--waive", "vault-writes-back", "2999-01-01", " "), "no reason"),
         (("--note", "x" * 301), "at most 300"),
+        (("--note", "two\nlines"), "without control characters"),
         (("--reject", "--key", "lone.pub"), "cannot sign"),
         (("--key", "later/run.json"), "not a usable SSH key"),
     ],
@@ -164,9 +165,11 @@ def test_waivers_are_text_on_the_page_and_expire(runs, keys):
     run = runs / "broken"
     broken = [each["promise"] for each in json.loads((run / "verdicts.json").read_text()) if each["verdict"] != "pass"]
     waivers = [word for name in broken for word in ("--waive", name, "2999-01-01", MARKUP)]
-    call(0, "sign", run, "--key", keys / "own", *waivers)
+    note = "6\u00a0s, \U0001f469\u200d\U0001f4bb"
+    call(0, "sign", run, "--key", keys / "own", *waivers, "--note", note)
+    assert " ".join(note.split()) in call(0, "verify", run)
     page = read(run / "index.html")
-    assert all(text in page.text for text in ("BROKEN", "Waived until 2999-01-01", MARKUP))
+    assert all(text in page.text for text in ("BROKEN", "Waived until 2999-01-01: “Vault accepts writes", MARKUP))
     assert not page.count("script")
     assert "with the exceptions noted" in call(0, "verify", run)
     statement = signature.verified(run)
@@ -185,7 +188,20 @@ def test_a_report_finds_the_last_accepted_run_and_keeps_it(runs, keys):
     alone = (runs / "later").rename(runs.parent / "alone")
     call(0, "report", alone)
     page = read(alone / "index.html").text
-    assert all(text in page for text in (f"signed: {then}", "The last 3 runs", "Name Signature Date"))
+    assert all(text in page for text in (f"before: {then}", "The last 3 runs", "Name Signature Date"))
+
+
+def test_a_run_is_not_its_own_baseline(runs):
+    assert "with itself" in call(2, "compare", runs / "later", runs / "signed/../later")
+    assert "with itself" in call(2, "report", runs / "later", "--baseline", runs / "later")
+
+
+def test_signing_repeats_the_comparison_and_names_a_damaged_baseline(runs, keys):
+    (stored := runs / "later/baseline.json").write_text("{")
+    said = call(2, "sign", runs / "later", "--key", keys / "own")
+    assert all(text in said for text in (str(stored), "restore or remove it"))
+    shutil.copy(runs / "signed/figures.json", stored)
+    assert "too few rounds" in call(0, "sign", runs / "later", "--key", keys / "own")
 
 
 def test_three_files_are_a_baseline_unless_they_were_changed(runs):
@@ -212,6 +228,7 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     monkeypatch.setattr("chaosblink.runs.suites.try_own", lambda _: 0)
     monkeypatch.setattr(run_folder, "place", lambda _: new)
     assert "1 promise worse" in call(1, "run", EXPERIMENT, "--baseline", old, "--history", runs / "all.jsonl")
+    assert "1 worse than before" in read(new / "index.html").text
     assert [each.name for each in trend.read(runs / "all.jsonl")] == ["later"]
     assert "not a run's folder" in call(2, "run", "--baseline", runs)
 

@@ -1,12 +1,14 @@
 """The rank test against its definition, and what a comparison and a trend make of two or more runs."""
 
+import codecs
 import random
+import tracemalloc
 from dataclasses import replace
 from itertools import combinations
 
 import pytest
 
-from chaosblink.report.comparison_view import sentence, trend_view
+from chaosblink.report.comparison_view import lines, sentence, trend_view
 from chaosblink.signoff import rank_test, trend
 from chaosblink.signoff.comparison import compare
 from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot
@@ -58,7 +60,15 @@ def test_a_slowdown_is_found_with_the_stated_rounds_and_not_with_fewer(figures, 
         compared = compare(run(SOUND[:rounds], *others), run(SLOW[:rounds], *others))
         assert compared.changes[0].word == word
         assert f"at least {needed} rounds" in sentence(compared)
-    assert "1 higher in every round" in sentence(compared)
+    assert "1 higher in every round, “Back”: 4," in sentence(compared)
+
+
+def test_the_sentence_says_that_a_new_promise_is_broken_and_that_a_baseline_is_later():
+    old = replace(run(SOUND, verdict="fail", minute=1), signed_by="someone")
+    compared = compare(old, run(SOUND, SLOW, verdict="fail"))
+    assert sentence(compared).startswith("Compared with the later run")
+    assert "1 promise new (1 broken)" in sentence(compared)
+    assert "    the promise is broken" in lines(compared)
 
 
 def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
@@ -113,7 +123,9 @@ def test_different_platforms_are_not_compared(other, why):
 
 def test_a_tuned_platform_is_compared_and_its_differences_are_named():
     old = run(SOUND)
-    new = replace(run(SLOW), versions={"redis": "8"}, values=old.values | {"redis.env.DOWN_AFTER": "3000"})
+    new = replace(
+        run(SLOW), versions={"redis": "8", "canary": "not told"}, values=old.values | {"redis.env.DOWN_AFTER": "3000"}
+    )
     compared = compare(old, new)
     assert compared.of("worse")
     assert compared.differences() == [("version of redis", "7", "8"), ("value redis.env.DOWN_AFTER", "2000", "3000")]
@@ -129,11 +141,40 @@ def test_concatenated_histories_give_the_last_thirty_runs_once_and_in_order(tmp_
     assert trend.until(runs[35], trend.read(tmp_path / "both")) == runs[6:36]
 
 
-@pytest.mark.parametrize(("line", "said"), [("{", "line 2"), ("[1]", "line 2"), ('{"format": 2}', "format 2")])
+def test_histories_that_an_editor_saved_can_be_concatenated(tmp_path):
+    runs, file = [trend.entry(run(SOUND, minute=minute)) for minute in range(3)], tmp_path / "a"
+    trend.write(file, runs[:2])
+    file.write_bytes(b"".join(codecs.BOM_UTF8 + line for line in file.read_bytes().splitlines()))
+    trend.append(file, runs[2])
+    assert list(trend.read(file)) == runs
+
+
+def test_a_long_history_is_not_held_in_memory(tmp_path):
+    one, file = replace(trend.entry(run(SOUND)), name="x" * 10_000), tmp_path / "a"
+    trend.write(file, (replace(one, seed=f"0{number}") for number in range(300)))
+    tracemalloc.start()
+    assert len(trend.until(one, trend.read(file))) == trend.SHOWN
+    trend.append(file, one)
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    assert peak < file.stat().st_size / 3
+
+
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        (b"{", "line 2"),
+        (b"[1]", "line 2"),
+        (b'"\xff"', "line 2"),
+        pytest.param(b"[" * 5000, "line 2", id="nested"),
+        ("{}".encode("utf-16"), "as UTF-8"),
+        (b'{"format": 2}', "format 2"),
+    ],
+)
 def test_a_foreign_line_is_refused(tmp_path, line, said):
-    (tmp_path / "a").write_text(f"\n{line}\n")
+    (tmp_path / "a").write_bytes(b"\n" + line + b"\n")
     with pytest.raises(FileError, match=said):
-        trend.read(tmp_path / "a")
+        trend.check(tmp_path / "a")
 
 
 def test_a_chart_shows_bound_worst_rounds_failures_and_changes():
