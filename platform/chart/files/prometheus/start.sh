@@ -12,7 +12,7 @@ cd "$DATA"
 EXPORTERS=${EXPORTERS:-127.0.0.1}
 # They sleep between scrapes, and a thread for each core costs more than it saves. Their heaps are small, so with Go's
 # default they would collect garbage after almost every scrape.
-export GOMAXPROCS=1 GOGC=400
+export GOMAXPROCS=1 GOGC=200
 
 # job NAME PORT [SETTING...]: the instances of a component, each by its own name; a setting is a line of YAML.
 job() {

@@ -97,7 +97,7 @@ fi
 
 # Limits for a small machine: without them, every server keeps a heap for all cores of the host. On two cores, a second
 # thread spends more CPU on looking for work than on working. Garbage is collected only near the memory limit.
-export GOMAXPROCS="${GOMAXPROCS:-$(($(nproc) > 2 ? 2 : 1))}" GOMEMLIMIT="${GOMEMLIMIT:-128MiB}" GOGC="${GOGC:-400}"
+export GOMAXPROCS="${GOMAXPROCS:-$(($(nproc) > 2 ? 2 : 1))}" GOMEMLIMIT="${GOMEMLIMIT:-96MiB}" GOGC="${GOGC:-400}"
 export HOME="$DATA"
 # The audit file of server.hcl is relative: see there.
 cd "$DATA"
