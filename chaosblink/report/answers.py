@@ -26,7 +26,7 @@ STEADY = ("steady", "bystanders")
 """Checkers that count failures where users should notice nothing."""
 LOGINS = ("logins", "storm_logins")
 LOSSES = ("durability", "bounded_loss", "events_delivered")
-NOT_MEASURED, NOTHING = "not measured", "nothing"
+NOT_MEASURED, NOTHING = "not measured", "no limit"
 
 
 @dataclass(frozen=True, slots=True)

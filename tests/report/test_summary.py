@@ -60,7 +60,7 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> Path:
             "1.5 s; elsewhere 3 failed",
             "8 s",
         ),
-        ([verdict("logins-recover-with-postgresql", [1500])], "not measured", "nothing"),
+        ([verdict("logins-recover-with-postgresql", [1500])], "not measured", "no limit"),
     ],
 )
 def test_the_write_outage_comes_from_the_most_informative_promise(
