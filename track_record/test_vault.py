@@ -19,7 +19,7 @@ from track_record.trial import WITHIN_S, Trial
 
 SECRET = "/v1/secret/data/chaos/track-record"
 EDGE_NOTICES_NS = 4_000_000_000
-"""The edge drops a server after three failed checks, a second apart, and each check takes some time itself."""
+"""The edge drops a server after two failed checks, up to a second apart, and each check takes some time itself."""
 READS = 30
 
 

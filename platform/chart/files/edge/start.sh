@@ -58,7 +58,7 @@ backend videoapp
   option httpchk GET /status
   http-check expect status 200
 CFG
-  servers "$VIDEOAPP" 8082 "$CHECK"
+  servers "$VIDEOAPP" 8082 "$CHECK${CHECK:+ inter 500ms}"
 }
 
 login() {
