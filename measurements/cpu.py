@@ -33,11 +33,11 @@ def sampler_of(target: Target) -> CpuSampler:
 
 def sample(target: Target, sampler: CpuSampler, run: int | None = None) -> Sample:
     """Add up the CPU of each component, and of the process `run` with its descendants."""
-    descendants = psutil.Process(run).children(recursive=True) if run else []
+    clients = [run, *(each.pid for each in psutil.Process(run).children(recursive=True))] if run else []
     processes, used = read_processes(), Counter[str]()
     members = sampler.members(processes)
     groups = [(instance.component, members[instance.name]) for instance in target.instances()]
-    for name, pids in [*groups, (CLIENTS, [run, *(each.pid for each in descendants)])]:
+    for name, pids in [*groups, (CLIENTS, clients)]:
         used[name] += round(1000 * sum(processes[pid].cpu_s for pid in pids if pid in processes))
     return time.monotonic_ns(), used
 

@@ -141,10 +141,11 @@ def test_clients_are_kept_out_until_a_commit_is_acknowledged(
     variables = settings(tmp_path, pgpool.port, postgresql) | {"PGPOOL_COMMIT_TIMEOUT": "60" if streams else "1"}
     (tmp_path / "data").mkdir()
     functions = "".join(f"source $FILES/{part}.sh; " for part in ("settings", "configure", "follow"))
-    wait = functions + 'umask 077; pass_line "*:*:*:pgpool" >$PGPASSFILE; wait_for_commits 0'
+    wait = functions + 'umask 077; pass_line "*:*:*:pgpool" >$PGPASSFILE; commits 0'
     with nullcontext() if streams else no_standby(postgresql):
         began = time.monotonic()
-        subprocess.run(["bash", "-euc", wait], env=variables, check=True, timeout=30)
+        done = subprocess.run(["bash", "-euc", wait], env=variables, check=False, timeout=30)
+    assert done.returncode == (0 if streams else 1)
     assert streams or time.monotonic() - began >= 1
 
 
