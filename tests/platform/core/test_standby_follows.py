@@ -4,25 +4,43 @@ from __future__ import annotations
 
 import contextlib
 import json
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import psutil
 
+from chaosblink.platforms import open_target
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
 
 
 def test_a_standby_without_repmgrd_follows_the_new_primary(cli: Cli, platform: str) -> None:
-    """repmgrd cannot start while the primary it knows is gone; without the guard the standby needs 19 s."""
+    """repmgrd cannot start while the primary it knows is gone, so the promotion itself must redirect both."""
     servers = _postgresql(cli, platform)
     primary = next(name for name, row in servers.items() if row["role"] == "primary")
     deaf = max(name for name in servers if name != primary)
+    (successor,) = set(servers) - {primary, deaf}
+    said = _log_from_now(platform, deaf)
     _kill(int(servers[primary]["pid"]))
     _end_repmgrd(platform, deaf)
-    until(lambda: "in repmgrd's place" in _log(cli, platform, deaf), 25, f"{deaf} follows by itself", every=0.5)
-    until(lambda: "restarted WAL streaming" in _log(cli, platform, deaf), 5, f"{deaf} streams", every=0.5)
-    assert _postgresql(cli, platform)[deaf]["pid"] == servers[deaf]["pid"]
+    until(lambda: "restarted WAL streaming" in said(), 25, f"{deaf} streams")
+    until(lambda: f'monitoring connection to upstream node "{successor}"' in said(), 25, f"it watches {successor}")
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    assert _postgresql(cli, platform)[deaf]["pid"] == servers[deaf]["pid"]
+
+
+def test_the_guard_redirects_a_standby_that_the_promotion_did_not_reach(cli: Cli, platform: str) -> None:
+    servers = _postgresql(cli, platform)
+    standby = next(name for name, row in servers.items() if row["role"] == "standby")
+    said = _log_from_now(platform, standby)
+    nowhere = "ALTER SYSTEM SET primary_conninfo = 'host=127.0.0.1 port=1'"
+    assert (
+        cli("exec", "--name", platform, standby, "psql", "-c", nowhere, "-c", "SELECT pg_reload_conf()").returncode == 0
+    )
+    until(lambda: "in repmgrd's place" in said(), 25, f"{standby} follows by itself")
+    assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    assert _postgresql(cli, platform)[standby]["pid"] == servers[standby]["pid"]
 
 
 def _postgresql(cli: Cli, platform: str) -> dict[str, dict[str, Any]]:
@@ -30,8 +48,10 @@ def _postgresql(cli: Cli, platform: str) -> dict[str, dict[str, Any]]:
     return {row["name"]: row for row in rows if row["component"] == "postgresql"}
 
 
-def _log(cli: Cli, platform: str, instance: str) -> str:
-    return cli("logs", "--name", platform, "--lines", "400", instance).stdout
+def _log_from_now(platform: str, name: str) -> Callable[[], str]:
+    target = open_target(platform)
+    instance = next(each for each in target.instances() if each.name == name)
+    return partial(target.log, instance, target.log_end(instance))
 
 
 def _kill(main: int) -> None:

@@ -10,10 +10,12 @@ for part in settings peers vote; do
   source "$FILES/$part.sh"
 done
 
+# The attached standbys are recorded too: a repmgrd that restarts would otherwise watch the old primary.
 record_promotion() {
   sql "$INSTANCE" "BEGIN;
     UPDATE repmgr.nodes SET active = false WHERE type = 'primary' AND active AND node_id <> $NODE_ID;
     UPDATE repmgr.nodes SET type = 'primary', upstream_node_id = NULL, active = true WHERE node_id = $NODE_ID;
+    UPDATE repmgr.nodes SET upstream_node_id = $NODE_ID WHERE node_name = ANY (string_to_array('$followers', ' '));
     COMMIT"
 }
 
@@ -51,7 +53,7 @@ if ! win_votes; then
   exit 0
 fi
 log "promoting"
-followers=$(every_answer | awk -v own="$INSTANCE" '$1 != own && $2 == "vote" { print $1 }')
+followers=$(every_answer | awk -v own="$INSTANCE" '$1 != own && $2 == "vote" { printf "%s ", $1 }')
 reserve_slots "$INSTANCE" "$followers"
 # A promotion cannot be cancelled, so hold the votes until it is done.
 pg_ctl promote -D "$PGDATA_DIR" -w -t 60 >/dev/null
