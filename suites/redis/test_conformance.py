@@ -24,8 +24,8 @@ def sets(target: Target) -> list[int]:
 
 
 def master_of(target: Target, number: int) -> Instance:
-    """Return the only server of a set that reports to be master."""
-    masters = Redis(target).masters()[number]
+    """Return the only server of a set that reports to be master; one late answer does not matter."""
+    masters = until(lambda: Redis(target).masters()[number], 10, f"set {number} has a master")
     assert len(masters) == 1, f"set {number}: masters {[instance.name for instance in masters]}"
     return masters[0]
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import secrets
 from collections.abc import Iterator
+from contextlib import ExitStack
 
 import httpx
 import pytest
@@ -17,6 +19,8 @@ from chaosblink.waiting import until
 
 REBUILT_S, EQUAL_S = 60.0, 30.0
 WHY = "a cluster has its own storage class"
+BLOCK = 1 << 20
+
 pytestmark = pytest.mark.only_on("local", WHY)
 
 
@@ -42,13 +46,26 @@ def files(target: Target, fileservice: Fileservice) -> Iterator[httpx.Client]:
         yield client
 
 
-def checksums(target: Target) -> set[str]:
-    """Return the checksum of each replica's data."""
-    found = set()
-    for replica in target.instances("replica"):
-        with (target.state / "instances" / replica.name / "data" / "volume.raw").open("rb") as data:
-            found.add(hashlib.file_digest(data, "sha256").hexdigest())
-    return found
+def until_equal(target: Target) -> None:
+    """Wait until every block is the same on all replicas.
+
+    Other tests write meanwhile, so each block is read from all replicas at once, and again only if it differs.
+    """
+    paths = [target.state / "instances" / each.name / "data" / "volume.raw" for each in target.instances("replica")]
+    with ExitStack() as opened:
+        first, *others = [opened.enter_context(path.open("rb")).fileno() for path in paths]
+        offsets = list(range(0, max(path.stat().st_size for path in paths), BLOCK))
+
+        def differs(offset: int) -> bool:
+            block = os.pread(first, BLOCK, offset)
+            return any(os.pread(other, BLOCK, offset) != block for other in others)
+
+        def equal() -> bool:
+            offsets[:] = filter(differs, offsets)
+            return not offsets
+
+        equal()  # reading everything once is not part of the time that replicas may take
+        until(equal, EQUAL_S, "all replicas are equal", every=0.5)
 
 
 def write(files: httpx.Client, count: int) -> dict[str, str]:
@@ -72,7 +89,7 @@ def wrong(files: httpx.Client, written: dict[str, str]) -> list[str]:
 def test_the_volume_has_three_equal_replicas(target: Target, volume: Volume, files: httpx.Client) -> None:
     assert volume.states() == {f"replica-{number}": "RW" for number in range(3)}
     written = write(files, 5)
-    until(lambda: len(checksums(target)) == 1, EQUAL_S, "all replicas are equal", every=0.5)
+    until_equal(target)
     assert not wrong(files, written)
 
 
@@ -88,7 +105,7 @@ def test_a_lost_replica_is_rebuilt_while_files_are_written(target: Target, volum
         target.start(replica)
     written |= write(files, 5)
     until(lambda: volume.redundant().ok, REBUILT_S, "three replicas are complete", every=0.3)
-    until(lambda: len(checksums(target)) == 1, EQUAL_S, "all replicas are equal", every=0.5)
+    until_equal(target)
     assert not wrong(files, written)
 
 
