@@ -7,8 +7,7 @@
 # IDENTITY_NODES (one name for all nodes, whose number may change),
 # IDENTITY_PORT (8080), EDGE_TLS_PORT (443), EDGE_VAULT_PORT (8200), EDGE_POSTGRESQL_PORT (5432), EDGE_REDIS_PORT (6379),
 # EDGE_METRICS_PORT (8404), EDGE_RESOLVE (false; true if addresses are names that may change), EDGE_HEALTH_CHECKS (true;
-# false is a deliberate weakness: dead servers keep getting requests), EDGE_THREADS (2; 1 on up to two cores) and
-# PGPOOL_CHILDREN (40, as PgPool's).
+# false is a deliberate weakness: dead servers keep getting requests) and PGPOOL_CHILDREN (40, as PgPool's).
 set -eu
 
 # servers LIST PORT OPTIONS: one line per server.
@@ -271,8 +270,6 @@ RESOLVE=$(by_dns "${KNOWN:+libc}")
 
 export ADDRESS EDGE_TLS_PORT="${EDGE_TLS_PORT:-443}" EDGE_POSTGRESQL_PORT="${EDGE_POSTGRESQL_PORT:-5432}"
 export EDGE_VAULT_PORT="${EDGE_VAULT_PORT:-8200}" EDGE_METRICS_PORT="${EDGE_METRICS_PORT:-8404}" EDGE_PEM="$DATA/tls.pem"
-# On two cores, a second thread costs more CPU than it saves time.
-export EDGE_THREADS="${EDGE_THREADS:-$(($(nproc) > 2 ? 2 : 1))}"
 cat "$TLS/tls.crt" "$TLS/tls.key" >"$EDGE_PEM"
 cp "$EDGE_PEM" "$DATA/shown.pem"
 cd "$DATA" # a socket's whole path may be too long

@@ -95,9 +95,9 @@ if [ "${VAULT_PRODUCT:-openbao}" = vault ]; then
   : >>"$DATA/audit.log" # Vault creates it only when it leads
 fi
 
-# Limits for a small machine: without them, every server keeps a heap for all cores of the host. On two cores, a second
-# thread spends more CPU on looking for work than on working. Garbage is collected only near the memory limit.
-export GOMAXPROCS="${GOMAXPROCS:-$(($(nproc) > 2 ? 2 : 1))}" GOMEMLIMIT="${GOMEMLIMIT:-96MiB}" GOGC="${GOGC:-400}"
+# Limits for a small machine: without them, every server keeps a heap for all cores of the host. Garbage is collected
+# only near the memory limit.
+export GOMAXPROCS="${GOMAXPROCS:-2}" GOMEMLIMIT="${GOMEMLIMIT:-96MiB}" GOGC="${GOGC:-400}"
 export HOME="$DATA"
 # The audit file of server.hcl is relative: see there.
 cd "$DATA"
