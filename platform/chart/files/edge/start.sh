@@ -88,14 +88,13 @@ CFG
     servers "$node" 8200 "$secured${CHECK:+ track vault-check-${node%%=*}/health}"
   done
   [ -z "$CHECK" ] || for node in $VAULT; do
-    vault_check "${node%%=*}"
-    servers "$node" 8200 "$secured"
+    vault_check "${node%%=*}" "${node#*=}" "$secured"
   done
 }
 
-# vault_check NAME: HAProxy opens a new connection for every check, and on a busy machine a TLS handshake can take long
-# enough to detach a working leader. So the check goes to a local socket, and from there over a kept connection.
-# Two failures are enough: Raft replaces a leader that is silent for 3 s.
+# vault_check NAME ADDRESS OPTIONS: HAProxy opens a new connection for every check, and on a busy machine a TLS handshake
+# can take long enough to detach a working leader. So the check goes to a local socket, and from there over a kept
+# connection. Two failures are enough: Raft replaces a leader that is silent for 3 s.
 vault_check() {
   cat <<CFG
 backend vault-check-$1
@@ -113,6 +112,7 @@ listen vault-kept-$1
   timeout server 1500ms
   http-reuse always
 CFG
+  servers "$1=$2" 8200 "$3"
 }
 
 # PgPool itself answers an SSLRequest (S, N or, if it is full, E), so the check proves that PgPool works, whatever its
