@@ -200,7 +200,7 @@ PROMOTION_MS = 1000.0
 """pg_promote until it accepts writes: end-of-recovery record and timeline switch; 0.3 s measured on a busy machine."""
 
 PGPOOL_MS = 1500.0
-"""Time until PgPool's follower has seen the new primary (it checks every 0.2 s, and logs in to each server) and PgPool
+"""Time until PgPool's follower has seen the new primary (it waits in a session on each running server) and PgPool
 has started with it; 0.6 s on an idle machine."""
 
 
