@@ -17,6 +17,8 @@ host=$(grep -o 'host=[^ ]*' <<<"$*" | head -n 1)
 cat "$DATA/says-${host#host=}" 2>/dev/null || exit 2
 [[ $* == *" -c "* ]] || while read -r line; do
   echo "$line" >>"$DATA/heard-${host#host=}"
+  [[ $line != '\\echo '* ]] || echo "${line#* }"
+  [[ $line != "SELECT pg_sleep("* ]] || { sleep "${line//[^0-9]/}" && echo late && continue; }
   [[ $line != *";" ]] || cat "$DATA/says-${host#host=}"
 done
 """
@@ -67,6 +69,15 @@ def test_a_standby_with_the_votes_of_a_majority_is_promoted(cluster: Cluster) ->
     cluster.says(2, "vote 4 1000")
     promoted, said = cluster.promoted()
     assert promoted, said
+
+
+def test_a_late_answer_is_not_taken_for_that_of_the_next_question(cluster: Cluster) -> None:
+    cluster.says(1, "t")
+    script = """ask_for_votes 'SELECT true' postgresql-1
+        ask_voter postgresql-1 'SELECT pg_sleep(2)' 0 || echo none
+        ask_voter postgresql-1 'SELECT true' 30; give_votes_back"""
+    asked = cluster.bash(script, "postgresql/settings", "postgresql/peers", "postgresql/vote")
+    assert asked.stdout.split() == ["none", "t"], asked.stderr
 
 
 def test_the_other_standby_is_attached_as_part_of_the_promotion(cluster: Cluster) -> None:

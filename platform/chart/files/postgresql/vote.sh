@@ -32,17 +32,17 @@ ask_for_votes() {
 # tell NAME STATEMENT: send it in the voter's session; false if that has ended.
 tell() { { echo "$2;" >&"${VOTERS[$1]}"; } 2>/dev/null; }
 
-# ask_voter NAME STATEMENT SECONDS: its answer; empty if the session ended or has none within SECONDS.
+# ask_voter NAME STATEMENT SECONDS: its answer; false if the session ended or has none within SECONDS.
+# The session repeats a label before it answers, so that a late answer to an earlier question is not taken for this one.
 ask_voter() {
-  local SAID="" deadline=$((SECONDS + $3))
-  : >"$DATA/vote-$$-$1"
-  tell "$1" "$2" || return 1
-  until [[ -n $SAID ]]; do
-    ((SECONDS < deadline)) || return 1
+  local said="" label="question $EPOCHREALTIME"$'\n' deadline=$((SECONDS + $3))
+  tell "$1" "\\echo $label$2" || return 1
+  until [[ $said == *"$label"?* ]]; do
+    ((SECONDS <= deadline)) && kill -0 "${VOTER_PIDS[$1]}" 2>/dev/null || return 1
     pause 0.01
-    hear "$1"
+    read -rd '' said <"$DATA/vote-$$-$1" || true
   done
-  [[ $SAID != ended ]] && echo "$SAID"
+  echo "${said#*"$label"}"
 }
 
 # hear NAME: set SAID to its answer: empty while there is none, "ended" if the session is over, which also voids its vote.
