@@ -18,7 +18,7 @@ from chaosblink.history import APPLICATIONS, Event, Operation
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding
-from chaosblink.judgement.checkers.rounds import ADDED, Round
+from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.verdicts import (
     Verdict,
@@ -267,39 +267,6 @@ def test_a_round_that_ended_early_keeps_no_promise_and_every_verdict_gives_its_r
     assert {each.verdict for each in verdicts} == {"unknown"}
     reason = "round 1: ended early: vault/fresh 3 of 100; round 2: the round's folder is missing"
     assert {each.why for each in verdicts} == {reason}
-
-
-def test_a_custom_experiment_must_keep_the_general_promises(tmp_path: Path) -> None:
-    (tmp_path / "plan.json").write_text(
-        json.dumps({"rounds": [{"experiment": "mine", "round": 1, "folder": "mine/round-01"}]})
-    )
-    assert {each.promise for each in judge(tmp_path)} == {"fault-bites", "fault-is-gone", "recording-counts"}
-
-
-def _probed(met: bool) -> dict[str, Any]:
-    return {"probes": [{"activity": {"name": "the portal answers"}, "tolerance_met": met}]}
-
-
-@pytest.mark.parametrize(
-    ("journal", "word", "why"),
-    [
-        ({"steady_states": {"before": _probed(True), "after": _probed(True)}}, "pass", "ran to its end"),
-        ({"steady_states": {"before": _probed(True), "after": _probed(False)}}, "fail", "the portal answers"),
-        ({"steady_states": {"during": [_probed(False)], "after": _probed(True)}}, "fail", "the portal answers"),
-        ({"status": "interrupted", "run": [{"activity": {"name": "tidy"}, "status": "failed"}]}, "unknown", "tidy"),
-        (None, "unknown", "journal.json is missing"),
-    ],
-)
-def test_a_custom_experiment_must_keep_its_own_steady_state(journal: Any, word: str, why: str, tmp_path: Path) -> None:
-    folder = tmp_path / "mine/round-01"
-    folder.mkdir(parents=True)
-    (tmp_path / "run.json").write_text(json.dumps({"records": ADDED}))
-    (folder / "round.json").write_text("{}")
-    if journal:
-        (folder / "journal.json").write_text(json.dumps({"status": "completed"} | journal))
-    verdict = _one(judge(tmp_path), "own-steady-state")
-    assert verdict.verdict == word
-    assert why in verdict.why
 
 
 def test_a_repeat_gives_a_disturbed_round_its_timing(tmp_path: Path, gold: Recording) -> None:

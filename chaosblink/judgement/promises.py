@@ -76,6 +76,37 @@ class Promise:
         return replace(self, bound=bound, sentence=self.sentence.replace("{bound}", said), case_name=name)
 
 
+FOR_USERS_EXPERIMENTS = (
+    Promise(
+        id="own-steady-state",
+        sentence="The experiment runs to its end, and its steady state holds",
+        component="{component}",
+        experiments=[],
+        checker="steady_state",
+        bound=0,
+        unit="probes outside their tolerance",
+        reason="An experiment that no promise names states its expectation itself.",
+        source="the experiment's file",
+    ),
+    *(
+        Promise(
+            id=f"own-{store}-loses-nothing",
+            sentence=f"{name} loses no acknowledged write",
+            component=store,
+            experiments=[],
+            checker="durability",
+            arguments={"stores": store, "copies": {}},
+            bound=0,
+            unit="writes",
+            reason="Two servers have every acknowledged write. Redis has no such promise, because it may lose some.",
+            source="Vault: Raft storage; PostgreSQL: streaming replication",
+        )
+        for store, name in (("postgresql", "PostgreSQL"), ("vault", "Vault"))
+    ),
+)
+"""What is asked of an experiment that no promise names, besides the promises for every experiment."""
+
+
 def load(path: Path = PROMISES) -> list[Promise]:
     """Return every promise of a file; PromiseError unless existing experiments can judge each one."""
     found = read(path)

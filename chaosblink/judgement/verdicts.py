@@ -18,7 +18,7 @@ from chaosblink.judgement.checkers.finding import Finding, Judgement, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
 from chaosblink.judgement.machine import measured, without_slow
-from chaosblink.judgement.promises import Promise
+from chaosblink.judgement.promises import FOR_USERS_EXPERIMENTS, Promise
 from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, outline, read_run
 
 Word = Judgement
@@ -30,17 +30,6 @@ COMPARES = "cheaper_than"
 """Compares the medians of all rounds, which one more round hardly changes."""
 CONFORMANCE = "conformance.json"
 """Verdicts of the conformance suites (chaosblink/conformance), beside the rounds of a run."""
-OWN_STEADY_STATE = Promise(
-    id="own-steady-state",
-    sentence="The experiment runs to its end, and its steady state holds",
-    component="{component}",
-    experiments=[],
-    checker="steady_state",
-    bound=0,
-    unit="probes outside their tolerance",
-    reason="An experiment that no promise names states its expectation itself.",
-    source="the experiment's file",
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,8 +100,8 @@ def _conformance(run: Path) -> list[Verdict]:
 def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Verdict]:
     """Return the verdicts on one experiment that `read_run` has loaded, in the order of the promises.
 
-    An experiment that no promise names is a user's own, and must keep the promises for every experiment and its own
-    steady state. A promise about something that the run's release did not record yet is not judged.
+    An experiment that no promise names is a user's own, and must keep the promises for every experiment and those for
+    users' experiments. A promise about something that the run's release did not record yet is not judged.
     """
     mine, allowed = _about(run, experiment, promises), _allowed(run, promises)
     if not mine:
@@ -147,7 +136,7 @@ def _about(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> 
     named = {name for promise in promises for name in promise.experiments}
     wanted = {experiment.name} if experiment.name in named else named
     mine = [promise.on(run.target) for promise in promises if wanted and wanted <= set(promise.experiments)]
-    return mine if experiment.name in named or JOURNAL in later else [*mine, OWN_STEADY_STATE]
+    return mine if experiment.name in named or JOURNAL in later else [*mine, *FOR_USERS_EXPERIMENTS]
 
 
 def _allowed(run: Run, promises: Sequence[Promise]) -> Allowed:

@@ -98,7 +98,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
     """Summarise a judged run; faults with a broken promise come first."""
     options = run.facts.get("options") or {}
     judged = whole(verdicts, release=bool(options.get("release")), strict=bool(options.get("strict")))
-    known = {promise.id: promise for promise in promises.of_run(run.folder)}
+    known = {promise.id: promise for promise in (*promises.FOR_USERS_EXPERIMENTS, *promises.of_run(run.folder))}
     faults = [_fault(experiment, verdicts, known) for experiment in experiments]
     names = {fault.experiment for fault in faults}
     every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
