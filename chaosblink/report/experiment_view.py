@@ -65,6 +65,7 @@ def _problems(one: RoundFigures) -> list[str]:
     """List what is missing from a round, or does not count."""
     told = {
         "{}. What it would tell is unknown.": ", ".join(one.missing),
+        "started again, because the machine was saturated: {}.": "; ".join(one.false_starts),
         "ended early: {}.": one.recorded.settings.get("ended_early") or _why_stopped(one.journal),
         "{}. Its times do not count, what it says about lost data does.": one.disturbed,
         "left behind by the fault: {}.": "; ".join(one.residue),

@@ -214,6 +214,11 @@ class RoundFigures:
         repeats = f" (repeats {self.recorded.repeats})" if self.recorded.repeats else ""
         return self.recorded.folder.name.replace("round-", "round\u00a0") + repeats
 
+    @property
+    def false_starts(self) -> list[str]:
+        """Return why earlier starts of this round ended before their fault."""
+        return [str(why) for why in self.recorded.settings.get("false_starts") or ()]
+
     def worst_ms(self) -> float:
         """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
         outages = [one.outage for one in self.paths if one.focus and one.outage]

@@ -116,7 +116,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         faults=sorted(faults, key=lambda fault: ORDER.index(fault.verdict)),
         broken=_broken(verdict for verdict in verdicts if verdict.get("experiment") not in names),
         not_run=_not_run(verdicts, run.plan.get("not_run") or {}),
-        timed_again=_timed_again(verdicts),
+        timed_again=[*_timed_again(verdicts), *_started_again(experiments)],
     )
 
 
@@ -205,3 +205,12 @@ def _timed_again(verdicts: list[Row]) -> list[str]:
         for number, why in (verdict.get("not_counted") or {}).items():
             found.setdefault((str(verdict.get("experiment")), number), str(why).partition("; ")[0])
     return [f"{title(name)}, round {number}: {why}" for (name, number), why in found.items()]
+
+
+def _started_again(experiments: Sequence[ExperimentFigures]) -> list[str]:
+    return [
+        f"{title(experiment.name)}, round {one.recorded.number}: it did not reach its fault at first"
+        for experiment in experiments
+        for one in experiment.rounds
+        if one.false_starts
+    ]

@@ -32,6 +32,8 @@ class PlannedRound:
     """Repeats exactly this round."""
     repeats: int | None = None
     """Number of the disturbed round whose timing this one measures again, None for a round of the plan."""
+    false_starts: tuple[str, ...] = ()
+    """Why earlier starts of this round ended before their fault."""
 
 
 def order(names: Iterable[str], seed: int | None) -> list[str]:

@@ -27,7 +27,7 @@ from chaosblink.history import METRICS, SESSIONS, Event, read_events, write_line
 from chaosblink.injection.journal import GO, awaited
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.runs import specs, storm_plan
+from chaosblink.runs import false_start, specs, storm_plan
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.given import for_commands
 from chaosblink.runs.monitored import monitored
@@ -38,6 +38,8 @@ from chaosblink.waiting import Timeout, until
 SETTLES_WITHIN = 60.0
 """Seconds for the writers to reach their successes on a healthy platform; twice what their own pace takes if longer."""
 CALM_S = 4.0
+GO_FILE = "go"
+"""Created in a round's folder to release its fault."""
 EXPERIMENT_WITHIN = 600.0
 """Seconds for one run of an experiment's file, its waits for redundancy included; twice its own estimate if longer."""
 ENDED_WITHIN = 60.0
@@ -55,8 +57,8 @@ def run_rounds(
     """Run an experiment's rounds one after another under load, so that the folders of finished rounds can be judged.
 
     `weakened`: inject the fault although the platform is, on purpose, not in its steady state. Timeout if the platform
-    is not steady enough to begin, PlatformError if nothing could be injected; errors after a fault are recorded for
-    the checkers.
+    is not steady enough to begin (FalseStart on a saturated machine), PlatformError if nothing could be injected;
+    errors after a fault are recorded for the checkers.
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
@@ -65,7 +67,8 @@ def run_rounds(
             progress(f"{this.experiment}: round {number} of {len(planned)}")
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
-            RoundUnderWay(target, run, experiment, this, streams, progress).run(weakened)
+            with false_start.noticed(run / this.folder / GO_FILE):
+                RoundUnderWay(target, run, experiment, this, streams, progress).run(weakened)
         streams.until_recovered()
 
 
@@ -115,8 +118,8 @@ class RoundUnderWay:
         paces = [path.interval_ms / 1000 * self._needed[path.path] for path in self._paths]
         self._settles_within = max(SETTLES_WITHIN, 2 * max(paces))
         self._run, self._folder = run, run / planned.folder
-        self._go, self._logs = self._folder / "go", self._folder / "logs"
-        run_id = f"{run.name}-{planned.experiment}-{planned.round}"
+        self._go, self._logs = self._folder / GO_FILE, self._folder / "logs"
+        run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
         self._told = specs.clients(target, run_id, self._folder, self._paths, streams.book)
         self._sessions = Sessions(specs.login_route(target))
 

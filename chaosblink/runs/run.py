@@ -22,7 +22,7 @@ from chaosblink.report import summary
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import cluster_life, experiment, plan, run_folder, suites
+from chaosblink.runs import cluster_life, experiment, false_start, plan, run_folder, suites
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
@@ -176,10 +176,8 @@ class Session:
         due, done = planned, 0
         for _ in range(1 + verdicts.TIMING_REPEATS):
             try:
-                run_rounds(self._target, self.folder, chosen, due, self._weakened, self._progress)
-            except (Timeout, PlatformError) as error:
-                self._ended_early(chosen, due, str(error))
-                return
+                if not self._finish(chosen, due):
+                    return
             except KeyboardInterrupt:
                 self._interrupted(due)
                 raise
@@ -190,6 +188,22 @@ class Session:
             if not due or chosen.storm_s:  # a storm lasts as long as the user asked
                 return
 
+    def _finish(self, chosen: Experiment, due: list[PlannedRound]) -> bool:
+        """Run the rounds and return whether all ended; a round gets two more tries after a false start."""
+        try:
+            run_rounds(self._target, self.folder, chosen, due, self._weakened, self._progress)
+        except (Timeout, PlatformError) as error:
+            left = [each for each in due if not (self.folder / each.folder / "round.json").exists()]
+            if not left:
+                self._progress(f"{chosen.name}: after the last round: {error}")
+            elif isinstance(error, false_start.FalseStart) and len(left[0].false_starts) < verdicts.TIMING_REPEATS:
+                self._progress(f"{chosen.name}: round {left[0].round} starts again with new clients: {error}")
+                return self._finish(chosen, [false_start.set_aside(self.folder, left[0], error), *left[1:]])
+            else:
+                self._ended_early(chosen, left[0], str(error))
+            return False
+        return True
+
     def _interrupted(self, due: list[PlannedRound]) -> None:
         """Set an unfinished repeat aside, so that the planned rounds are still judged."""
         for each in due:
@@ -197,16 +211,12 @@ class Session:
             if each.repeats and folder.exists() and not (folder / "round.json").exists():
                 folder.rename(folder.with_name(f"interrupted-{each.round:02d}"))
 
-    def _ended_early(self, chosen: Experiment, due: list[PlannedRound], why: str) -> None:
+    def _ended_early(self, chosen: Experiment, ended: PlannedRound, why: str) -> None:
         """Print why a round did not end and what repeats it; the reason stays in its round.json.
 
         A repeat without a fault says nothing about the platform, so the original round still counts.
         """
-        missing = [each for each in due if not (self.folder / each.folder / "round.json").exists()]
-        if not missing:
-            self._progress(f"{chosen.name}: after the last round: {why}")
-            return
-        ended, folder = missing[0], self.folder / missing[0].folder
+        folder = self.folder / ended.folder
         folder.mkdir(parents=True, exist_ok=True)
         write_round(self.folder, ended, chosen, ended_early=why)
         events = read_events(folder / "timeline.jsonl")

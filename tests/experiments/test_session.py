@@ -14,7 +14,7 @@ from chaosblink.judgement import verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import PlatformError
 from chaosblink.report.publish import publish
-from chaosblink.runs import experiment, plan, run
+from chaosblink.runs import experiment, false_start, plan, run
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
 
@@ -28,12 +28,16 @@ class Rounds:
         self.done: list[tuple[str, int]] = []
         self.refused = ""
         self.interrupted_in = 0
+        self.false_starts: list[int] = []
 
     def __call__(self, _target: Any, folder: Path, chosen: Any, due: list[PlannedRound], *_: Any) -> None:
         for each in due:
             (folder / each.folder).mkdir(parents=True)
             if each.round == self.interrupted_in:
                 raise KeyboardInterrupt
+            if each.round in self.false_starts:
+                self.false_starts.remove(each.round)
+                raise false_start.FalseStart("logins time out")
             if self.refused:
                 raise PlatformError(self.refused)
             self.done.append((chosen.name, each.round))
@@ -93,6 +97,42 @@ def test_a_round_that_cannot_begin_leaves_its_reason(session: run.Session, round
     judged = session.recording("edge-kill").verdicts
     assert {each.verdict for each in judged} == {"unknown"}
     assert all("no steady state" in each.why for each in judged)
+
+
+def test_a_false_start_is_set_aside_and_named_in_the_report(session: run.Session, rounds: Rounds) -> None:
+    rounds.false_starts = [1, 2, 2]
+    session.recording("edge-kill")
+    assert rounds.done == [("edge-kill", 1), ("edge-kill", 2)]
+    aside = sorted(folder.name for folder in session.folder.glob("edge-kill/false-start-*"))
+    assert aside == ["false-start-01-1", "false-start-02-1", "false-start-02-2"]
+    publish(session.folder)
+    page = (session.folder / "index.html").read_text()
+    assert "round 2: it did not reach its fault at first" in page
+    assert "the machine was saturated: logins time out; logins time out." in page
+
+
+def test_a_third_false_start_is_missing_data(session: run.Session, rounds: Rounds) -> None:
+    rounds.false_starts = [1, 1, 1]
+    judged = session.recording("edge-kill").verdicts
+    assert not rounds.done
+    assert {each.verdict for each in judged} == {"unknown"}
+    assert all("logins time out" in each.why for each in judged)
+
+
+@pytest.mark.parametrize(
+    ("waited", "released", "excused"),
+    [((0, 10**9), False, True), ((0, 10**9), True, False), ((0, 0), False, False), ((None, None), False, False)],
+    ids=["saturated", "after the fault", "quiet", "not measured"],
+)
+def test_only_an_error_before_the_fault_on_a_saturated_machine_is_a_false_start(
+    waited: tuple[Any, Any], released: bool, excused: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(false_start, "waited_us", iter(waited).__next__)
+    if released:
+        (tmp_path / "go").touch()
+    with pytest.raises(PlatformError, match="no steady state") as raised, false_start.noticed(tmp_path / "go"):
+        raise PlatformError("no steady state")
+    assert isinstance(raised.value, false_start.FalseStart) == excused
 
 
 def test_a_repeat_that_cannot_begin_counts_for_nothing(
