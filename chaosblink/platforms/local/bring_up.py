@@ -161,9 +161,8 @@ def _lay_out(program: Path, place: Path) -> None:
 def _unpack(layout: Layout, state: Path, progress: Progress) -> None:
     """Unpack packages that are not installed for `enter`; without namespaces, leave their servers out."""
     if layout.left_out:
-        progress(
-            f"not run: {', '.join(layout.left_out)}; they need namespaces, which only root can make, and Debian 12"
-        )
+        lacking = "Debian 12" if layout.namespaces else "namespaces, which only root can make, and Debian 12"
+        progress(f"not run: {', '.join(layout.left_out)}; they need {lacking}")
     if used := {instance.component for instance in layout.instances() if unpacked.packages(instance.component)}:
         (state / "packages").symlink_to(unpacked.provide(used, state_root(), progress))
 
