@@ -29,7 +29,7 @@ AGAIN = "Times that did not count, since the machine was too busy or too slow (t
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
-PASSING = re.compile(r"^\s|: round \d+ of \d+$")
+PASSING = re.compile(r"^\s|: round \d+ (of \d+|again)$")
 """Lines that the next one replaces on a terminal: a round, and its steps (indented)."""
 
 

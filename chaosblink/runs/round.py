@@ -63,8 +63,9 @@ def run_rounds(
     if experiment.broken:
         raise PlatformError(experiment.broken)
     with Streams(target, run, experiment) as streams:
-        for number, this in enumerate(planned, 1):
-            progress(f"{this.experiment}: round {number} of {len(planned)}")
+        for this in planned:
+            which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
+            progress(f"{this.experiment}: round {which}")
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
             with false_start.noticed(run / this.folder / GO_FILE):
