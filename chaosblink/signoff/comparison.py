@@ -17,6 +17,8 @@ LEAST_SHARE, LEAST_MS = 0.1, 250.0
 """A change counts from 10 % of the old median and, for times, from 250 ms: the interval of the stock clients."""
 SATURATED = 0.5
 """Times are not compared if other programs used more than this share of the machine in the median round."""
+QUEUEING = 2
+"""Times grow with this power of the machine's slowness: each piece of work takes longer, and waits longer for a CPU."""
 SHAPE = ("enabled", "replicaCount", "replicas", "architecture")
 """Values that decide which servers exist. All others tune the same platform, and their effect is what is compared."""
 _UNSET = "not set"
@@ -186,6 +188,7 @@ def _machine(word: str, factor: float, old: Experiment, new: Experiment) -> str:
     if not old.pace or not new.pace:
         return ""
     slower = new.pace / old.pace * (1 - (old.others or 0)) / (1 - (new.others or 0))
-    if (word == WORSE and slower >= factor) or (word == BETTER and slower <= factor):
+    explained = slower**QUEUEING
+    if (word == WORSE and explained >= factor) or (word == BETTER and explained <= factor):
         return f"the machine explains the change: work took {slower:.2f} times as long in the new run"
     return ""

@@ -97,6 +97,8 @@ def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
         (run(SOUND, others=0.6), run(SOUND), "not comparable"),
         (run(SOUND), run(SLOW, pace=1.3), "not comparable"),
         (run(SOUND), run(SLOW, pace=1.1), "worse"),
+        (run([4530, 4635, 4725, 5006], pace=2.15), run([5242, 5379, 5723, 6223], pace=2.46), "not comparable"),
+        (run([5242, 5379, 5723, 6223], pace=2.46), run([4530, 4635, 4725, 5006], pace=2.15), "not comparable"),
         (run(SOUND), run(SLOW, others=0.6, configured_ms=6500), "worse"),
         (run(SOUND), run(SOUND, SOUND), "new"),
         (run(SOUND, SOUND), run(SOUND), "not run"),
