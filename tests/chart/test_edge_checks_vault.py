@@ -1,4 +1,4 @@
-"""The edge, a real HAProxy, finds Vault's leader over kept connections, so slow TLS handshakes cannot detach it."""
+"""The edge, a real HAProxy, checks and uses Vault's leader over kept connections, which saves TLS handshakes."""
 
 from __future__ import annotations
 
@@ -41,13 +41,17 @@ class Health(http.server.BaseHTTPRequestHandler):
         self.send_header("Content-Length", "0")
         self.end_headers()
 
+    def do_POST(self) -> None:
+        self.send_response(204)
+        self.end_headers()
+
     def log_message(self, *_: object) -> None:
         """Do not log requests."""
 
 
 @pytest.fixture
-def edge(tmp_path: Path) -> Iterator[tuple[int, list[Node]]]:
-    """The port of the edge's statistics, and two standbys."""
+def edge(tmp_path: Path) -> Iterator[tuple[dict[str, int], list[Node]]]:
+    """The edge's ports, and two standbys."""
     with running_edge(tmp_path, VAULT=" ".join(f"{name}={address}" for name, address in NODES.items())) as ports:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(tmp_path / "tls.pem")
@@ -55,7 +59,7 @@ def edge(tmp_path: Path) -> Iterator[tuple[int, list[Node]]]:
         for node in nodes:
             node.socket = context.wrap_socket(node.socket, server_side=True)
             threading.Thread(target=node.serve_forever, args=(STOPS_WITHIN_S,), daemon=True).start()
-        yield ports["METRICS"], nodes
+        yield ports, nodes
     for node in nodes:
         node.shutdown()
         node.server_close()
@@ -67,11 +71,22 @@ def serving(port: int) -> list[str]:
     return [name for name in up if name in NODES]
 
 
-def test_it_follows_the_leader_without_new_connections(edge: tuple[int, list[Node]]) -> None:
-    port, (first, second) = edge
+def test_it_follows_the_leader_without_new_connections(edge: tuple[dict[str, int], list[Node]]) -> None:
+    ports, (first, second) = edge
+    port = ports["METRICS"]
     first.status = 200
     until(lambda: first.checks and second.checks and serving(port) == ["vault-0"], 20, "only the leader serves")
     first.status, second.status = 429, 200
     until(lambda: serving(port) == ["vault-1"], 20, "only the new leader serves")
     assert first.checks >= 3
     assert max(first.connections, second.connections) <= 2  # one for each of HAProxy's threads
+
+
+def test_new_clients_cause_no_handshakes_with_the_leader(edge: tuple[dict[str, int], list[Node]]) -> None:
+    ports, (leader, _) = edge
+    leader.status = 200
+    until(lambda: leader.checks and serving(ports["METRICS"]) == ["vault-0"], 20, "only the leader serves")
+    for _ in range(20):
+        answer = httpx.post(f"https://127.0.0.1:{ports['VAULT']}/v1/secret", verify=False, trust_env=False)
+        assert answer.status_code == 204
+    assert leader.connections <= 4  # for checks and for clients, in each of HAProxy's threads

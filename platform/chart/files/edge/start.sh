@@ -82,6 +82,10 @@ vault() {
 backend vault
   mode http
   timeout server 5s
+  # On a busy machine, handshakes that are given up and repeated keep it busy. So clients share kept connections, and a
+  # new one gets time for its handshake.
+  http-reuse always
+  timeout connect 3s
   retry-on conn-failure empty-response
 CFG
   for node in $VAULT; do
