@@ -21,7 +21,7 @@ from chaosblink.clients.spec import follow
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler
-from chaosblink.observer.processes import CpuSampler, OthersSampler, read_processes
+from chaosblink.observer.processes import CpuSampler, OthersSampler, ProcessTable
 from chaosblink.observer.spec import ObserverSpec, read_observer_spec
 from chaosblink.observer.watches import Watches
 
@@ -49,8 +49,9 @@ async def run(spec: ObserverSpec) -> None:
 
 async def _sample(spec: ObserverSpec, recorder: Recorder) -> None:
     own, unrelated = CpuSampler(spec.processes), OthersSampler(run=spec.run or os.getppid())
+    table = ProcessTable()
     while spec.processes:
-        processes = read_processes()
+        processes = table.read()
         members = own.members(processes)
         for event in [machine.sample(), *own.sample(processes, members), *unrelated.sample(processes, members)]:
             recorder.event(event)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -9,6 +11,7 @@ import pytest
 
 from chaosblink.observer import processes
 from chaosblink.observer.processes import TICK_S, Process, read_processes
+from chaosblink.waiting import until
 
 RUN, WRITER, SERVER, BACKEND, STRANGER, KERNEL = 100, 101, 200, 201, 300, 2
 PARENTS = {RUN: 1, WRITER: RUN, SERVER: 1, BACKEND: SERVER, STRANGER: 1, KERNEL: 0}
@@ -76,3 +79,19 @@ def test_kernel_threads_are_distinguished_from_processes() -> None:
     processes = read_processes()
     assert not any(process.kernel for process in processes.values() if process.rss)
     assert all(process.kernel for process in processes.values() if process.parent == KERNEL)
+
+
+def test_a_table_reads_again_only_processes_that_ran() -> None:
+    script = (
+        "import time\nprint(flush=True)\ninput()\nwhile time.process_time() < 0.5: pass\nprint(flush=True)\ninput()"
+    )
+    table = processes.ProcessTable()
+    with subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+        child.stdout.readline()
+        until(lambda: table.read()[child.pid] is table.read()[child.pid], 10, "the sleeping child is not read again")
+        child.stdin.write(b"\n")
+        child.stdin.flush()
+        child.stdout.readline()
+        assert table.read()[child.pid].cpu_s >= 0.45
+        child.kill()
+    assert child.pid not in table.read()
