@@ -6,6 +6,7 @@ A run starts about forty such programs on the machine that it shares with the pl
 from __future__ import annotations
 
 import ctypes
+import gc
 import os
 import runpy
 import signal
@@ -84,6 +85,7 @@ def _file(connection: Connection, mode: str) -> IO[bytes]:
 
 def _run(module: str, arguments: list[str], streams: tuple[Connection, ...], env: dict[str, str]) -> None:
     """Run the module. The fork server ends with the run, and the kernel then ends this one (SIGTERM)."""
+    gc.freeze()  # a collection would copy every page of the libraries' objects
     os.setsid()
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
     for number, stream in enumerate(streams):
