@@ -18,7 +18,6 @@ from rich.live import Live
 from rich.table import Table
 
 from chaosblink.clients.connections import Attempt, turns
-from chaosblink.clients.https import trust
 from chaosblink.clients.login import LoginFailed, Tokens
 from chaosblink.clients.login_path import log_in, people
 from chaosblink.components import LEADING
@@ -144,7 +143,7 @@ def _watches(target: Target, board: Board) -> Watches:
 async def _logins(target: Target, board: Board) -> None:
     """Start a login every second, even if the last one has not ended."""
     route, under_way = specs.login_route(target), set()
-    edges, context = turns(route.address), trust(route.ca_file)
+    edges, context = turns(route.address), route.trust()
     for number, person in enumerate(cycle(people(route))):
         attempt = Attempt("watch", number, 0, LOGIN_DEADLINE_S)
         task = asyncio.ensure_future(_login(partial(log_in, route, edges, context, person, attempt), attempt, board))

@@ -14,7 +14,7 @@ import aiohttp
 import psycopg
 
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.https import session, trust
+from chaosblink.clients.https import session
 from chaosblink.clients.login import LoginFailed
 from chaosblink.clients.login_path import people
 from chaosblink.clients.postgresql import options
@@ -41,7 +41,7 @@ class EventrelayPath:
             raise ValueError(f"{path.path} needs a login and a postgresql route")
         self._login, self._limit = spec.login, path.connections
         self._people = itertools.cycle(people(spec.login))
-        self._context = trust(spec.login.ca_file)
+        self._context = spec.login.trust()
         route = spec.postgresql
         self._options = options(route.address, route.port, route.user, route.database, route.password_file)
         self._client: aiohttp.ClientSession | None = None

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import aiohttp
 
 from chaosblink.clients.connections import Attempt, turns
-from chaosblink.clients.https import session, trust
+from chaosblink.clients.https import session
 from chaosblink.clients.login import Answer, LoginFailed, Person, Request, Tokens, login
 from chaosblink.clients.spec import LoginRoute, PathSpec, Spec, secret
 from chaosblink.history import Outcome
@@ -26,7 +26,7 @@ class LoginPath:
         if spec.login is None:
             raise ValueError(f"{path.path} needs a login route")
         self._route = spec.login
-        self._context, self._turns = trust(spec.login.ca_file), turns(spec.login.address)
+        self._context, self._turns = spec.login.trust(), turns(spec.login.address)
         self._people = itertools.cycle(people(spec.login))
 
     async def open(self) -> None:
@@ -96,7 +96,7 @@ def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
     async def bounded() -> Tokens:
         async with asyncio.timeout(within_s):
             attempt = Attempt("probe", 0, 0, within_s)
-            return await log_in(route, turns(route.address), trust(route.ca_file), people(route)[0], attempt)
+            return await log_in(route, turns(route.address), route.trust(), people(route)[0], attempt)
 
     return asyncio.run(bounded())
 

@@ -55,7 +55,7 @@ SUBJECTS = (
 
 def trust(ca_file: str) -> tls.Trust:
     """Return a context for the fronts; OSError or SSLError when the file cannot be used."""
-    return tls.trust(ca_file, HOST)
+    return tls.trust(ca_file, HOST, tls.CHEAP_CURVE)
 
 
 def compose(run: str, identity: str, sender: str, recipient: str) -> bytes:

@@ -17,7 +17,7 @@ from urllib.parse import quote_plus, urlencode
 import aiohttp
 
 from chaosblink.clients.connections import Attempt, turns
-from chaosblink.clients.https import session, trust
+from chaosblink.clients.https import session
 from chaosblink.clients.login import (
     FORM,
     Answer,
@@ -66,7 +66,7 @@ class Sessions:
 
     def __init__(self, route: LoginRoute) -> None:
         """OSError when a secret file or the CA cannot be read."""
-        self._route, self._context = route, trust(route.ca_file)
+        self._route, self._context = route, route.trust()
         self._people = [replace(each, scope=f"{each.scope} offline_access") for each in people(route)[:3]]
         self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
         self._tokens: list[Tokens] = []

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
+from chaosblink.components import tls
 from chaosblink.components.server import Known
 from chaosblink.history import BEHIND, EDGE_REDIS
 from chaosblink.instances import Instance, name_at
@@ -112,6 +113,8 @@ class VaultRoute:
     token_file: str = ""
     """A token to use instead of the AppRole."""
     mount: str = "secret"
+    curve: str = ""
+    """The curve of the key exchange; empty for a platform installed by others, which may accept only some."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,6 +147,10 @@ class LoginRoute:
     api_client_id: str = "blinkchamber-api"
     api_secret_file: str = ""
     """Empty if the API's secret is the login client's token."""
+
+    def trust(self) -> tls.Trust:
+        """Return a browser's TLS context; OSError or SSLError if the CA's file cannot be used."""
+        return tls.trust(self.ca_file, curve=tls.CHEAP_CURVE)
 
 
 @dataclass(frozen=True, slots=True)

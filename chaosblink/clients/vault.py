@@ -98,7 +98,7 @@ class VaultPath:
         """Log in once, because a token survives a change of leader."""
         # no limit for fresh connections: every due operation opens one while older ones hang
         limit = 0 if self._fresh else self._limit
-        context = trust(self._route.ca_file) if self._route.ca_file else NO_TLS
+        context = trust(self._route.ca_file, curve=self._route.curve) if self._route.ca_file else NO_TLS
         self._client = session(self._route.address, context, limit, self._fresh)
         while not self._token:
             try:

@@ -13,7 +13,7 @@ import httpx
 
 from chaosblink.clients import film as films
 from chaosblink.clients.connections import Attempt, turns
-from chaosblink.clients.https import session, trust
+from chaosblink.clients.https import session
 from chaosblink.clients.login import LoginFailed
 from chaosblink.clients.login_path import log_in, login_once, people
 from chaosblink.clients.spec import PathSpec, Spec
@@ -51,7 +51,7 @@ class VideoappPath:
         if spec.login is None:
             raise ValueError(f"{path.path} needs a login route")
         self._run, self._route, self._source = spec.run, spec.login, films.FILM
-        self._context, self._turns = trust(spec.login.ca_file), turns(spec.login.address)
+        self._context, self._turns = spec.login.trust(), turns(spec.login.address)
         self._limit = path.connections
         self._http: aiohttp.ClientSession | None = None
         self._numbers = count()

@@ -61,9 +61,19 @@ class Trust(ssl.SSLContext):
         return {**given, "server_hostname": self.host} if self.host else given
 
 
-def trust(ca_file: str | Path, host: str = "") -> Trust:
-    """Return a context that trusts the CAs in a file; OSError or SSLError when it cannot be used."""
+CHEAP_CURVE = "prime256v1"
+"""P-256, which every TLS 1.3 server must support. A machine's OpenSSL settings may prefer P-384, which costs both ends
+several times as much, and the load would then depend on the machine."""
+
+
+def trust(ca_file: str | Path, host: str = "", curve: str = "") -> Trust:
+    """Return a context that trusts the CAs in a file; OSError or SSLError when it cannot be used.
+
+    `curve` is the only one offered for the key exchange; by default, the machine's settings decide.
+    """
     context = Trust(ssl.PROTOCOL_TLS_CLIENT)
+    if curve:
+        context.set_ecdh_curve(curve)
     context.host, context._file = host, Path(ca_file)
     context.read()
     return context

@@ -22,6 +22,7 @@ from chaosblink.clients.spec import (
     VaultRoute,
     pace,
 )
+from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.components.vault import is_hashicorp
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
 from chaosblink.platforms import PlatformError, Target, entrance, in_cluster
@@ -45,6 +46,7 @@ def clients(target: Target, run: str, folder: Path, paths: list[PathSpec], book:
             secret("chaos-role-id"),
             secret("chaos-secret-id"),
             standby_reads=not is_hashicorp(target.settings),
+            curve=CHEAP_CURVE,
         ),
         redis=RedisRoute(secret("redis-password"), "", *entrance(target, "redis-master")),
         login=login_route(target),
