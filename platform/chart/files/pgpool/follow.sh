@@ -11,13 +11,14 @@ HEARD=0 LEFT_OUT=""
 
 # follow NUMBER: return when PgPool, which uses this backend, must restart; `$DATA/restart` names the next backend.
 follow() {
-  local used=$1 real due=$((SECONDS + PGPOOL_STUCK_TIMEOUT))
+  local used=$1 real status due=$((SECONDS + PGPOOL_STUCK_TIMEOUT))
   trap - TERM INT
   HEARD=$SECONDS
   watch_primary "$used"
   until [[ -e $DATA/restart ]]; do
     # A query that sleeps on the server fails immediately when the server ends.
-    if ask "SELECT pg_is_in_recovery() FROM pg_sleep($PGPOOL_FOLLOW_INTERVAL)" && [[ $ANSWER == f ]]; then
+    ask "SELECT pg_is_in_recovery() FROM pg_sleep($PGPOOL_FOLLOW_INTERVAL)" && status=0 || status=$?
+    if [[ $status == 0 && $ANSWER == f ]]; then
       HEARD=$SECONDS
       if left_out "$used"; then
         request_restart "PgPool has detached backend $used, the primary, which answers" "$used"
@@ -29,7 +30,7 @@ follow() {
         taken_for_primary "$used" || request_restart "PgPool treats backend $used, the primary, as a standby" "$used"
       fi
       continue
-    elif refuses "$used"; then # clients then wait at the edge instead of failing here
+    elif refuses "$used" $((status > 128 ? 1 : 3)); then # clients then wait at the edge instead of failing here
       request_restart "backend $used, the primary, is gone"
       continue
     fi
@@ -85,11 +86,13 @@ is_frozen() {
   ((isready == 2)) # no answer
 }
 
-# Whether a backend has ended, shuts down or starts. A slow or silent one does not refuse.
+# refuses NUMBER SECONDS: whether a backend has ended, shuts down or starts. A slow or silent one does not refuse.
+# A server that has ended the follower's session deserves more time than a silent one: while it ends all the others, it is
+# slow to answer. At last it closes the connections that it has not accepted yet.
 refuses() {
   local said
-  said=$(LC_ALL=C timeout 1 psql -XAtqw -d "$(conninfo_of "$1")" -c "" 2>&1) && return 1
-  [[ $said == *"Connection refused"* || $said == *"the database system is"* ]]
+  said=$(LC_ALL=C timeout "$2" psql -XAtqw -d "$(conninfo_of "$1")" -c "" 2>&1) && return 1
+  [[ $said == *"Connection refused"* || $said == *"the database system is"* || $said == *"closed the connection"* ]]
 }
 
 # shellcheck disable=SC2016  # the inner shell's own arguments
