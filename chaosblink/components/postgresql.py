@@ -45,6 +45,11 @@ class Postgresql(Server):
     working = ("primary", "standby")
     intervals: ClassVar = {"persistent": 40, "fresh": 100}  # a commit is flushed by two servers
 
+    def __init__(self, target: Target) -> None:
+        super().__init__(target)
+        self._awaited = ""
+        """The only server that was missing at the last check of redundancy."""
+
     @classmethod
     def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
         """The networks from which clients may log in, and the installed version to run."""
@@ -73,8 +78,13 @@ class Postgresql(Server):
 
     def redundant(self) -> Redundancy:
         """One primary; all others stream from it through a slot, replay, and are named in the synchronous quorum."""
+        # Each question costs a server a process. Asked again and again, the others would recover more slowly.
+        if any(each.name == self._awaited and not self.role(each) for each in self.instances()):
+            return Redundancy(False, f"{self._awaited} does not answer")
         roles = self.roles()
-        if why := self.amiss(roles):
+        why = self.amiss(roles)
+        self._awaited = next((name for name in roles if why == f"{name} does not answer"), "")
+        if why:
             return Redundancy(False, why)
         primary = next(instance for instance in self.instances() if roles[instance.name] == self.leading)
         try:

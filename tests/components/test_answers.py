@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink import components
-from chaosblink.components import edge, vault
+from chaosblink.components import edge, postgresql, vault
 from chaosblink.platforms import Instance, PlatformError
 from tests.faults.process_target import ProcessTarget
 
@@ -53,6 +53,17 @@ def test_less_is_not_redundant(changes: dict, why: str) -> None:
     answer = vault._voters(_state(**changes), ["vault-0", "vault-1", "vault-2"])
     assert not answer.ok
     assert why in answer.why
+
+
+def test_while_one_postgresql_server_is_awaited_the_others_are_not_asked(target: ProcessTarget) -> None:
+    roles, asked = {"postgresql-0": "primary", "postgresql-1": "standby", "postgresql-2": ""}, []
+    target.instances = lambda *_: [Instance(name, "postgresql", 0, "127.0.0.1", 1, "") for name in roles]
+    servers = postgresql.Postgresql(target)
+    servers.role = lambda instance: asked.append(instance.name) or roles[instance.name]
+    assert [servers.redundant().why for _ in range(2)] == ["postgresql-2 does not answer"] * 2
+    assert asked == [*roles, "postgresql-2"]
+    roles["postgresql-2"] = "primary"
+    assert servers.redundant().why.endswith(": postgresql-0, postgresql-2")
 
 
 def test_the_vault_bound_is_two_election_cycles_and_the_way_to_the_client(target: ProcessTarget) -> None:
