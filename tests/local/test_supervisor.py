@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -37,3 +38,9 @@ def test_supervisord_counts_as_gone_even_if_it_is_not_reaped(tmp_path: Path) -> 
             assert started(int(pidfile.read_text())) is None
         finally:
             parent.kill()
+
+
+def test_identity_has_precedence_if_root_starts_it(tmp_path: Path) -> None:
+    configure(Layout("test", load_values(), "127.18.0", False), tmp_path)
+    assert ("nice -n -10" in (tmp_path / "programs" / "identity-0").read_text()) == (os.geteuid() == 0)
+    assert "nice" not in (tmp_path / "programs" / "pgpool-0").read_text()
