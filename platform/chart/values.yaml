@@ -8,6 +8,7 @@ zitadel:
   env:
     BCRYPT_COST: "4" # ZITADEL's default is 14, which one core manages 0.6 times a second; shown in the report
     SEED_USERS: "50"
+    DATABASE_MAX_OPEN_CONNS: "5" # ZITADEL's default is 10; on two cores, opening them delays the logins after a failover
 vault:
   enabled: true # false where Vault itself is installed beside this chart (platform/upstream)
   product: openbao # or vault: HashiCorp Vault, whose program you install yourself (docs/guides/vault.md)

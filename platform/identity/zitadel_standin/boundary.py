@@ -101,7 +101,7 @@ async def _read(receive: Receive) -> bytes | None:
 async def _serve_while_connected(app: ASGIApp, scope: Scope, body: bytes, receive: Receive, send: Send) -> None:
     """Run the application, and cancel it when the client disconnects, as Go's net/http does.
 
-    Otherwise requests that hang on a frozen database would keep its ten connections long after their clients have gone.
+    Otherwise requests that hang on a frozen database would keep its connections long after their clients have gone.
     """
     replay: list[Any] = [{"type": "http.request", "body": body, "more_body": False}]
 

@@ -118,7 +118,7 @@ class Database:
     async def one(self, query: str, parameters: dict[str, Any]) -> DictRow | None:
         """Return the first row of one statement outside any transaction, None if there is none; never repeat it."""
         async with self.connection() as connection:
-            return await (await connection.execute(query, parameters)).fetchone()
+            return await (await connection.execute(query, parameters, prepare=True)).fetchone()
 
     async def all(self, query: str, parameters: dict[str, Any]) -> list[DictRow]:
         """Return all rows of one statement outside any transaction; never repeat it."""
@@ -179,7 +179,6 @@ class Database:
                 application_name="zitadel-standin",
                 # Planning a statement costs more than running it, and every statement finds its rows by key.
                 options="-c plan_cache_mode=force_generic_plan",
-                prepare_threshold=1,
                 autocommit=True,
                 row_factory=dict_row,
             )
