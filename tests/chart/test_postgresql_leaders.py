@@ -71,6 +71,16 @@ def test_a_standby_with_the_votes_of_a_majority_is_promoted(cluster: Cluster) ->
     assert promoted, said
 
 
+def test_a_server_that_leads_already_asks_for_no_votes(cluster: Cluster) -> None:
+    (cluster.folder / "pgdata").mkdir()
+    (cluster.folder / "pgdata" / "postmaster.pid").touch()
+    done = cluster.bash("bash $FILES/promote.sh")
+    assert done.returncode == 0
+    assert "is primary already" in done.stderr
+    (cluster.folder / "pgdata" / "standby.signal").touch()
+    assert not cluster.promoted()[0]
+
+
 def test_a_late_answer_is_not_taken_for_that_of_the_next_question(cluster: Cluster) -> None:
     cluster.says(1, "t")
     script = """ask_for_votes 'SELECT true' postgresql-1

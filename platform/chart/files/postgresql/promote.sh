@@ -19,6 +19,9 @@ record_promotion() {
     COMMIT"
 }
 
+# After a hand-over, the successor's own repmgrd calls this script. The files answer without any login.
+leads_already() { [[ -e $PGDATA_DIR/postmaster.pid && ! -e $PGDATA_DIR/standby.signal ]]; }
+
 refuse() {
   log "$1: not promoting"
   exit 1
@@ -48,7 +51,7 @@ win_votes() {
 }
 
 trap give_votes_back EXIT
-if ! win_votes; then
+if leads_already || ! win_votes; then
   log "is primary already"
   exit 0
 fi
