@@ -56,7 +56,7 @@ def server(answer: bytes | None) -> Iterator[int]:
                         link.recv(1024)
                     link.sendall(answer or b"")
 
-        if answer:
+        if answer is not None:
             threading.Thread(target=serve, daemon=True).start()
         yield int(listening.getsockname()[1])
         listening.shutdown(socket.SHUT_RDWR)
@@ -97,12 +97,20 @@ def test_a_primary_that_commits_is_used_without_waiting_for_other_servers(tmp_pa
     assert (done.stdout, done.stderr) == ("1 1\n", "")
 
 
-@pytest.mark.parametrize(("answer", "refuses"), [(STARTING_UP, True), (None, False)])
-def test_a_server_that_starts_refuses_and_a_silent_one_does_not(
+@pytest.mark.parametrize(("answer", "refuses"), [(STARTING_UP, True), (b"", True), (None, False)])
+def test_a_server_that_starts_or_hangs_up_refuses_and_a_silent_one_does_not(
     tmp_path: Path, answer: bytes | None, refuses: bool
 ) -> None:
     with server(answer) as port:
-        assert (bash(tmp_path, port, "refuses 0").returncode == 0) == refuses
+        assert (bash(tmp_path, port, "refuses 0 2").returncode == 0) == refuses
+
+
+@pytest.mark.parametrize(("status", "seconds"), [(1, "3"), (142, "1")])
+def test_a_server_that_ended_the_session_gets_more_time_to_refuse_than_a_silent_one(
+    tmp_path: Path, status: int, seconds: str
+) -> None:
+    asked = f"ask() {{ return {status}; }}; open_session() {{ :; }}; refuses() {{ echo $2; }}; "
+    assert bash(tmp_path, 1, asked + "follow 0").stdout == f"{seconds}\n"
 
 
 def test_a_primary_that_starts_is_not_frozen(tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ def test_no_process_survives(tmp_path: Path) -> None:
     (tmp_path / marked).symlink_to("/bin/sleep")
     pgpool = PGPOOL.replace("sleep", str(tmp_path / marked))
     script = f"""
-        set -euo pipefail; source {CHART}/files/pgpool/kill.sh
+        set -euo pipefail; pause() {{ sleep "$1"; }}; source {CHART}/files/pgpool/kill.sh
         bash -c {pgpool!r} & PGPOOL=$!
         while [[ $(wc -w <"/proc/$PGPOOL/task/$PGPOOL/children") -lt 20 ]]; do :; done
         kill_pgpool

@@ -147,11 +147,13 @@ class Fake:
 
 
 @contextmanager
-def serving(certificate: Path) -> Iterator[Fake]:
-    """The fake over TLS on a loopback port of its own, in a thread."""
+def serving(certificate: Path, curve: str = "") -> Iterator[Fake]:
+    """The fake over TLS on a loopback port of its own, in a thread; with `curve`, it accepts no other."""
     fake, loop = Fake(), asyncio.new_event_loop()
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     context.load_cert_chain(certificate)
+    if curve:
+        context.set_ecdh_curve(curve)
 
     async def begin() -> web.AppRunner:
         runner = web.AppRunner(fake.application(), shutdown_timeout=0.1)

@@ -61,6 +61,18 @@ def outcomes(operations: list[Operation]) -> set[tuple[str, str]]:
     return {(op.outcome, op.reason) for op in operations}
 
 
+@pytest.mark.parametrize(("curve", "login"), [("prime256v1", "ok"), ("secp384r1", "fail")])
+def test_logins_offer_only_the_cheap_curve_and_a_vault_of_others_may_choose(
+    certificate: Path, password_file: Path, tmp_path: Path, curve: str, login: str
+) -> None:
+    with fake_identity.serving(certificate, curve) as fake:
+        route = HERE, fake.port, str(certificate), str(password_file), str(password_file), "platform.test"
+        spec = Spec("run-1", str(tmp_path), [], [], vault=VaultRoute(*route), login=LoginRoute(*route))
+        probe(spec, "login")
+        found = {(op.path, op.outcome) for op in probe(spec, "vault/fresh")}
+    assert found == {("login", login), ("vault/fresh", "ok")}
+
+
 def test_a_login_is_six_requests_on_one_fresh_connection(spec: Spec, fake: object) -> None:
     operations = probe(spec, "login")
     assert outcomes(operations) == {("ok", "")}
