@@ -189,6 +189,8 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
     release = Release(api.cluster, progress)
     if release.helm_status() == "deployed":
         progress("the platform is deployed already")
+        if overrides:
+            progress(f"the given values were not applied: use {SCRIPTS}/deploy-umbrella.sh upgrade, or `down` first")
         allow(api, values.suite_image(values.of_release(api)), options, "", progress)
         return
     wanted = chosen(api.cluster, overrides, kept_images(api.cluster))
