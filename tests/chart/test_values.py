@@ -165,3 +165,9 @@ def test_hashicorp_vault_gets_its_image_and_its_kms(render: Render, name: str, i
     assert container(pod)["image"].startswith(f"blinkchamber.test/{image}:")
     assert env(pod)["VAULT_PRODUCT"] == "vault"
     assert {"kms.py", "seal.hcl"} <= set(named(objects, "ConfigMap", f"{name}-files")["data"])
+
+
+def test_vault_gets_its_backup_role_even_if_backups_are_switched_on_only_later(render: Render) -> None:
+    pods = pod_templates(render("backup.enabled=false"))
+    setup = next(pod for name, pod in pods.items() if name.startswith("vault-setup-"))
+    assert "vault-backup-password" in str(setup["spec"]["volumes"])

@@ -2,7 +2,8 @@
 {{- $setup := dict "root" $ "component" "vault-setup" "name" "vault-setup" "account" "vault-setup" "image" "openbao" "files" "vault" -}}
 {{- $secrets := list "zitadel-password" "redis-password" "masterkey" "login-client-token" "user-password" "mail-password" "webmail-key" -}}
 {{- if .Values.zitadel.generatedIds }}{{ $secrets = concat $secrets (list "client-ids" "api-secret") }}{{ end -}}
-{{- if .Values.backup.enabled }}{{ $secrets = append $secrets "vault-backup-password" }}{{ end -}}
+{{- /* Also without backups: they may be switched on later, and Vault is set up only once. */ -}}
+{{- $secrets = append $secrets "vault-backup-password" -}}
 {{- if .Values.certificates.enabled }}{{ $secrets = append $secrets "vault-certificates-password" }}{{ end -}}
 {{- if not .Values.zitadel.enabled }}{{ $secrets = append $secrets "vault-clients-password" }}{{ end -}}
 {{- $pod := include "blinkchamber.pod" (merge (dict "command" (list "/files/setup-kubernetes.sh") "size" "job" "restart" "OnFailure" "token" true
