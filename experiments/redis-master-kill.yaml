@@ -2,7 +2,7 @@ title: The master of a Redis set is killed
 description: >-
   SIGKILL for the master of one set. The Sentinels must agree that it is down and promote its replica, once. Writes then
   wait until the old master is back as a replica, because a set accepts no write that only one server would have
-  (min-replicas-to-write). This wait is the price of losing no data, and part of the outage. Logins must not notice:
+  (min-replicas-to-write). This wait is the price of a second copy, and part of the outage. Logins must not notice:
   they try the cache first and fall back to the database.
 tags: [redis, sentinel, kill, default]
 contributions: {reliability: high, availability: high}

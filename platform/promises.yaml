@@ -312,7 +312,8 @@ promises:
     unit: writes
     reason: >-
       Vault commits by majority, PostgreSQL waits for one synchronous standby, and Redis refuses writes without a
-      replica (min-replicas-to-write 1). Killing one server may therefore cost time, but no acknowledged write.
+      replica (min-replicas-to-write 1). Killing one server should therefore cost time, but no acknowledged write.
+      Redis does not wait for its replica, so a master that is killed right after its answer can break this promise.
     source: "Vault: Raft storage; PostgreSQL: streaming replication; Redis: replication, persistent volumes"
 
   - id: bystanders-lose-nothing
