@@ -82,9 +82,10 @@ class Postgresql(Server):
         if any(each.name == self._awaited and not self.role(each) for each in self.instances()):
             return Redundancy(False, f"{self._awaited} does not answer")
         roles = self.roles()
-        why = self.amiss(roles)
-        self._awaited = next((name for name in roles if why == f"{name} does not answer"), "")
-        if why:
+        answering = {name: role for name, role in roles.items() if role}
+        missing = roles.keys() - answering.keys()
+        self._awaited = missing.pop() if len(missing) == 1 and not self.amiss(answering) else ""
+        if why := self.amiss(roles):
             return Redundancy(False, why)
         primary = next(instance for instance in self.instances() if roles[instance.name] == self.leading)
         try:
