@@ -177,7 +177,7 @@ class Database:
                 tcp_user_timeout=5000,
                 # The same on every node: PgPool reuses a session only for a client with the same name.
                 application_name="zitadel-standin",
-                # Planning a statement costs more than running it, and every statement finds its rows by key.
+                # Planning a statement costs more than running it, and a login's statements find rows by key.
                 options="-c plan_cache_mode=force_generic_plan",
                 autocommit=True,
                 row_factory=dict_row,
