@@ -249,7 +249,7 @@ class Server:
         faults = [f"{name} {role or 'does not answer'}" for name, role in roles.items() if role not in self.working]
         leaders = [name for name, role in roles.items() if role == self.leading]
         if self.leading and len(leaders) != 1:
-            faults.append(f"{self.leading}s: {', '.join(leaders) or 'none'}")
+            faults.append(f"{self.leading}: {', '.join(leaders) or 'none'}")
         return "; ".join(faults)
 
     def client(self, instance: Instance | None = None) -> Any:
