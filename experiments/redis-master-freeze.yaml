@@ -2,10 +2,11 @@ title: The master of a Redis set is frozen
 description: >-
   SIGSTOP for the master of one set for 15 s. The Sentinels promote its replica, which then has no replica of its own
   and refuses writes until the old master resumes and follows it. With one replica per master, this is the price of
-  losing no data. Reads and logins continue. The old master must not accept a write after it resumes.
+  losing no data. Reads and logins continue. The old master must not accept a write after it resumes. The writers
+  send WAIT after each write, because Redis answers before its replica has it.
 tags: [redis, sentinel, freeze]
 contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 80}]
+extensions: [{name: chaosblink, round_takes_s: 80, redis_wait: true}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 configuration:

@@ -313,7 +313,8 @@ promises:
     reason: >-
       Vault commits by majority, PostgreSQL waits for one synchronous standby, and Redis refuses writes without a
       replica (min-replicas-to-write 1). Killing one server should therefore cost time, but no acknowledged write.
-      Redis does not wait for its replica, so a master that is killed right after its answer can break this promise.
+      Redis answers before its replica has a write. So in redis-master-kill and redis-master-freeze, a write counts as
+      acknowledged only after WAIT has confirmed the second copy. Without WAIT, the very last writes can be lost.
     source: "Vault: Raft storage; PostgreSQL: streaming replication; Redis: replication, persistent volumes"
 
   - id: bystanders-lose-nothing

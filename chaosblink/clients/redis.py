@@ -181,6 +181,9 @@ class RedisPath:
         try:
             attempt.sent = True
             await command(link, "RPUSH", self._key, attempt.id)
+            if self._route.wait:
+                attempt.step = "WAIT"
+                await command(link, "WAIT", "1", "0")  # only the attempt's deadline ends it
             attempt.server = self._spec.name_of("redis", link.host) if self._master else ""
             sound = True
         finally:
@@ -196,7 +199,9 @@ class RedisPath:
             await self._master.close()
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
-        """Once sent, only an error reply on the list proves that nothing was appended."""
+        """Once sent, only an error reply to the write itself proves that nothing was appended."""
+        if attempt.step:
+            return "unknown", f"{attempt.step}:{reason(error)}"
         return judge(error, attempt, is_certain(error), reason(error))
 
     async def _connect(self) -> Connection:

@@ -127,6 +127,8 @@ class RedisRoute:
     edge_port: int = 6379
     master: str = ""
     """The Sentinels' name of the only set, if it is not `set-1`."""
+    wait: bool = False
+    """Whether a write counts as acknowledged only after `WAIT` has confirmed that a replica has it."""
 
 
 @dataclass(frozen=True, slots=True)

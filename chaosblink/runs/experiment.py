@@ -65,6 +65,8 @@ class Experiment:
     broken: str = ""
     storm_s: int = 0
     """The length of its storm, 0 if it has none."""
+    redis_wait: bool = False
+    """Whether the Redis writers send `WAIT` after each write."""
 
     @property
     def takes_a_node(self) -> bool:
@@ -150,6 +152,8 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
     also_used = tuple(map(str, extensions.get("also_used", ())))
     if unknown := [path for path in also_used if path not in usable_paths()]:
         raise PlatformError(f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(usable_paths())}")
+    if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
+        raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
     storms = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM]
     return Experiment(
         file.stem,
@@ -164,6 +168,7 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         rounds=int(extensions.get("rounds", ROUNDS)),
         also_used=also_used,
         storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
+        redis_wait=redis_wait,
     )
 
 

@@ -121,7 +121,7 @@ class RoundUnderWay:
         self._run, self._folder = run, run / planned.folder
         self._go, self._logs = self._folder / GO_FILE, self._folder / "logs"
         run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
-        self._told = specs.clients(target, run_id, self._folder, self._paths, streams.book)
+        self._told = specs.clients(target, run_id, self._folder, self._paths, streams.book, experiment.redis_wait)
         self._sessions = Sessions(specs.login_route(target))
 
     def run(self, weakened: bool) -> None:

@@ -31,7 +31,9 @@ LOOK_EVERY_S = 1.0
 """Seconds between two checks for moved instances."""
 
 
-def clients(target: Target, run: str, folder: Path, paths: list[PathSpec], book: str = "") -> Spec:
+def clients(
+    target: Target, run: str, folder: Path, paths: list[PathSpec], book: str = "", redis_wait: bool = False
+) -> Spec:
     """Return the settings of a client process: login prober or writers, by their paths."""
     secret = _secrets(target)
     return Spec(
@@ -48,7 +50,7 @@ def clients(target: Target, run: str, folder: Path, paths: list[PathSpec], book:
             standby_reads=not is_hashicorp(target.settings),
             curve=CHEAP_CURVE,
         ),
-        redis=RedisRoute(secret("redis-password"), "", *entrance(target, "redis-master")),
+        redis=RedisRoute(secret("redis-password"), "", *entrance(target, "redis-master"), wait=redis_wait),
         login=login_route(target),
         mail=mail_route(target),
         book=book,

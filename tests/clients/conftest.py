@@ -79,6 +79,20 @@ def redis_server() -> Iterator[Server]:
 
 
 @pytest.fixture
+def replica(redis_server: Server) -> Iterator[Server]:
+    """A second server that has confirmed a write of the first."""
+    server = start_redis()
+    master, client = (redis.Redis(HERE, each.port, password=PASSWORD) for each in (redis_server, server))
+    master.config_set("repl-diskless-sync", "no")
+    client.config_set("masterauth", PASSWORD)
+    client.replicaof(HERE, redis_server.port)
+    until(lambda: master.set("ready", 1) and master.wait(1, 100), within=10, what="the replica follows", every=0.05)
+    yield server
+    server.end()
+    shutil.rmtree(server.folder)
+
+
+@pytest.fixture
 def sentinel(redis_server: Server) -> Iterator[Server]:
     """One Sentinel that calls the Redis server `set-1`."""
     folder, port = Path(tempfile.mkdtemp()), free_port()

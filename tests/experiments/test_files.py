@@ -60,6 +60,10 @@ def test_exactly_the_experiments_in_the_kubernetes_folder_need_a_cluster(one: Ex
     assert one.needs_cluster == (one.file.parent.name == "kubernetes") == ("kubernetes" in one.tags)
 
 
+def test_writers_wait_for_the_replica_only_where_a_master_stops_and_may_lose_nothing() -> None:
+    assert {one.name for one in EVERY if one.redis_wait} == {"redis-master-kill", "redis-master-freeze"}
+
+
 def test_mail_is_sent_in_an_experiment_that_asks_for_it() -> None:
     used = {one.name: one.also_used for one in EVERY if one.also_used}
     assert used == {"mail-stores-kill": ("dovecot/fresh",)}

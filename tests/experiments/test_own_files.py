@@ -127,6 +127,7 @@ def test_every_kind_of_tolerance_is_accepted(tolerance: Any, tmp_path: Path) -> 
             {"extensions": [{"name": "chaosblink", "also_used": ["mail"]}]},
             "use 'mail'; .*dovecot/fresh",
         ),
+        ({"extensions": [{"name": "chaosblink", "redis_wait": "no"}]}, "redis_wait takes true or false"),
         ({"method": [KILL, LOOK | {"provider": _python("chaosaws.probes", "x")}]}, "module 'chaosaws.probes'"),
     ],
 )
