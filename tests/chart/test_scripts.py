@@ -96,6 +96,24 @@ def test_an_empty_replica_starts_although_no_sentinel_knows_it(tmp_path: Path, s
     assert "replica-priority 0" in said
 
 
+def test_a_sentinel_announces_its_current_address_and_keeps_its_id(render: Render, tmp_path: Path, show: Path) -> None:
+    variables = env(pod_templates(render(""))["redis-sentinel"]) | {"MASTERS": "", "REDIS_SERVER": str(show)}
+
+    def announced(instance: str, address: str) -> list[str]:
+        said = start("sentinel", tmp_path, variables, INSTANCE=instance, ADDRESS=address)
+        return [
+            line.split()[2] for line in said.splitlines() if line.startswith(("sentinel myid", "sentinel announce-ip"))
+        ]
+
+    identity, address = announced("redis-sentinel-0", "127.0.0.2")
+    assert (len(identity), address) == (40, "127.0.0.2")
+    assert announced("redis-sentinel-0", "127.0.0.3") == [identity, "127.0.0.3"]
+    shutil.rmtree(tmp_path / "data")
+    assert announced("redis-sentinel-0", "127.0.0.4") == [identity, "127.0.0.4"]
+    shutil.rmtree(tmp_path / "data")
+    assert announced("redis-sentinel-1", "127.0.0.4")[0] != identity
+
+
 def test_a_sentinel_learns_of_new_sets_and_forgets_old_ones(render: Render, tmp_path: Path, show: Path) -> None:
     data = tmp_path / "data"
     data.mkdir()

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs one Sentinel: writes $DATA/sentinel.conf at the first start and execs the server.
 #
-# Environment: INSTANCE ADDRESS PEERS DATA SECRETS FILES (docs/reference/configuration.md), RUN_AS, MASTERS (set-1=address ...:
+# Environment: INSTANCE ADDRESS DATA SECRETS FILES (docs/reference/configuration.md), RUN_AS, MASTERS (set-1=address ...:
 # the masters at the very first start), REDIS_SERVER (redis-server), EXTRA_BIND, SENTINEL_QUORUM (2),
 # SENTINEL_DOWN_AFTER_MS (2000), SENTINEL_FAILOVER_TIMEOUT_MS (3000), SENTINEL_HOSTNAMES (no; yes if addresses in
 # MASTERS are names).
@@ -10,6 +10,9 @@
 # failover may take (votes 1 s, start spread 1 s, INFO 1 s, hello 2 s: 5 s), a second Sentinel would start another
 # failover during the first; a higher value makes a split vote more expensive. Hence 3 s.
 # down-after: 1 s can cause a second failover on a loaded machine; 2 s tolerates two lost pings.
+# announce-ip: never a name. Other Sentinels would look it up for every hello message, and answer nobody until the DNS
+# has answered. They recognise a Sentinel with a new address by its id, which follows from its name: after a lost disk
+# they would otherwise count it twice.
 set -eu
 
 if [ "$(id -u)" = 0 ] && [ "${RUN_AS:-root}" != root ]; then
@@ -19,14 +22,6 @@ if [ "$(id -u)" = 0 ] && [ "${RUN_AS:-root}" != root ]; then
 fi
 
 CONF="$DATA/sentinel.conf"
-
-self() {
-  for peer in $PEERS; do
-    [ "${peer%%=*}" = "$INSTANCE" ] && echo "${peer#*=}" && return
-  done
-  echo "start.sh: PEERS does not name $INSTANCE" >&2
-  exit 1
-}
 
 master() {
   cat <<CONF
@@ -51,7 +46,8 @@ render() {
 dir $DATA
 bind $ADDRESS ${EXTRA_BIND:-}
 bind-source-addr $ADDRESS
-sentinel announce-ip $SELF
+sentinel myid $(printf %s "$INSTANCE" | sha1sum | cut -c 1-40)
+sentinel announce-ip $ADDRESS
 sentinel announce-port 26379
 sentinel resolve-hostnames ${SENTINEL_HOSTNAMES:-no}
 sentinel announce-hostnames ${SENTINEL_HOSTNAMES:-no}
@@ -98,12 +94,12 @@ adjust_masters() {
 
 umask 077
 mkdir -p "$DATA"
-SELF=$(self)
 PASSWORD=$(cat "$SECRETS/redis-password")
 if [ -s "$CONF" ]; then
   echo "start.sh: $INSTANCE keeps its configuration"
   adjust_masters
   sed -i "s/^bind .*/bind $ADDRESS ${EXTRA_BIND:-}/; s/^bind-source-addr .*/bind-source-addr $ADDRESS/
+    s/^sentinel announce-ip .*/sentinel announce-ip $ADDRESS/
     /^port 0$/d; /^tls-/d; /^sentinel client-reconfig-script /d" "$CONF"
   {
     "$FILES/redis-tls.sh" 26379
