@@ -166,12 +166,14 @@ def test_redis_master_is_the_server_the_sentinels_call_master(target: Target) ->
 
 
 def test_the_way_to_postgresql_uses_every_pgpool(target: Target) -> None:
-    """Simultaneous connections do not all go to one PgPool."""
+    """Simultaneous connections do not all go to one PgPool, once the one with fewer sessions has caught up."""
     servers = {i.name for i in target.instances("pgpool")}
     for instance in edges(target):
-        before = {name: int(line["stot"]) for name, line in checked(instance, "pgpool").items()}
+        lines = checked(instance, "pgpool")
+        before = {name: int(line["stot"]) for name, line in lines.items()}
+        sessions = [int(lines[name]["scur"]) for name in servers]
         with contextlib.ExitStack() as opened:
-            for _ in range(2 * len(servers)):
+            for _ in range(2 * len(servers) + sum(max(sessions) - count for count in sessions)):
                 opened.enter_context(through(target, instance))
         after = {name: int(line["stot"]) for name, line in checked(instance, "pgpool").items()}
         assert {name for name in servers if after[name] > before[name]} == servers, (before, after)

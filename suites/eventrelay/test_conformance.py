@@ -98,9 +98,9 @@ _STORIES: dict[str, story.Story] = {}
 
 
 @pytest.fixture
-def told(target: Target) -> story.Story:
-    """Return one user's story, created once per process, because its events wait a second for their batch."""
-    if target.name not in _STORIES:
+def told(target: Target, request: pytest.FixtureRequest) -> story.Story:
+    """Return one user's story, which tests share because its events wait a second; `--confirm` retries on a new one."""
+    if target.name not in _STORIES or getattr(request.node, "execution_count", 1) > 1:
         _STORIES[target.name] = story.lived(target)
     return _STORIES[target.name]
 

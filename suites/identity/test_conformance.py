@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import psycopg
 import pytest
 from psycopg.rows import dict_row
@@ -9,6 +11,7 @@ from psycopg.rows import dict_row
 from chaosblink import components
 from chaosblink.clients.credentials import from_vault
 from chaosblink.platforms import Target
+from chaosblink.waiting import until
 from suites.identity.contract_logins import *  # noqa: F403
 from suites.identity.contract_machines import *  # noqa: F403
 from suites.identity.contract_parties import Issuer, Login, Person
@@ -21,6 +24,7 @@ OWNERS_METRICS = (
     "zitadel_http_requests_duration_seconds_bucket",
     "zitadel_grpc_requests_duration_seconds_bucket",
 )
+BREAKER_CLOSES_WITHIN_S = 75.0
 EVENTS = """
 SELECT event_type, aggregate_type, aggregate_id, "sequence", "position", in_tx_order,
        "position" = extract(epoch FROM created_at) AS one_clock, instance_id, "owner", creator, revision
@@ -68,15 +72,26 @@ def test_metrics_carry_the_owners_names(issuer: Issuer, person: Person, shared_p
         login.identify(person.login_name)
         with pytest.raises(Exception, match="400"):
             login.prove("wrong")
-    identity = components.of(shared_platform, "identity")
-    shown = ""
-    for instance in identity.instances():
-        with identity.client(instance) as client:
-            own = client.get("/debug/metrics").raise_for_status().text
-        assert "\nzitadel_cache_breaker_open 0.0" in own, instance.name
-        shown += own
+    shown = "".join(_metrics(shared_platform))
     missing = [name for name in OWNERS_METRICS if f"\n{name}" not in shown]
     assert not missing
+
+
+def test_every_node_uses_its_cache(issuer: Issuer, person: Person, shared_platform: Target) -> None:
+    """After a short outage of Redis, a node avoids it for a minute, and then until a login tries it again."""
+
+    def breakers_closed() -> bool:
+        Login(issuer).identify(person.login_name)
+        return all("\nzitadel_cache_breaker_open 0.0" in page for page in _metrics(shared_platform))
+
+    until(breakers_closed, BREAKER_CLOSES_WITHIN_S, "every node's cache breaker is closed", every=1)
+
+
+def _metrics(target: Target) -> Iterator[str]:
+    identity = components.of(target, "identity")
+    for instance in identity.instances():
+        with identity.client(instance) as client:
+            yield client.get("/debug/metrics").raise_for_status().text
 
 
 @pytest.mark.usefixtures("stand_in")
