@@ -54,7 +54,7 @@ def test_acknowledged_ids_are_the_elements_of_the_list(spec: Spec, kind: int) ->
     assert sorted(read.ids) == sorted(op.id for op in operations)
 
 
-def test_with_wait_a_write_is_acknowledged_only_if_the_replica_has_it(spec: Spec, redis_server, replica) -> None:
+def test_with_wait_a_write_is_acknowledged_only_if_the_replica_has_it(spec: Spec, replica) -> None:
     waiting = replace(spec, redis=replace(spec.redis, wait=True))
     path = replace(spec.paths[0], interval_ms=50, deadline_ms=2000)
     frozen = []
