@@ -154,7 +154,7 @@ first_that_commits() {
     asking[$!]=$number
   done
   while [[ -z $PRIMARY ]] && ((${#asking[@]})); do
-    wait -n -p ended "${!asking[@]}" && status=0 || status=$?
+    wait -n -p ended "${!asking[@]}" 2>/dev/null && status=0 || status=$?
     [[ -n ${ended:-} ]] || break # they had all ended before
     ((status != 0)) || PRIMARY=${asking[$ended]}
     unset "asking[$ended]"
