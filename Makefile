@@ -3,8 +3,9 @@ PYTHON ?= python3
 VENV   ?= .venv
 TOX    := $(VENV)/bin/tox
 KIND_TESTS := node-kill
+KIND_ENV   := kind-whole
 
-.PHONY: help chaos defects track-record test kind test-kind test-your-platform load packages packages-kind packages-remove browser clean
+.PHONY: help chaos defects track-record test test-long kind test-kind test-your-platform load packages packages-kind packages-remove browser clean
 .NOTPARALLEL: # tox needs the packages
 
 help: ## List the targets
@@ -19,11 +20,14 @@ defects: packages $(TOX) ## Broken platforms, each of which the suite must notic
 test: browser $(TOX) ## Lint, types, unit tests, then one round of the three leaders on a real platform
 	$(TOX) run -q -e tests
 
-kind: packages-kind $(TOX) ## The same on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
+test-long: packages $(TOX) ## The tests on a real platform that `make test` leaves out
+	$(TOX) run -q -e tests-long
+
+kind: packages-kind $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
 	$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
 
 test-kind: packages-kind $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
-	$(TOX) run -q -e kind-whole -- --rounds 1 --confirm --slow-machine $(KIND_TESTS:%=--experiment %)
+	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm --slow-machine $(KIND_TESTS:%=--experiment %)
 
 test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs vault, ssh-keygen and CHAOSBLINK_CHARTS
 	$(TOX) run -q -e your-platform

@@ -28,7 +28,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: matrix.product == 'openbao'
-        run: make test
+        run: make test test-long
       - if: matrix.product == 'vault'
         uses: mamba-org/setup-micromamba@v2
       - if: matrix.product == 'vault'
@@ -117,6 +117,12 @@ jobs:
           name: report-of-the-cluster
           path: reports/runs/
           retention-days: 90
+  whole-cluster:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo --preserve-env make test-kind
   your-platform:
     runs-on: ubuntu-latest
     timeout-minutes: 90

@@ -33,6 +33,7 @@ def of_a_broken_platform(cli: Cli, platform: str) -> Iterator[dict[str, str]]:
 
 
 @pytest.mark.parametrize("instance", BROKEN)
+@pytest.mark.long
 def test_an_instance_that_is_down_is_detected(of_a_broken_platform: dict[str, str], instance: str) -> None:
     suite, promise = BROKEN[instance]
     assert of_a_broken_platform[f"{suite}/{promise}"] == "fail"

@@ -66,6 +66,7 @@ def call() -> Iterator[Call]:
 
 
 @pytest.mark.parametrize("caller", CALLERS)
+@pytest.mark.long
 def test_a_platform_starts_answers_and_is_removed(caller: str, call: Call) -> None:
     call("up", f"--set={SMALL}", prefix=CALLERS[caller])
     try:

@@ -29,6 +29,7 @@ Reign = tuple[str, float, float]
 """A server and the interval in which it was certainly primary."""
 
 
+@pytest.mark.long
 def test_one_primary_at_a_time_and_no_write_lost(
     cli: Cli, platform: str, request: pytest.FixtureRequest, told: Callable[[str], None]
 ) -> None:

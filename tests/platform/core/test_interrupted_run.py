@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 import psutil
+import pytest
 
 from chaosblink.runs.run_folder import RUNS
 from chaosblink.waiting import until
@@ -64,6 +65,7 @@ def ended_by(run: RunUnderWay, number: signal.Signals) -> None:
     assert run.clients() == []
 
 
+@pytest.mark.long
 def test_a_run_interrupted_before_its_fault_cleans_up(cli: Cli, platform: str, tmp_path: Path) -> None:
     run = RunUnderWay(platform, tmp_path / "run.log")
     run.until_timeline_says("probe begins")
@@ -71,6 +73,7 @@ def test_a_run_interrupted_before_its_fault_cleans_up(cli: Cli, platform: str, t
     healed(cli, platform)
 
 
+@pytest.mark.long
 def test_a_killed_run_leaves_a_platform_that_heals(cli: Cli, platform: str, tmp_path: Path) -> None:
     run = RunUnderWay(platform, tmp_path / "run.log")
     run.until_timeline_says('"bitten"')

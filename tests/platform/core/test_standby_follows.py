@@ -9,12 +9,14 @@ from functools import partial
 from typing import Any
 
 import psutil
+import pytest
 
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
 
 
+@pytest.mark.long
 def test_a_standby_without_repmgrd_follows_the_new_primary(cli: Cli, platform: str) -> None:
     """repmgrd cannot start while the primary it knows is gone, so the promotion itself must redirect both."""
     servers = _postgresql(cli, platform)
@@ -30,6 +32,7 @@ def test_a_standby_without_repmgrd_follows_the_new_primary(cli: Cli, platform: s
     assert _postgresql(cli, platform)[deaf]["pid"] == servers[deaf]["pid"]
 
 
+@pytest.mark.long
 def test_the_guard_redirects_a_standby_that_the_promotion_did_not_reach(cli: Cli, platform: str) -> None:
     servers = _postgresql(cli, platform)
     standby = next(name for name, row in servers.items() if row["role"] == "standby")
@@ -73,6 +76,7 @@ def _end_repmgrd(platform: str, instance: str) -> None:
     one.terminate()
 
 
+@pytest.mark.long
 def test_a_standby_that_streams_is_not_promoted(cli: Cli, platform: str) -> None:
     """If its repmgrd is in an election while the guard follows the winner, it could become a second primary."""
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
@@ -82,6 +86,7 @@ def test_a_standby_that_streams_is_not_promoted(cli: Cli, platform: str) -> None
     assert _postgresql(cli, platform)[standby]["role"] == "standby"
 
 
+@pytest.mark.long
 def test_status_names_a_standby_whose_replay_is_paused(cli: Cli, platform: str) -> None:
     """It still streams and acknowledges commits, so the primary reports nothing wrong."""
     assert cli("status", "--name", platform, "--within", "60").returncode == 0

@@ -7,6 +7,8 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from chaosblink import components
 from chaosblink.clients import applications
 from chaosblink.history import Event, Operation
@@ -19,6 +21,7 @@ from tests.platform.conftest import Cli
 BOUND_MS = 12_000
 
 
+@pytest.mark.long
 def test_a_pool_recovers_through_the_entrance_but_not_on_the_old_primary(
     cli: Cli, platform: str, tmp_path: Path
 ) -> None:

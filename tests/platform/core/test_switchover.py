@@ -29,6 +29,7 @@ def _roles(cli: Cli, platform: str) -> dict[str, tuple[str, int]]:
 @pytest.mark.parametrize(
     ("component", "follower"), [("vault", "standby"), ("redis@2", "replica"), ("postgresql", "standby")]
 )
+@pytest.mark.long
 def test_a_leader_hands_over_and_keeps_running(component: str, follower: str, cli: Cli, platform: str) -> None:
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     before = _roles(cli, platform)
@@ -47,6 +48,7 @@ def test_a_component_without_a_leader_is_refused(cli: Cli, platform: str) -> Non
     assert "postgresql, redis, vault" in said.stderr
 
 
+@pytest.mark.long
 def test_a_redis_server_without_its_masters_data_is_not_promoted(cli: Cli, platform: str) -> None:
     """It would be copied by the master that comes back, and the set would be empty."""
     asked = ["bash", "-c", 'redis-cli -h $ADDRESS -a "$(cat $SECRETS/redis-password)" --no-auth-warning "$@"', "-"]
@@ -66,6 +68,7 @@ def test_a_redis_server_without_its_masters_data_is_not_promoted(cli: Cli, platf
         assert cli("exec", "--name", platform, name, *asked, "GET", "precious").stdout == "1\n"
 
 
+@pytest.mark.long
 def test_writes_return_as_soon_after_a_manual_failover_as_after_a_hand_over(cli: Cli, platform: str) -> None:
     """On its own, Sentinel reconfigures the old master only after 8 s."""
     assert cli("status", "--name", platform, "--within", "60").returncode == 0

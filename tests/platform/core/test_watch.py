@@ -8,10 +8,13 @@ import signal
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from chaosblink.waiting import until
 from tests.platform.conftest import CHAOSBLINK, Cli
 
 
+@pytest.mark.long
 def test_in_a_pipe_it_prints_each_change_and_ends_cleanly(cli: Cli, platform: str, tmp_path: Path) -> None:
     log = tmp_path / "watch.log"
     with log.open("wb") as output:

@@ -7,11 +7,13 @@ import signal
 from collections.abc import Callable, Iterable
 
 import psutil
+import pytest
 
 from chaosblink.platforms import open_target
 from tests.platform.conftest import Cli
 
 
+@pytest.mark.long
 def test_a_frozen_watcher_beside_a_healthy_server_is_named(cli: Cli, platform: str) -> None:
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     target = open_target(platform)

@@ -17,6 +17,7 @@ def truncate(repository: Path) -> None:
             bundle.truncate(file.stat().st_size // 2)
 
 
+@pytest.mark.long
 def test_a_damaged_repository_fails_the_drill(cli: Cli, platform: str) -> None:
     data = open_target(platform).state / "instances" / "backup-0" / "data"
     whole = cli("restore-drill", "--name", platform)
