@@ -36,8 +36,7 @@ hand_over() {
   # The shutdown's own checkpoint then has little to write.
   sql "$INSTANCE" CHECKPOINT >/dev/null || true
   stop_postgres INT
-  if promoted "$successor"; then
-    attach "$successor" "$followers"
+  if promoted "$successor" "$followers"; then
     tell_repmgr "$successor" "$followers"
     log "handed over to $successor"
   else
@@ -61,11 +60,14 @@ last_record() {
   LC_ALL=C pg_controldata -D "$PGDATA_DIR" | awk -F': *' '/^Latest checkpoint location/ { print $2 }'
 }
 
-# promoted STANDBY: true once it leads; false if it lacks records or is gone. A promotion cannot be cancelled, so this
-# waits for it as long as PostgreSQL does.
+# promoted STANDBY FOLLOWERS: true once it leads; false if it lacks records or is gone. A promotion cannot be cancelled, so
+# the followers log in to it meanwhile, and this waits for it as long as PostgreSQL would.
 promoted() {
   [[ $(ask_voter "$1" "SELECT CASE WHEN pg_last_wal_receive_lsn() > '$(last_record)'
-    THEN pg_promote(true, 60) ELSE false END" 65) == t ]]
+    THEN pg_promote(false) ELSE false END" 65) == t ]] || return 1
+  attach "$1" "$2"
+  [[ $(ask_voter "$1" "DO \$\$ BEGIN FOR i IN 1 .. 2400 LOOP EXIT WHEN NOT pg_is_in_recovery(); PERFORM pg_sleep(0.025);
+    END LOOP; END \$\$; SELECT NOT pg_is_in_recovery()" 65) == t ]]
 }
 
 # tell_repmgr PRIMARY STANDBYS: update its records and inform each repmgrd, which would otherwise start an election.
