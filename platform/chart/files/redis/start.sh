@@ -227,7 +227,8 @@ stop() {
 trap stop TERM INT
 trap hand_over USR1
 # A signal interrupts `wait`, not the server.
-while kill -0 "$SERVER" 2>/dev/null; do
+while :; do
   wait "$SERVER" && code=0 || code=$?
+  kill -0 "$SERVER" 2>/dev/null || break
 done
 exit "$code"
