@@ -115,8 +115,9 @@ while [ "$AGAIN" = yes ]; do
   "$@" server -config="$FILES/server.hcl" -config="$DATA/instance.hcl" -log-level="${VAULT_LOG_LEVEL:-info}" &
   SERVER=$!
   # A signal interrupts `wait`, not the server.
-  while kill -0 "$SERVER" 2>/dev/null; do
+  while :; do
     wait "$SERVER" && code=0 || code=$?
+    kill -0 "$SERVER" 2>/dev/null || break
   done
 done
 exit "$code"
