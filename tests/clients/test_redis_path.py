@@ -54,22 +54,15 @@ def test_acknowledged_ids_are_the_elements_of_the_list(spec: Spec, kind: int) ->
     assert sorted(read.ids) == sorted(op.id for op in operations)
 
 
-def test_with_wait_a_write_is_acknowledged_only_if_the_replica_has_it(spec: Spec, replica) -> None:
+@pytest.mark.parametrize(("frozen", "expected"), [(False, ("ok", "")), (True, ("unknown", "WAIT"))])
+def test_with_wait_a_write_is_acknowledged_only_if_the_replica_has_it(spec: Spec, replica, frozen, expected) -> None:
     waiting = replace(spec, redis=replace(spec.redis, wait=True))
     path = replace(spec.paths[0], interval_ms=50, deadline_ms=2000)
-    frozen = []
-
-    async def freeze_the_replica() -> None:
-        await asyncio.sleep(0.5)
+    if frozen:
         replica.pause()
-        frozen.append(time.monotonic_ns())
-        await asyncio.sleep(0.2)
-
-    operations = asyncio.run(probe(waiting, path, freeze_the_replica))
+    operations = asyncio.run(probe(waiting, path, lambda: asyncio.sleep(0.2)))
     replica.resume()
-    assert operations[0].outcome == "ok"
-    late = {(op.outcome, op.reason.partition(":")[0]) for op in operations if op.start > frozen[0]}
-    assert late == {("unknown", "WAIT")}
+    assert {(op.outcome, op.reason.partition(":")[0]) for op in operations} == {expected}
 
 
 def test_a_write_to_a_demoted_master_is_a_certain_failure(spec: Spec, redis_server: object) -> None:
