@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 
 import httpx
 import psycopg
+import pytest
 from standin_login import AUTHORIZE, Login, bearer, complete
 from standin_servers import USER_PASSWORD, Platform, until
 
@@ -140,3 +141,17 @@ def test_a_node_starts_while_another_writes(platform: Platform) -> None:
         platform.nodes[1].stop()
         platform.nodes[1].start()
         platform.nodes[1].wait_until_ready()
+
+
+def test_a_restarted_node_serves_the_first_request_that_reaches_it(platform: Platform, clients: Clients) -> None:
+    node = platform.nodes[1]
+    node.stop()
+    with psycopg.connect(platform.postgres.dsn) as slow, ThreadPoolExecutor(1) as pool:
+        slow.execute("LOCK TABLE identity.signing_keys")
+        starting = pool.submit(node.start)
+        until(lambda: platform.postgres.rows("SELECT FROM pg_locks WHERE NOT granted"), 30, "it asks for its key")
+        with pytest.raises(httpx.ConnectError):  # which makes the edge try the other node
+            clients[1].get("/oauth/v2/keys")
+        slow.rollback()
+        starting.result()
+    assert clients[1].get("/oauth/v2/keys").status_code == 200

@@ -31,6 +31,9 @@ PREPARE_AGAIN_AFTER = 0.5
 """Seconds between two attempts to prepare an unavailable database."""
 PREPARE_WITHIN = 20.0
 """Seconds of one attempt, which usually takes less than one: a hanging statement must not keep a node unready."""
+LISTEN_AFTER = 3.0
+"""Seconds for which a node that is not prepared yet keeps its port closed. A node may restart before the edge has noticed
+its end, which takes up to 1.5 s. The edge then retries a refused connection at another node, but passes a 404 on."""
 
 
 def create(settings: Settings) -> Starlette:
@@ -63,6 +66,7 @@ async def _lifespan(app: Starlette) -> AsyncIterator[None]:
     gc.freeze()  # these objects stay for good: the collector need not check them in every full collection
     app.state.node = node
     preparing = asyncio.create_task(prepare_until_done(node))
+    await asyncio.wait([preparing], timeout=LISTEN_AFTER)
     yield
     preparing.cancel()
     await node.cache.close()
