@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 import time
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -12,8 +13,9 @@ import pytest
 from chaosblink.components.alertmanager import Alertmanager
 from chaosblink.components.prometheus import Prometheus
 from chaosblink.components.receiver import Receiver
+from chaosblink.instances import Instance
 from chaosblink.platforms import Target
-from chaosblink.waiting import until
+from chaosblink.waiting import Timeout, until
 
 WATCHED = (
     "vault",
@@ -38,12 +40,29 @@ OWNERS = (
 """The metrics of the owner's document. Two more appear after the first failed login and the first gRPC call."""
 DELIVERED_S = 30.0
 """Time for an alert to arrive; an Alertmanager sends nothing in its first 10 s."""
+SCRAPED_S = 90.0
+"""Time for a new Prometheus to ask every server; it asks some only once a minute."""
+
+
+@pytest.fixture(scope="module")
+def deadline() -> float:
+    """Return the time by which every server must have been asked; all tests share this one wait."""
+    return time.monotonic() + SCRAPED_S
 
 
 @pytest.fixture
-def prometheus(target: Target) -> Prometheus:
-    """Return the platform's Prometheus."""
-    return Prometheus(target)
+def prometheus(target: Target, deadline: float) -> Prometheus:
+    """Return the platform's Prometheus, once each instance has asked all the servers that it knows of."""
+    found = Prometheus(target)
+
+    def scraped(instance: Instance) -> bool:
+        with found.client(instance) as client:
+            known = client.get("/api/v1/targets", params={"state": "active"}).json()["data"]["activeTargets"]
+        return 0 < len(known) <= len(found.query("up", instance))
+
+    with suppress(Timeout):  # the tests then say what is missing
+        until(lambda: all(map(scraped, found.instances())), deadline - time.monotonic(), "all are asked", every=1)
+    return found
 
 
 def test_every_server_is_asked_by_every_prometheus(target: Target, prometheus: Prometheus) -> None:
