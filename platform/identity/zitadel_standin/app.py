@@ -32,8 +32,8 @@ PREPARE_AGAIN_AFTER = 0.5
 PREPARE_WITHIN = 20.0
 """Seconds of one attempt, which usually takes less than one: a hanging statement must not keep a node unready."""
 LISTEN_AFTER = 3.0
-"""Seconds for which a node that is not prepared yet keeps its port closed. A node may restart before the edge has noticed
-its end, which takes up to 1.5 s. The edge then retries a refused connection at another node, but passes a 404 on."""
+"""Seconds for which an unprepared node keeps its port closed. A node may be back before the edge has marked it down,
+which takes up to 1.5 s. The edge retries a refused connection at another node, but would pass a 404 on to the user."""
 
 
 def create(settings: Settings) -> Starlette:
