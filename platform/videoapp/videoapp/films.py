@@ -105,7 +105,7 @@ class Films:
             "keepalives_count": 3,
             "tcp_user_timeout": 5000,
             "options": "-c statement_timeout=10000",
-            "prepare_threshold": None,  # PgPool may send the next statement to another server process
+            "prepare_threshold": None,
             "row_factory": dict_row,
         }
         # Check each connection before use, because after a failover all connections in the pool are dead.
