@@ -249,6 +249,15 @@ resolvers dns
 CFG
 }
 
+# A node that has just restarted reaches the cluster's DNS only after a few seconds. An edge that started meanwhile would
+# count as ready and refuse every client. The name used here exists in every cluster.
+wait_for_dns() {
+  deadline=$(($(date +%s) + 30))
+  until timeout 2 getent ahostsv4 kubernetes.default >/dev/null || [ "$(date +%s)" -ge "$deadline" ]; do
+    sleep 0.2
+  done
+}
+
 run_as() {
   if [ "$(id -u)" = 0 ] && [ "${RUN_AS:-root}" != root ]; then
     printf '  user %s\n  group %s\n' "$RUN_AS" "$(id -gn "$RUN_AS")"
@@ -266,6 +275,7 @@ SECURED=${TRUSTED_CA:+$TRUSTING}
 [ "${EDGE_HEALTH_CHECKS:-true}" = true ] || CHECK=
 KNOWN=''
 if [ "${EDGE_RESOLVE:-false}" != false ]; then
+  [ -z "${KUBERNETES_SERVICE_HOST-}" ] || wait_for_dns
   # HAProxy accepts requests before it has resolved any name, and would answer 503 until then. So resolve the name first,
   # for at most 2 s: without a DNS it would take ten.
   KNOWN=$(timeout 2 getent ahostsv4 "${IDENTITY_NODES:-localhost}" | sed -n 's/ *STREAM.*//p' | sort -u | tr '\n' ' ') || true
