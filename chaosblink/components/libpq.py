@@ -62,7 +62,7 @@ def own_settings() -> Iterator[None]:
 def connect(**given: Any) -> psycopg.Connection[Any]:
     """Like `psycopg.connect`, in autocommit mode; psycopg.Error if the connection fails.
 
-    No statement is prepared, because behind PgPool the next one may reach another server process.
+    No statement is prepared.
     """
     with own_settings():
         return psycopg.connect(**{**for_libpq(), **given}, autocommit=True, prepare_threshold=None)

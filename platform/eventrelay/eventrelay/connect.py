@@ -32,7 +32,6 @@ def postgresql(settings: Settings) -> Connection:
         tcp_user_timeout=5000,
         options="-c statement_timeout=10000",
         autocommit=True,
-        # PgPool may send the next statement to another server process
         prepare_threshold=None,
     )
 
