@@ -118,3 +118,49 @@ def test_other_redis_sets_and_components_do_not_count() -> None:
     finding = failover_checker.check(a_round([], roles, component="redis", selector="redis/master@2"), 1)
     assert finding.verdict == "pass"
     assert "redis-replica-1 led after 1998 ms" in finding.why
+
+
+def test_the_new_leader_is_the_successor_although_the_old_one_still_claims_to_lead() -> None:
+    cut_off = [*BEFORE, role(50, "postgresql-0", "primary"), role(20_000, "postgresql-1", "primary")]
+    found = failover(cut_off, T0)
+    assert (found.kind, found.new_leader, found.new_leader_ms) == ("failed over", "postgresql-1", 19_998.0)
+
+
+SERVED = [ack("postgresql-0", -20, -18), ack("postgresql-1", 4000, 4005)]
+
+
+def flicker(at_ms: float) -> list[Event]:
+    """A failover in which the restarted old primary says for 0.3 s that it leads."""
+    return [*FAILED_OVER, role(at_ms, "postgresql-0", "primary"), role(at_ms + 300, "postgresql-0", "")]
+
+
+@pytest.mark.parametrize("at_ms", [900, 5000], ids=["before the promotion", "after the promotion"])
+def test_a_restarted_old_leader_counts_only_if_it_acknowledged_a_write(at_ms: int) -> None:
+    idle = failover_checker.check(a_round(SERVED, flicker(at_ms)), 1)
+    assert (idle.verdict, idle.why) == ("pass", "failed over: postgresql-1 led after 2998 ms")
+    for server in ("postgresql-0", ""):
+        served = a_round([*SERVED, ack(server, at_ms + 100, at_ms + 105)], flicker(at_ms))
+        assert failover_checker.check(served, 1).verdict == "fail"
+
+
+def test_a_claim_counts_if_the_clients_do_not_know_the_old_leader_by_name() -> None:
+    assert failover_checker.check(a_round([ack("raft-7f3a", -20, -18)], flicker(900)), 1).verdict == "fail"
+
+
+def test_a_claim_counts_if_it_lasts_or_if_the_successor_stepped_down_for_it() -> None:
+    lasts = [*FAILED_OVER, role(9500, "postgresql-0", "primary")]
+    back_and_forth = [*flicker(5000), role(4900, "postgresql-1", "standby"), role(6000, "postgresql-1", "primary")]
+    assert [failover_checker.check(a_round(SERVED, roles), 1).measured for roles in (lasts, back_and_forth)] == [2, 3]
+
+
+def test_a_leader_that_only_restarted_is_told_from_a_failover() -> None:
+    def killed(victim: str, roles: list[Event]) -> bool:
+        recorded = a_round(SERVED, roles)
+        recorded.faults("bitten")[0].data["proof"] = {"victims": [{"instance": victim, "gone_at": T0}]}
+        return failover_checker.only_restarted(recorded)
+
+    resumed = [*BEFORE, role(40, "postgresql-0", ""), role(900, "postgresql-0", "primary")]
+    assert killed("postgresql-0", resumed)
+    assert not killed("postgresql-0", FAILED_OVER)
+    assert not killed("postgresql-1", resumed), "the leader was not the victim"
+    assert "nothing failed over" in failover_checker.check(a_round(SERVED, resumed), 1).why

@@ -9,12 +9,12 @@ from typing import Literal
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.durability import LEADERS, says_it_leads
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round, store_of
 
 
 @dataclass(frozen=True, slots=True)
 class Failover:
-    """Leader changes after t0; `new_leader_ms` is the time from t0 to the first answer that names a leader.
+    """Leader changes after t0; `new_leader` is the last instance that became leader, `new_leader_ms` after t0.
 
     `promotions` are the instances that became leader, in order; if the leader restarted in place, that is the old one.
     """
@@ -33,35 +33,90 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     With `returns` (the fault was held), an old leader that wakes and still says that it leads is no leader change while
     its successor keeps leading; `steps_down` judges how soon it steps down.
     """
-    roles = roles_under_fault(recorded)
-    if returns:
-        roles = without_returns(roles, recorded.hit_at)
-    found = failover(roles, recorded.hit_at)
+    found = leadership(recorded, returns)
     if found.kind == "unknown":
         return unknown(found.why)
     changes = len(found.promotions)
     if changes > bound:
         return Finding("fail", changes, f"{changes} leader changes for one fault: {' then '.join(found.promotions)}")
-    return Finding("pass", changes, f"{found.kind}: {found.new_leader} led after {found.new_leader_ms:g} ms")
+    kind = f"{found.kind}, nothing failed over" if found.kind == "restarted in place" else found.kind
+    return Finding("pass", changes, f"{kind}: {found.new_leader} led after {found.new_leader_ms:g} ms")
+
+
+def leadership(recorded: Round, returns: bool = False) -> Failover:
+    """Return the leader changes of a round that has a t0, without claims that had no effect."""
+    roles = sorted(roles_under_fault(recorded), key=lambda event: event.at)
+    roles = without_returns(roles, recorded.hit_at) if returns else roles
+    return failover(_without_idle_claims(recorded, roles), recorded.hit_at)
+
+
+def only_restarted(recorded: Round) -> bool:
+    """Return whether the fault ended the leader's process and the same instance led again, with no other in between."""
+    victims = recorded.proof.get("victims", [])
+    killed = [victim.get("instance") for victim in victims if victim.get("gone_at") or victim.get("gone_before")]
+    if not killed:
+        return False
+    found = leadership(recorded)
+    return found.kind == "restarted in place" and found.new_leader in killed
 
 
 def failover(roles: list[Event], t0: int) -> Failover:
     """Follow the `role` events (in order of time) of one group of peers across the fault at `t0` (ns)."""
-    before = [event for event in roles if event.at <= t0]
-    leader = next((event.data["instance"] for event in reversed(before) if says_it_leads(event)), "")
+    leader = _leader(roles, t0)
     if not leader:
         return Failover("unknown", [], why="no leader was recorded before the fault")
-    said = {event.data["instance"]: event.data["role"] for event in before}
-    promotions, first = _promotions([event for event in roles if _asked(event) > t0], leader, said)
-    if first is None:
+    said = {event.data["instance"]: event.data["role"] for event in roles if event.at <= t0}
+    after = [event for event in roles if _asked(event) > t0]
+    claims = _promotions(after, leader, said) or [event for event in after if says_it_leads(event)][:1]
+    if not claims:
         return Failover("unknown", [], why="no leader was recorded after the fault")
-    promotions = promotions or [leader]
+    promotions = [str(event.data["instance"]) for event in claims]
     kind: Literal["failed over", "restarted in place", "several failovers"] = "failed over"
     if len(promotions) > 1:
         kind = "several failovers"
     elif promotions == [leader]:
         kind = "restarted in place"
-    return Failover(kind, promotions, str(first.data["instance"]), milliseconds(_asked(first) - t0))
+    return Failover(kind, promotions, promotions[-1], milliseconds(_asked(claims[-1]) - t0))
+
+
+def _leader(roles: list[Event], t0: int) -> str:
+    return next((event.data["instance"] for event in reversed(roles) if event.at <= t0 and says_it_leads(event)), "")
+
+
+def _without_idle_claims(recorded: Round, roles: list[Event]) -> list[Event]:
+    """Silence the old leader where it came back, claimed to lead and gave that up without acknowledging a write.
+
+    Its claim stays if a successor had stepped down for it, or if the acknowledgements do not name their servers.
+    """
+    t0 = recorded.hit_at
+    old = _leader(roles, t0)
+    written = [op for op in recorded.operations if op.writes and op.outcome == "ok"]
+    written = [op for op in written if store_of(op.path) == recorded.store and op.server in (old, "")]
+    if not any(op.server for op in written):
+        return roles
+    kept, away_at = list(roles), 0
+    claims: list[int] = []
+    successors: dict[str, bool] = {}
+    for position, event in enumerate(roles):
+        instance, leads = event.data["instance"], says_it_leads(event)
+        if event.at <= t0:
+            continue
+        if instance != old:
+            if leads or (instance in successors and event.data["role"]):
+                successors[instance] = leads
+        elif not leads:
+            meanwhile = (op for op in written if away_at < op.end and op.start < event.at)
+            if claims and all(successors.values()) and not any(meanwhile):
+                for each in claims:
+                    kept[each] = _silenced(roles[each])
+            claims, away_at = [], _asked(event)
+        elif away_at:
+            claims.append(position)
+    return kept
+
+
+def _silenced(event: Event) -> Event:
+    return replace(event, data=event.data | {"role": ""})
 
 
 def without_returns(roles: list[Event], t0: int) -> list[Event]:
@@ -69,8 +124,7 @@ def without_returns(roles: list[Event], t0: int) -> list[Event]:
 
     Once the successor says anything else (or nothing), the old leader's answers count again.
     """
-    old = next((event.data["instance"] for event in reversed(roles) if event.at <= t0 and says_it_leads(event)), "")
-    kept, successor, leads = [], "", False
+    old, kept, successor, leads = _leader(roles, t0), [], "", False
     for event in roles:
         instance = event.data["instance"]
         if event.at > t0 and instance != old and says_it_leads(event):
@@ -78,7 +132,7 @@ def without_returns(roles: list[Event], t0: int) -> list[Event]:
         if instance == successor:
             leads = says_it_leads(event)
         claims = event.at > t0 and instance == old and says_it_leads(event) and leads
-        kept.append(replace(event, data=event.data | {"role": ""}) if claims else event)
+        kept.append(_silenced(event) if claims else event)
     return kept
 
 
@@ -93,24 +147,22 @@ def roles_under_fault(recorded: Round) -> list[Event]:
     return [event for event in mine if str(event.data.get("instance", "")).endswith(ordinal)]
 
 
-def _promotions(after: list[Event], leader: str, said: dict[str, str]) -> tuple[list[str], Event | None]:
-    """Return the instances that began to lead, and the first event of a leader.
+def _promotions(after: list[Event], leader: str, said: dict[str, str]) -> list[Event]:
+    """Return the answers with which instances began to lead.
 
     An old leader that answers as leader after a silence has resumed, which counts; so does one that comes back as
     leader beside the new one. A new leader that misses one answer and keeps leading is not promoted again.
     """
-    promotions: list[str] = []
-    first = None
+    promotions: list[Event] = []
     for event in after:
         instance = str(event.data["instance"])
         if says_it_leads(event):
-            first = first or event
             resumed = instance == leader and not promotions and said.get(instance) == ""
             if resumed or (instance != leader and said.get(instance) not in LEADERS):
-                promotions.append(instance)
+                promotions.append(event)
                 leader = instance
         said[instance] = event.data["role"]
-    return promotions, first
+    return promotions
 
 
 def _asked(event: Event) -> int:
