@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from chaosblink.history import Operation, Outcome
+from chaosblink.history import Event, Operation, Outcome
 from chaosblink.judgement.checkers import outage as checker
 from chaosblink.judgement.checkers.outage import outage
 from tests.synthetic_history import T0, TOOK, a_round, around, history
@@ -138,6 +138,24 @@ def test_a_second_interruption_counts_against_the_bound() -> None:
     found = checker.check(recorded, 3000, paths=[PATH])
     assert found.verdict == "fail"
     assert "failed again" in found.why
+    assert found.measured == pytest.approx(4000, abs=20)
+
+
+def test_the_figure_is_the_whole_time_even_if_the_outage_begins_late() -> None:
+    """A primary that was cut off from its peers served new connections for a few more seconds."""
+    late = around([("ok", 5), ("fail", 18), ("ok", 5)])
+    assert (outage(late, T0).ms, outage(late, T0).whole_ms) == (0, pytest.approx(18_000, abs=20))
+    recorded = a_round(late, [Event(T0 + 1, "fault", {"event": "reverted"})])
+    for judge in (checker.check, checker.after_heal):
+        assert judge(recorded, 20_000, paths=[PATH]).measured == pytest.approx(18_000, abs=20)
+        assert judge(recorded, 12_000, paths=[PATH]).verdict == "fail"
+
+
+def test_a_path_that_is_down_again_at_the_end_keeps_no_promise() -> None:
+    recorded = a_round(around([("fail", 2), ("ok", 4), ("fail", 2)]))
+    found = [checker.check(recorded, bound, paths=[PATH]) for bound in (3000, 60_000)]
+    assert [(each.verdict, each.measured) for each in found] == [("fail", None), ("unknown", None)]
+    assert "failed again until the end" in found[0].why
 
 
 def test_a_path_that_round_json_does_not_name_is_unknown() -> None:

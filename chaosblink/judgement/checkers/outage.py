@@ -38,6 +38,17 @@ class Outage:
     availability: float | None = None
     recovered_at: int | None = None
     why: str = ""
+    down_at_end: bool = False
+
+    @property
+    def whole_ms(self) -> float | None:
+        """The time without service over all outages of the round; None unless the path is back at the end."""
+        return None if self.ms is None or self.down_at_end else self.whole_at_least_ms
+
+    @property
+    def whole_at_least_ms(self) -> float:
+        """What is certain of that time: until the first recovery, or the sum of all outages if that is longer."""
+        return max(self.at_least_ms, self.downtime_ms) if self.ms is not None else self.at_least_ms
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
@@ -81,23 +92,27 @@ def outage(operations: Iterable[Operation], t0: int, path: str = "") -> Outage:
         interruptions=len(downtimes),
         availability=1 - len(failures) / len(after),
         recovered_at=recovered_at,
-        why=why,
+        why=why or (f"{path} was back but failed again until the end" if after[-1].outcome != "ok" else ""),
+        down_at_end=after[-1].outcome != "ok",
     )
 
 
-def _judge(recorded: Round, found: Outage, bound: float) -> Finding:
-    if found.ms is None:
-        why = f"{found.why} (unavailable for at least {found.at_least_ms:g} ms){_errors(recorded, found.path)}"
-        return Finding("fail" if found.at_least_ms > bound else "unknown", None, why)
-    thin = too_thin(recorded, found.path, found.recovered_at)
-    if thin:
+def _judge(recorded: Round, found: Outage, bound: float, since: str = "") -> Finding:
+    """Compare a path's whole time without service with the bound; `since` names its start, unless that is t0."""
+    whole = found.whole_ms
+    if whole is None:
+        why = f"{found.why} (unavailable for at least {found.whole_at_least_ms:g} ms){_errors(recorded, found.path)}"
+        return Finding("fail" if found.whole_at_least_ms > bound else "unknown", None, why)
+    if thin := too_thin(recorded, found.path, found.recovered_at):
         return unknown(thin)
-    if found.ms > bound:
-        return Finding("fail", found.ms, f"{found.path} was unavailable for {found.ms:g} ms (allowed: {bound:g} ms)")
-    if found.downtime_ms > bound:
-        total = f"unavailable for {found.downtime_ms:g} ms in total (allowed: {bound:g} ms)"
-        return Finding("fail", found.ms, f"{found.path} was back after {found.ms:g} ms but failed again: {total}")
-    return Finding("pass", found.ms, f"{found.path} was back after {found.ms:g} ms")
+    told = f"was back {found.ms:g} ms after {since}" if since else f"was back after {found.ms:g} ms"
+    if whole != found.ms:
+        told += f" but failed again: unavailable for {whole:g} ms in total"
+    elif whole > bound and not since:
+        told = f"was unavailable for {whole:g} ms"
+    if whole > bound:
+        return Finding("fail", whole, f"{found.path} {told} (allowed: {bound:g} ms)")
+    return Finding("pass", whole, f"{found.path} {told}")
 
 
 def _errors(recorded: Round, path: str) -> str:
@@ -165,14 +180,13 @@ def each_outage(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
 
 
 def _each(recorded: Round, path: str, t0: int, bound: float) -> Finding:
-    operations = recorded.on(path)
-    found = outage(operations, t0, path)
+    found = outage(recorded.on(path), t0, path)
     longest = found.longest_downtime_ms
     if longest > bound:
         return Finding("fail", longest, f"{path} was unavailable for {longest:g} ms at a time (allowed: {bound:g} ms)")
     if found.ms is None:
         return unknown(found.why)
-    if operations[-1].outcome != "ok":
+    if found.down_at_end:
         return unknown(f"the recording of {path} ends while it is unavailable")
     if thin := too_thin(recorded, found.path, found.recovered_at):
         return unknown(thin)
@@ -186,20 +200,8 @@ def after_heal(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     healed = recorded.reverted
     if healed is None:
         return unknown("the end of the fault was not recorded")
-    return worst([_healed(recorded, recorded.named(path), healed, bound) for path in paths])
-
-
-def _healed(recorded: Round, path: str, healed: int, bound: float) -> Finding:
-    found = outage(recorded.on(path), healed, path)
-    if found.ms is None:
-        why = f"{found.why} (unavailable for at least {found.at_least_ms:g} ms)"
-        return Finding("fail" if found.at_least_ms > bound else "unknown", None, why)
-    if thin := too_thin(recorded, path, found.recovered_at):
-        return unknown(thin)
-    told = f"{path} was back {found.ms:g} ms after the fault ended"
-    if found.ms > bound:
-        return Finding("fail", found.ms, f"{told} (allowed: {bound:g} ms)")
-    return Finding("pass", found.ms, told)
+    outages = [outage(recorded.on(recorded.named(path)), healed, recorded.named(path)) for path in paths]
+    return worst([_judge(recorded, found, bound, "the fault ended") for found in outages])
 
 
 @checks()
