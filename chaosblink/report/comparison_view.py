@@ -65,8 +65,14 @@ def _example(changes: list[Change]) -> str:
         return ""
     if most.word == UNCLEAR:
         return most.why
-    figures = f": {_median(most.old)}, now {_median(most.new)}" if most.ranked else ""
+    name, figure = ("worst round", _worst) if _by_verdict(most) else ("median", _median)
+    figures = f": {name} {figure(most.old)}, now {figure(most.new)}" if most.old.known or most.new.known else ""
     return f"{'such as ' * (len(changes) > 1)}“{most.new.sentence}”{figures}"
+
+
+def _by_verdict(change: Change) -> bool:
+    """Return whether the worst round decided a change, by breaking or keeping the promise, and not the rank test."""
+    return change.word == BROKEN or (change.word == BETTER and bool(change.why))
 
 
 def _share(change: Change) -> float:
@@ -76,6 +82,13 @@ def _share(change: Change) -> float:
 
 def _median(figure: Figure | None) -> str:
     return amount(median(figure.known), _unit(figure)) if figure and figure.known else NO_FIGURE
+
+
+def _worst(figure: Figure | None) -> str:
+    """Return the worst round; one without a figure, such as a service that never came back, is the worst of all."""
+    if not figure or not figure.rounds:
+        return NO_FIGURE
+    return "not measured" if None in figure.rounds else amount(max(figure.known), _unit(figure))
 
 
 def _unit(figure: Figure) -> str:
@@ -102,7 +115,7 @@ def rows(compared: Comparison) -> Iterator[Row]:
         if not figure or (change.word == SAME and not test) or figure.experiment in seen:
             continue
         name = figure.experiment
-        row = dict.fromkeys(("old", "new", "rounds", "shift", "delta", "p"), NO_FIGURE)
+        row = dict.fromkeys(("old", "new", "old_worst", "new_worst", "rounds", "shift", "delta", "p"), NO_FIGURE)
         row |= {
             "word": change.word,
             "why": change.why or HIGHER * (change.word == TOO_FEW and change.suspect),
@@ -114,6 +127,7 @@ def rows(compared: Comparison) -> Iterator[Row]:
             yield row | {"key": name, "sentence": "All promises", "why": f"{broken} broken" * bool(broken)}
             continue
         row |= {"key": change.key, "sentence": figure.sentence, "old": _median(change.old), "new": _median(change.new)}
+        row |= {"old_worst": _worst(change.old), "new_worst": _worst(change.new)}
         if test and change.old and change.new and change.p is not None:
             row["rounds"] = f"{len(change.old.known)} and {len(change.new.known)}"
             row["shift"] = "+" * (test.shift > 0) + amount(test.shift, _unit(figure))
@@ -129,7 +143,10 @@ def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
         if row["word"] != word:
             word = row["word"]
             yield from ("", f"{word}:")
-        yield f"  {row['key']}" + f": {row['old']} -> {row['new']}" * ({row["old"], row["new"]} != {NO_FIGURE})
+        worst, middle = (row["old_worst"], row["new_worst"]), (row["old"], row["new"])
+        yield f"  {row['key']}" + f": worst round {' -> '.join(worst)}" * ({*worst} != {NO_FIGURE})
+        if middle != worst:
+            yield f"    median {' -> '.join(middle)}"
         if row["p"] != NO_FIGURE:
             yield "    shift {shift}, Cliff's delta {delta}, p {p}, {rounds} rounds".format(**row)
         if row["why"]:

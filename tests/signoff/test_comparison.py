@@ -60,7 +60,7 @@ def test_a_slowdown_is_found_with_the_stated_rounds_and_not_with_fewer(figures, 
         compared = compare(run(SOUND[:rounds], *others), run(SLOW[:rounds], *others))
         assert compared.changes[0].word == word
         assert f"at least {needed} rounds" in sentence(compared)
-    assert "1 higher in every round, “Back”: 4," in sentence(compared)
+    assert "1 higher in every round, “Back”: median 4," in sentence(compared)
 
 
 def test_the_sentence_says_that_a_new_promise_is_broken_and_that_a_baseline_is_later():
@@ -69,6 +69,20 @@ def test_the_sentence_says_that_a_new_promise_is_broken_and_that_a_baseline_is_l
     assert sentence(compared).startswith("Compared with the later run")
     assert "1 promise new (1 broken)" in sentence(compared)
     assert "    the promise is broken" in lines(compared)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "verdicts", "word", "worst"),
+    [
+        ([16_000, 16_724, 30_300], [19_000, 19_283, 19_500], ("fail", "pass"), "better", ("30,300 ms", "19,500 ms")),
+        ([0, 0, 0], [0, 0, 900], ("pass", "fail"), "newly broken", ("0 ms", "900 ms")),
+        ([10, 20, 30], [10, 20, None], ("pass", "fail"), "newly broken", ("30 ms", "not measured")),
+    ],
+)
+def test_a_changed_verdict_is_shown_with_the_round_that_decided_it(old, new, verdicts, word, worst):
+    compared = compare(run(old, verdict=verdicts[0]), run(new, verdict=verdicts[1]))
+    assert f"1 promise {word} (“Back”: worst round {worst[0]}, now {worst[1]})" in sentence(compared)
+    assert [line for line in lines(compared) if line.endswith(f": worst round {worst[0]} -> {worst[1]}")]
 
 
 def test_many_noisy_figures_raise_at_most_one_false_alarm_in_twenty():
