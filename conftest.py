@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from chaosblink import components
+from chaosblink import components, scalars
 from chaosblink.conformance import job
 from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
 from chaosblink.runs import experiment, plan
@@ -34,6 +34,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--platform", default=DEFAULT_NAME, help="name of the platform that is up")
     for option in CHOICES:
         kind: dict[str, Any] = {"type": int, "default": option.default}
+        if option.name == "storm":
+            kind["type"] = scalars.whole_duration
         if isinstance(option.default, bool):
             kind = {"action": "store_true"}
         elif isinstance(option.default, tuple):

@@ -17,6 +17,7 @@ from typing import Any
 import yaml
 
 from chaosblink.instances import PlatformError
+from chaosblink.scalars import Written
 
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """libyaml's loader if available, which is ten times as fast as PyYAML's own."""
@@ -60,15 +61,19 @@ def read_text(path: Path) -> str:
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
-def read_yaml(path: Path) -> Any:
-    """Return what a YAML file holds (None for an empty one); FileError for one that is broken or has a key twice."""
-    return parsed(read_text(path), path)
+def read_yaml(path: Path, written: bool = False) -> Any:
+    """Return what a YAML file holds (None for an empty one); FileError for one that is broken or has a key twice.
+
+    As in YAML 1.2, 010 is ten and 12:30 is text. With `written`, every value that YAML does not take for text is a
+    `Written`, whose meaning is that of YAML 1.1 as the Chaos Toolkit reads it; the caller decides which is wanted.
+    """
+    return parsed(read_text(path), path, written)
 
 
-def parsed(text: str, path: Path) -> Any:
+def parsed(text: str, path: Path, written: bool = False) -> Any:
     """Return what the text of a YAML file holds; FileError as `read_yaml`."""
     try:
-        return yaml.load(text, Loader=_EachKeyOnce)
+        return yaml.load(text, Loader=_AsWritten if written else _Decimal)
     except yaml.MarkedYAMLError as error:
         place = error.problem_mark or error.context_mark
         line = place.line + 1 if place else 1
@@ -167,6 +172,30 @@ class _EachKeyOnce(LOADER):  # type: ignore[misc, valid-type]
             return super().construct_object(node, deep)
         except ValueError as error:
             raise yaml.MarkedYAMLError(problem=f"{error}; put text in quotes", problem_mark=node.start_mark) from None
+
+
+class _Decimal(_EachKeyOnce):
+    """Read no number as octal or as base 60."""
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Return 010 as ten and 12:30 as text."""
+        if isinstance(node, yaml.ScalarNode) and node.tag.endswith((":int", ":float")):
+            if re.fullmatch(r"[-+]?0[0-9][0-9_]{0,18}", node.value):
+                return int(node.value.replace("_", ""))
+            if ":" in node.value:
+                return node.value
+        return super().construct_object(node, deep)
+
+
+class _AsWritten(_EachKeyOnce):
+    """Keep the text of switches, numbers, dates and nulls."""
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Return a `Written` for a single value that is not text."""
+        found = super().construct_object(node, deep)
+        if isinstance(node, yaml.ScalarNode) and not isinstance(found, str):
+            return Written.of(node.value, found, node.start_mark.line + 1)
+        return found
 
 
 def _check_keys(node: yaml.Node, checked: set[int]) -> None:

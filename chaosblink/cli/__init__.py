@@ -9,7 +9,7 @@ import click
 
 from chaosblink import __version__, environment
 from chaosblink.cli import cluster_commands, completion, doctor, platform_commands, run_commands, signoff_commands
-from chaosblink.cli.errors import CommandLine
+from chaosblink.cli.help_page import ByTask
 from chaosblink.environment import ROOT, RUNS, UNKNOWN, commit, give_back_at_exit
 
 
@@ -20,7 +20,7 @@ def _print_version(context: click.Context, _option: click.Parameter, asked: bool
         context.exit()
 
 
-@click.group(cls=CommandLine, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=ByTask, context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "--version",
     is_flag=True,
@@ -34,10 +34,10 @@ def main() -> None:
 
     \b
     Getting started:
-      chaosblink up                       bring a local platform up (about half a minute)
-      chaosblink status                   who is leader, who is healthy
-      chaosblink run --rounds 1           kill every leader once, write a report
-      chaosblink down                     remove it
+      chaosblink up              bring a local platform up (about half a minute)
+      chaosblink status          show leaders and health
+      chaosblink run --rounds 1  kill every leader once, write a report
+      chaosblink down            remove the platform
     """
     environment.isolate()
     environment.use_utf8()
@@ -46,7 +46,5 @@ def main() -> None:
     give_back_at_exit(RUNS.parents[1], RUNS.parent.name)
 
 
-for _module in (platform_commands, run_commands, signoff_commands, doctor, completion, cluster_commands):
-    for _command in vars(_module).values():
-        if isinstance(_command, click.Command):
-            main.add_command(_command)
+_MODULES = (platform_commands, run_commands, signoff_commands, doctor, completion, cluster_commands)
+main.add_by_task(each for module in _MODULES for each in vars(module).values() if isinstance(each, click.Command))

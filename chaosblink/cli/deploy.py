@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from chaosblink.cli.errors import CommandLine
-from chaosblink.cli.options import clear_errors_of, progress, set_until_closed, values_options
+from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed, values_options
 from chaosblink.environment import SCRIPTS, use_utf8
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import TARGET
@@ -25,7 +25,9 @@ context_option = click.option("--context", default=DEFAULT_CONTEXT, show_default
 images_option = click.option(
     "--images", type=click.Path(path_type=Path), help="File with a name=repository:tag line per image."
 )
-within_option = click.option("--within", default=600, show_default=True, help="Seconds until everything is ready.")
+within_option = click.option(
+    "--within", default="10m", type=Duration(whole=True), show_default=True, help="Time until everything is ready."
+)
 upstream_option = click.option(
     "--upstream", is_flag=True, help="Install the products of platform/upstream instead of their stand-ins."
 )

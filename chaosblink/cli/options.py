@@ -14,6 +14,7 @@ from typing import Any
 
 import click
 
+from chaosblink import scalars
 from chaosblink.cli import completion
 from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
 
@@ -64,6 +65,25 @@ def _interrupt_once() -> None:
     signal.signal(signal.SIGTERM, interrupt)
     if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # a background job ignores it
         signal.signal(signal.SIGINT, interrupt)
+
+
+class Duration(click.ParamType):
+    """An option's time in seconds, written as 30, 90s, 2m or 1m30s."""
+
+    name = "duration"
+
+    def __init__(self, least: float = 0, whole: bool = False) -> None:
+        self._least, self._read = least, scalars.whole_duration if whole else scalars.duration
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        """Return the seconds; a usage error for what is no duration, or too short."""
+        try:
+            seconds = self._read(value)
+        except ValueError as wanted:
+            self.fail(f"it takes {wanted}, not {value!r}", param, ctx)
+        if seconds < self._least:
+            self.fail(f"it takes at least {self._least:g} s, not {value!r}", param, ctx)
+        return seconds
 
 
 def _to_environment(variable: str) -> Callable[[click.Context, click.Parameter, str | None], None]:

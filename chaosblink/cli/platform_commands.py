@@ -10,7 +10,15 @@ import sys
 
 import click
 
-from chaosblink.cli.options import clear_errors, instance_argument, name_option, or_in_cluster, progress, values_options
+from chaosblink.cli.options import (
+    Duration,
+    clear_errors,
+    instance_argument,
+    name_option,
+    or_in_cluster,
+    progress,
+    values_options,
+)
 from chaosblink.cli.programs import exit_code_of
 from chaosblink.environment import PLATFORM
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
@@ -43,7 +51,7 @@ def up(name: str, overrides: tuple[str, ...], network: str) -> None:
 @click.command()
 @name_option
 @click.option("--json", "as_json", is_flag=True, help="Print JSON for other programs.")
-@click.option("--within", default=0.0, metavar="SECONDS", help="Wait this long for every component to be redundant.")
+@click.option("--within", default=0, type=Duration(), help="Wait this long (30, 90s, 2m) for full redundancy.")
 @clear_errors
 def status(name: str, as_json: bool, within: float) -> None:
     """Show address, role and health of every instance, as the servers report them.
@@ -63,7 +71,7 @@ def status(name: str, as_json: bool, within: float) -> None:
 
 @click.command(name="watch")
 @name_option
-@click.option("--seconds", default=None, type=click.FloatRange(min=0, min_open=True), help="Stop after this time.")
+@click.option("--seconds", default=None, type=Duration(0.001), help="Stop after this time (30, 90s, 2m).")
 @clear_errors
 def watch_live(name: str, seconds: float | None) -> None:
     """Show roles and login success live until Ctrl-C: a table on a terminal, a line per change in a pipe."""
@@ -93,7 +101,7 @@ def down(name: str) -> None:
 @click.command()
 @name_option
 @instance_argument
-@click.option("--lines", default=50, show_default=True, help="Number of lines.")
+@click.option("--lines", default=50, type=click.IntRange(0), show_default=True, help="Number of lines; 0 for all.")
 @clear_errors
 def logs(name: str, instance: str, lines: int) -> None:
     """Print an instance's last log lines."""

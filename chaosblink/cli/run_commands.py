@@ -13,7 +13,16 @@ from typing import Any
 import click
 
 from chaosblink.cli import completion
-from chaosblink.cli.options import clear_errors, name_option, or_in_cluster, platform_option, progress, values_options
+from chaosblink.cli.help_page import BySubject
+from chaosblink.cli.options import (
+    Duration,
+    clear_errors,
+    name_option,
+    or_in_cluster,
+    platform_option,
+    progress,
+    values_options,
+)
 from chaosblink.cli.programs import exit_code_of
 from chaosblink.cli.signoff_commands import earlier_options
 from chaosblink.platforms import TARGET, PlatformError, open_target
@@ -27,10 +36,13 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
         least = choice.metadata["least"]
         kind: dict[str, Any] = {
             "type": click.IntRange(least) if least else int,
+            "metavar": "N",
             "show_default": choice.default is not None,
         }
         if isinstance(choice.default, bool):
             kind = {"is_flag": True}
+        elif choice.name == "storm":
+            kind = {"type": Duration(whole=True)}
         elif choice.name == "experiments":
             kind = {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments}
         elif isinstance(choice.default, tuple):
@@ -40,7 +52,7 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-@click.command()
+@click.command(cls=BySubject)
 @name_option
 @click.argument("named", nargs=-1, metavar="[EXPERIMENT]...", shell_complete=completion.experiments)
 @platform_option
@@ -155,7 +167,7 @@ def procedures(name: str, only: str) -> None:
 @click.command(context_settings={"ignore_unknown_options": True})
 @name_option
 @click.option("--find-knee", is_flag=True, help="Add users until throughput stops growing; writes a page.")
-@click.option("--step-s", default=None, type=click.FloatRange(5), help="Seconds per step [with --find-knee: 12].")
+@click.option("--step-s", default=None, type=Duration(5), help="Time per step [with --find-knee: 12s].")
 @click.option("--mix", default="everyday", help="What users do: everyday, or logins alone (loadtests/mix.py).")
 @click.option("--workers", default="", metavar="N[,N...]", help="In a cluster: use N Locust pods, each number in turn.")
 @click.argument("options", nargs=-1, type=click.UNPROCESSED)

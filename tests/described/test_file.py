@@ -54,7 +54,7 @@ def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:
         (SHOP.replace("secret", "5"), "run", "there is no postgresql.5"),
         (SHOP.replace("secret", '"a\\nb"'), "run", r"there is no postgresql.'a\nb'"),
         (SHOP.replace("shop", "2020-13-45"), "run", "line 1: month must be in 1..12; put text in quotes"),
-        (SHOP.replace("7s", "7"), "run", "as in 30s"),
+        (SHOP.replace("7s", "soon"), "run", "as in 30s"),
         (SHOP.replace("app=orders", "''"), "run", "labels of the pods"),
         (SHOP.replace("app=orders", "{app: orders}"), "run", "no list or mapping"),
         (SHOP.replace("shop", "../shop"), "run", "a name in lower case"),

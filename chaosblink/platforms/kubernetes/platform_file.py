@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from chaosblink import text_files
+from chaosblink import scalars, text_files
 from chaosblink.text_files import FileError, Schema
 
 
@@ -94,14 +95,26 @@ def seconds(bound: str) -> int:
     return int(bound.removesuffix("s"))
 
 
+def _typed(key: str, text: Any) -> Any:
+    """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
+    with suppress(ValueError):
+        if key in BOUNDS:
+            return f"{scalars.whole_duration(text)}s"
+        if read := {"integer": scalars.whole, "boolean": scalars.switch}.get(str(KEYS.get(key, {}).get("type"))):
+            return read(text)
+    return text
+
+
 def read(path: Path) -> Parts:
     """Return the file's entries by kind; FileError names the first mistake."""
     if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
         raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
-    content = text_files.read_yaml(path)
+    content = scalars.as_written(text_files.read_yaml(path, written=True))
     if not content or not isinstance(content, dict) or not all(isinstance(each, dict) for each in content.values()):
         raise FileError(f"{path} is not a platform file: `chaosblink describe --context NAME` prints a first one")
-    content = {str(kind): {str(key): value for key, value in entry.items()} for kind, entry in content.items()}
+    content = {
+        str(kind): {str(key): _typed(key, value) for key, value in entry.items()} for kind, entry in content.items()
+    }
     for kind, entry in content.items():
         if nested := [key for key, value in entry.items() if isinstance(value, dict | list)]:
             raise FileError(f"{path}: {kind}.{nested[0]}: it takes one line of text, no list or mapping")

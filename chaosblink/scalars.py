@@ -1,0 +1,110 @@
+"""Read switches, numbers and durations as people write them, and keep the text of a value whose type is open."""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import Any
+
+import durationpy
+
+SWITCHES = {
+    **dict.fromkeys(("true", "yes", "on", "y", "1"), True),
+    **dict.fromkeys(("false", "no", "off", "n", "0"), False),
+}
+DECIMAL = r"(?:[0-9]+\.?[0-9]*|\.[0-9]+)"
+NUMBER = re.compile(rf"[-+]?{DECIMAL}(?:[eE][-+]?[0-9]+)?")
+THOUSANDS = re.compile(r"[-+]?[0-9]{1,3}(?:_[0-9]{3})+")
+UNITS = {
+    **dict.fromkeys(("ms", "msec", "millisecond", "milliseconds"), "ms"),
+    **dict.fromkeys(("s", "sec", "secs", "second", "seconds"), "s"),
+    **dict.fromkeys(("m", "min", "mins", "minute", "minutes"), "m"),
+    **dict.fromkeys(("h", "hr", "hrs", "hour", "hours"), "h"),
+    **dict.fromkeys(("d", "day", "days"), "d"),
+}
+PART = re.compile(r"([0-9]{1,9}(?:\.[0-9]+)?|\.[0-9]+)\s*([a-z]+)\s*")
+
+
+class Written(str):
+    """A value without quotes, such as `no` or `1.10`: this text where text is wanted, and `meaning` elsewhere."""
+
+    meaning: Any
+    line: int
+
+    @classmethod
+    def of(cls, text: str, meaning: Any, line: int = 0) -> Written:
+        """Return the text with its other meaning, and its line in a file."""
+        made = cls(text)
+        made.meaning, made.line = meaning, line
+        return made
+
+
+def meant(node: Any) -> Any:
+    """Return a tree of values in which every `Written` is its switch or number."""
+    if isinstance(node, dict):
+        return {key: meant(inner) for key, inner in node.items()}
+    if isinstance(node, list):
+        return [meant(inner) for inner in node]
+    return node.meaning if isinstance(node, Written) else node
+
+
+def as_written(node: Any) -> Any:
+    """Return a tree of values in which every `Written` is its text; a null stays None."""
+    if isinstance(node, dict):
+        return {key: as_written(inner) for key, inner in node.items()}
+    if isinstance(node, list):
+        return [as_written(inner) for inner in node]
+    if isinstance(node, Written):
+        return None if node.meaning is None else str(node)
+    return node
+
+
+def switch(value: Any) -> bool:
+    """Return what true, no, On or 0 means; ValueError for anything else."""
+    if (found := SWITCHES.get(str(value).strip().lower())) is None:
+        raise ValueError("true or false")
+    return found
+
+
+def number(value: Any) -> int | float:
+    """Return a finite decimal number, so 010 is ten; ValueError for anything else."""
+    text = str(value).strip()
+    text = text.replace("_", "") if THOUSANDS.fullmatch(text) else text
+    if not NUMBER.fullmatch(text) or not math.isfinite(float(text)):
+        raise ValueError("a number")
+    return int(text) if text.lstrip("+-").isdigit() else float(text)
+
+
+def whole(value: Any) -> int:
+    """Return a whole number; ValueError for anything else, also for 8.000, which may mean 8000."""
+    try:
+        found = number(value)
+    except ValueError:
+        found = math.nan
+    if not float(found).is_integer() or re.search(r"\.[0-9]{3}$", str(value)):
+        raise ValueError("a whole number")
+    return int(found)
+
+
+def duration(value: Any, unit: str = "s") -> int | float:
+    """Return 30, 90s, 2 min or 1m30s in `unit`, which is also that of a bare number; ValueError for anything else."""
+    text = str(value).strip()
+    try:
+        return number(text)
+    except ValueError:
+        unsigned = text.removeprefix("-") if text.startswith("-") else text.removeprefix("+")
+    parts = PART.findall(lower := unsigned.lower())
+    if not parts or PART.sub("", lower) or any(name not in UNITS for _, name in parts):
+        raise ValueError(f"a duration, as in {'100, 250ms or 1.5s' if unit == 'ms' else '30, 90s, 2m or 1m30s'}")
+    length = durationpy.from_str("".join(f"{float(amount):f}{UNITS[name]}" for amount, name in parts))
+    found: float = length / durationpy.from_str(f"1{unit}") * (-1 if text.startswith("-") else 1)
+    return int(found) if found.is_integer() else found
+
+
+def whole_duration(value: Any, unit: str = "s") -> int:
+    """Return a duration that is a whole number of `unit`; ValueError for anything else."""
+    found = duration(value, unit)
+    try:
+        return whole(value if NUMBER.fullmatch(str(value).strip()) else found)
+    except ValueError:
+        raise ValueError(f"whole {'milliseconds' if unit == 'ms' else 'seconds'}") from None
