@@ -3,7 +3,7 @@ description: >-
   The server that renews certificates switches to another CA: first every server trusts both CAs, then each gets a
   certificate from the new one, and finally the old one is no longer trusted. No server restarts, and no client may
   notice.
-tags: [certificates, vault, edge, replace-ca]
+tags: [certificates, vault, edge, replace-ca, one-component]
 contributions: {reliability: high, security: high}
 extensions: [{name: chaosblink, round_takes_s: 90}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   SIGKILL for every process of the one server that keeps all mailboxes; its supervisor restarts it. Mail cannot be read
   meanwhile. Postfix still accepts it and delivers it from its queue later; a mail whose acknowledgement was cut off is
   sent again and recognised as a duplicate.
-tags: [dovecot, postfix, kill]
+tags: [dovecot, postfix, kill, with-mail]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 70}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: All mail servers are killed
 description: >-
   SIGKILL for every mail server in quick succession; their supervisor restarts them. Every acknowledged mail is
   on the disk of Postfix or Dovecot.
-tags: [dovecot, postfix, mailfront, webmail, kill]
+tags: [dovecot, postfix, mailfront, webmail, kill, with-mail]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A mail front is killed
 description: >-
   SIGKILL for one of the two fronts, drawn by the seed; it stays down for 5 s. A mail program that one address refuses
   tries the other, as with a DNS name that has two A records; only connections through the dead front may fail.
-tags: [mailfront, dovecot, kill]
+tags: [mailfront, dovecot, kill, with-mail]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

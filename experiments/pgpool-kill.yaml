@@ -4,7 +4,7 @@ description: >-
   connections; the edge sends new ones to the other PgPool at once, which is safe because a refused connection has
   carried no data. Clients reach the primary again without any restart. The killed PgPool then restarts, finds the
   primary, and is used again.
-tags: [pgpool, postgresql, edge, kill]
+tags: [pgpool, postgresql, edge, kill, one-component, leader-untouched]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 55}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -5,7 +5,7 @@ description: >-
   killed process to disk, so this cannot detect a disk that ignores fsync. All three restart by themselves, and the old
   primary resumes (the others cannot fail over without a primary to watch). No standby may be promoted with fewer writes
   than the primary has.
-tags: [postgresql, pgpool, repmgr, kill, power]
+tags: [postgresql, pgpool, repmgr, kill, power, one-component, leader-goes-once, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 90}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -4,7 +4,7 @@ description: >-
   hits during the recovery from the first. Every acknowledged commit is on the remaining standby, since a commit waits
   for one. That standby must be promoted, or the second primary must resume; both killed servers must rejoin without
   accepting a write on their old timeline.
-tags: [postgresql, pgpool, repmgr, kill, again]
+tags: [postgresql, pgpool, repmgr, kill, again, one-component]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 120}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

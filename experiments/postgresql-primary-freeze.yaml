@@ -4,7 +4,7 @@ description: >-
   connections and never answers, which is harder to notice than a refusal: each of repmgr's attempts costs its whole
   connection timeout. A standby is promoted meanwhile. When the old primary resumes, it still believes that it leads,
   and clients are still connected: it must not acknowledge any write, and must stop itself and rejoin.
-tags: [postgresql, pgpool, repmgr, freeze]
+tags: [postgresql, pgpool, repmgr, freeze, one-component, leader-returns, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 105}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

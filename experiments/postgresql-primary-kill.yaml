@@ -5,7 +5,7 @@ description: >-
   commit waits for one. The old primary restarts a second later on its old timeline. It must be rewound and rejoin as a
   standby without ever accepting a write. Logins fail while there is no primary, and must succeed again as soon as there
   is one.
-tags: [postgresql, pgpool, repmgr, kill, default]
+tags: [postgresql, pgpool, repmgr, kill, default, one-component, leader-goes-once, leader-killed, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: The PostgreSQL primary loses packets
 description: >-
   5 % of the packets to and from the primary are dropped. Commits and health checks wait for retransmissions and may
   time out, but no acknowledged write may be lost.
-tags: [postgresql, pgpool, repmgr, network, local]
+tags: [postgresql, pgpool, repmgr, network, local, one-component, leader-impaired, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: The PostgreSQL primary has a slow disk
 description: >-
   Every flush on the primary takes 100 ms longer. Commits queue up and may time out, but the primary still answers and
   must not be replaced.
-tags: [postgresql, pgpool, repmgr, disk, local]
+tags: [postgresql, pgpool, repmgr, disk, local, one-component, leader-impaired, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

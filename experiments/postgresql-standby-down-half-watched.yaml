@@ -2,7 +2,7 @@ title: A PostgreSQL standby is down while half of monitoring is dead
 description: >-
   One Prometheus and one Alertmanager are killed and stay down, then a standby is killed too. The alert must still reach
   its receiver, and only once: each Prometheus and each Alertmanager can do all the work alone.
-tags: [postgresql, prometheus, alertmanager, alert]
+tags: [postgresql, prometheus, alertmanager, alert, down-until-alert]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 140}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A PostgreSQL standby is down for more than a minute
 description: >-
   A standby is killed and stays down until the alert for it has reached its receiver. Writes and logins continue with
   the other standby; the alert arrives once, and is resolved when the standby is back.
-tags: [postgresql, prometheus, alertmanager, alert]
+tags: [postgresql, prometheus, alertmanager, alert, down-until-alert]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 140}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   SIGKILL for every process of one standby, drawn by the seed. A commit waits for any one of the two standbys, so writes
   must continue with the other one. PgPool has connections to every server, and must drop those to the dead one without
   interrupting sessions on the primary for long. The standby restarts and resumes streaming where it stopped.
-tags: [postgresql, pgpool, repmgr, kill]
+tags: [postgresql, pgpool, repmgr, kill, one-component, leader-untouched, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 65}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   The primary is asked to hand over, as before maintenance. It accepts no new writes and sends its last record to every
   standby; the most up-to-date one is promoted, and the old primary becomes a standby. Only the sessions that it closes
   notice.
-tags: [postgresql, repmgr, pgpool, switchover, default]
+tags: [postgresql, repmgr, pgpool, switchover, default, one-component, leader-goes-once, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60, rounds: 2}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -5,7 +5,7 @@ description: >-
   replica. With this configuration (appendfsync everysec, asynchronous replication) at most the last 2 s may be lost,
   which is counted. Logins continue with SQL. The kernel still writes the data of a killed process to disk, so this does
   not test fsync.
-tags: [redis, sentinel, kill, power]
+tags: [redis, sentinel, kill, power, leader-goes-once]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: The master of a Redis set has a slow link
 description: >-
   Every packet from the master arrives 100 ms late. That is far below the Sentinels' timeout, so they must not replace
   it.
-tags: [redis, sentinel, network, local]
+tags: [redis, sentinel, network, local, one-component, leader-impaired, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

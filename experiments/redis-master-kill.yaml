@@ -5,7 +5,7 @@ description: >-
   (min-replicas-to-write). This wait is the price of a second copy, and part of the outage. Logins must not notice:
   they try the cache first and fall back to the database. The writers send WAIT after each write, as applications must
   if they cannot afford a loss: Redis answers before its replica has the write.
-tags: [redis, sentinel, kill, default]
+tags: [redis, sentinel, kill, default, one-component, leader-goes-once, leader-killed, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 45, redis_wait: true}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   SIGKILL for the replica of one set. Its master refuses writes until it is back, because a set accepts no write that
   only one server would have (min-replicas-to-write); reads continue. No other server may become master. Logins must not
   notice.
-tags: [redis, sentinel, kill]
+tags: [redis, sentinel, kill, one-component, leader-untouched, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 50}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   The master of one set is asked to hand over, as before maintenance. Writes wait until its replica has them all. Then
   the Sentinels promote the replica, and the old master follows it at once, since a set accepts no write that only one
   server would have.
-tags: [redis, sentinel, switchover, default]
+tags: [redis, sentinel, switchover, default, one-component, leader-goes-once, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 45, rounds: 2}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

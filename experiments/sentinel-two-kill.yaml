@@ -3,7 +3,7 @@ description: >-
   SIGKILL for two of the three Sentinels at once; they stay down for 10 s. Until one is back there is no majority: no
   failover is possible, and the edge no longer sees two Sentinels name a master for identity's cache. Clients that know
   their master keep writing, logins use SQL, and no master may change when the two restart.
-tags: [sentinel, redis, kill]
+tags: [sentinel, redis, kill, one-component, leader-untouched]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 45}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

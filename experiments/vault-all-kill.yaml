@@ -4,7 +4,7 @@ description: >-
   must be recovered from their Raft logs. The kernel still writes the pages of a killed process to disk, so this cannot
   detect a disk that ignores fsync. The nodes restart and unseal themselves, and elect a leader. Logins do not need
   Vault.
-tags: [vault, raft, kill, power]
+tags: [vault, raft, kill, power, one-component, leader-goes-once, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

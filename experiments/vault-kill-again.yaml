@@ -3,7 +3,7 @@ description: >-
   SIGKILL for the leader and, as soon as another node says that it leads, SIGKILL for that one too: the second fault
   hits during the recovery from the first. The remaining node and the first victim, once it is back, elect a leader
   again.
-tags: [vault, raft, kill, again]
+tags: [vault, raft, kill, again, one-component, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: The clock of the Vault leader jumps
 description: >-
   The leader's wall clock jumps five minutes ahead, and later back. Raft's timeouts use the monotonic clock, so the
   leader must not change.
-tags: [vault, raft, clock, local]
+tags: [vault, raft, clock, local, one-component, leader-impaired, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

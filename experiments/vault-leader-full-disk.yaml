@@ -2,7 +2,7 @@ title: The disk of the Vault leader is full
 description: >-
   Every write of the leader to its data files fails. It must not acknowledge what it could not store, and must catch up
   when there is space again.
-tags: [vault, raft, disk, local]
+tags: [vault, raft, disk, local, one-component, leader-impaired, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: The Vault leader is cut off
 description: >-
   All packets to and from the leader are dropped for 15 s. It cannot reach a majority and steps down; the other two
   elect a leader. Meanwhile it may answer reads from its own outdated copy, but acknowledges no write.
-tags: [vault, raft, partition]
+tags: [vault, raft, partition, one-component, leader-returns, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 65}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: The Vault leader hands over
 description: >-
   The leader is asked to hand over, as before maintenance. It shuts down cleanly, so another node leads at once without
   waiting for a timeout, and restarts as a standby. No write may be lost.
-tags: [vault, raft, switchover]
+tags: [vault, raft, switchover, one-component, leader-goes-once, heals-itself]
 contributions: {reliability: high, availability: high, security: low}
 extensions: [{name: chaosblink, round_takes_s: 45}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   SIGKILL for two of the three nodes at once, drawn by the seed; they stay down for 10 s, as when their machines are
   gone. The remaining node is no majority, whether it led or not, and must not acknowledge any write. The two then
   restart and unseal themselves, a leader is elected, and every write acknowledged before is there.
-tags: [vault, raft, kill]
+tags: [vault, raft, kill, one-component, leader-goes-once, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

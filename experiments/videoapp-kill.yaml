@@ -2,7 +2,7 @@ title: An instance of the video application is killed
 description: >-
   SIGKILL for one of two instances while it converts a film. The other one accepts the uploads; the film is converted
   once, by either instance.
-tags: [videoapp, kill]
+tags: [videoapp, kill, heals-itself, with-uploads]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   SIGKILL for the primary in which the application keeps its state. Uploads fail until another server leads and the
   application's pool has dropped its dead connections. The application is not restarted, and every acknowledged upload
   is there.
-tags: [videoapp, postgresql, kill]
+tags: [videoapp, postgresql, kill, with-uploads]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 70}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A webmail server is killed
 description: >-
   SIGKILL for one of the two webmails, drawn by the seed; it stays down for 5 s. The fronts then use the other one, both
   for pages and to check who may send mail. Sessions are in Redis, so users stay logged in.
-tags: [webmail, dovecot, kill]
+tags: [webmail, dovecot, kill, with-mail]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -8,53 +8,39 @@
 #                promise with a new sentence or bound keeps its released name here. If that named another bound on
 #                Kubernetes, `case_name_in_cluster` has the name there
 #   component    what the promise is about; "{component}" is the component under fault
-#   experiments  where it is judged; `groups` above the list names some together
+#   applies_to   the kind of experiment in which it is judged: those in experiments/ that have one of the `tags`, whose
+#                first tag is one of the `components` (if given), and whose name and tags are not in `except`.
+#                `every` stands for all experiments that have another promise
+#   experiments  names of experiments in which it is judged, instead of `applies_to` or in addition
 #   checker      a checker of chaosblink/judgement/checkers
 #   arguments    of the checker; {store} is the store under fault (postgresql, vault, redis-2), {set} the Redis set
 #   bound, unit  the largest value that keeps the promise; null: the one computed from the live configuration
 #   in_cluster   the bound on Kubernetes, if it differs; `reason` says why
 #   reason       why the bound is what it is
 #   source       the row of the owner's document (component table) or the measuring rule it comes from
-
-groups:
-  every: &every [
-    vault-leader-kill, postgresql-primary-kill, redis-master-kill, identity-node-kill, vault-standby-kill,
-    vault-two-kill, vault-all-kill, vault-kill-again, vault-leader-freeze, vault-leader-isolate,
-    postgresql-standby-kill, postgresql-kill-again, postgresql-all-kill, postgresql-primary-freeze,
-    postgresql-primary-isolate, pgpool-kill, redis-replica-kill, redis-all-kill, redis-master-freeze,
-    redis-master-isolate, sentinel-kill, sentinel-two-kill, edge-kill, eventrelay-active-kill,
-    eventrelay-consumer-kill, vault-leader-pod-delete, vault-leader-pod-force, postgresql-primary-pod-delete,
-    postgresql-primary-pod-force, redis-master-pod-delete, redis-master-pod-force, identity-pod-delete,
-    identity-pod-force, vault-rolling-restart, postgresql-rolling-restart, redis-rolling-restart,
-    pgpool-rolling-restart, sentinel-rolling-restart, identity-rolling-restart, eventrelay-rolling-restart,
-    edge-rolling-restart, postgresql-primary-drain, postgresql-standby-drain, node-kill, node-pause, node-isolate,
-    control-plane-kill, identity-scale, injector-webhook-down, service-account-token-revoked,
-    vault-configuration-change, postgresql-scale, redis-scale, release-upgrade, vault-switchover,
-    postgresql-switchover, redis-switchover, vault-standby-disk-loss, postgresql-standby-disk-loss,
-    redis-replica-disk-loss, vault-standby-disk-loss-without-leader, postgresql-standby-disk-loss-without-primary,
-    redis-replica-disk-loss-without-master, vault-standby-disk-loss-leader-first,
-    postgresql-standby-disk-loss-primary-first, redis-replica-disk-loss-master-first, vault-switchover-again,
-    postgresql-switchover-again, redis-switchover-again, postgresql-standby-down, redis-replica-down,
-    vault-standby-down, postgresql-standby-down-half-watched, postfix-kill, dovecot-kill, mailfront-kill, webmail-kill,
-    mail-all-kill, mail-stores-kill, every-store-lost, replica-kill, replica-freeze, volume-kill, fileservice-kill,
-    videoapp-kill, videoapp-without-primary, certificates-replaced, redis-master-delay, postgresql-primary-packet-loss,
-    postgresql-primary-slow-disk, vault-leader-full-disk, vault-leader-clock-jump, vault-leader-one-way, storm
-  ]
-  uploads: &uploads [
-    replica-kill, replica-freeze, volume-kill, fileservice-kill, videoapp-kill, videoapp-without-primary
-  ]
-  empty-disk: &empty-disk [vault-standby-disk-loss, postgresql-standby-disk-loss, redis-replica-disk-loss]
-  empty-disk-alone: &empty-disk-alone [
-    vault-standby-disk-loss-without-leader, postgresql-standby-disk-loss-without-primary,
-    redis-replica-disk-loss-without-master, vault-standby-disk-loss-leader-first,
-    postgresql-standby-disk-loss-primary-first, redis-replica-disk-loss-master-first
-  ]
-  planned-again: &planned-again [vault-switchover-again, postgresql-switchover-again, redis-switchover-again]
-  down: &down [
-    postgresql-standby-down, redis-replica-down, vault-standby-down, postgresql-standby-down-half-watched
-  ]
-  nodes: &nodes [node-kill, node-pause, node-isolate]
-  any-node: &any-node [node-kill, node-pause, node-isolate, control-plane-kill]
+#
+# An experiment gets its promises by these tags. One that no promise applies to is judged as a user's own.
+#
+# How far the fault reaches
+#   one-component             only the component under fault, or one Redis set: the other stores are bystanders
+#   every-store               clients of any store may be interrupted
+# What happens to the leader
+#   leader-goes-once          it dies or hands over, once. In addition, `leader-killed` if it alone is killed, and
+#                             `leader-pod-deleted` if its pod is deleted or evicted
+#   leader-returns            it is frozen, cut off or on a lost node until it is replaced, and then comes back
+#   leader-impaired           it keeps running with a bad link, disk or clock
+#   leader-untouched          another server fails
+# How the fault ends
+#   heals-itself              the victims restart by themselves: the time to full redundancy counts from the fault
+#   held-then-undone          the experiment undoes the fault: the time to full redundancy counts from then
+#   down-until-alert          a server stays down until the monitoring has reported it
+# Faults with promises of their own
+#   many-switchovers          twenty planned leader changes in a row
+#   every-pod-replaced        one pod after another; `every-pod-replaced-twice` for a change that is rolled back
+#   node-lost                 a whole node fails
+#   empty-disk                a server comes back without its data; `empty-disk-alone` if the leader is down meanwhile
+# What else the clients do
+#   with-mail, with-uploads   they send and read mail, or upload films
 
 promises:
   # Outage of the component under fault
@@ -148,7 +134,7 @@ promises:
     case_name: In twenty planned changes in a row neither writes nor logins are ever away for more than 6 s
     case_name_in_cluster: In twenty planned changes in a row neither writes nor logins are ever away for more than 7.5 s
     component: "{component}"
-    experiments: *planned-again
+    applies_to: {tags: [many-switchovers]}
     checker: each_outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
     bound: 6000
@@ -280,7 +266,7 @@ promises:
     sentence: No outage lasts longer than the current settings allow
     case_name: No measured outage exceeds the bound computed from the live configuration
     component: "{component}"
-    experiments: [vault-leader-kill, postgresql-primary-kill, redis-master-kill]
+    applies_to: {tags: [leader-killed]}
     checker: below_configured
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
     bound: null
@@ -293,19 +279,10 @@ promises:
     sentence: No acknowledged write is lost or duplicated on any server, and no refused write is stored
     case_name: No acknowledged write is lost, no refused one appears, and none appears twice, on any server
     component: "{component}"
-    experiments: [
-      vault-leader-kill, postgresql-primary-kill, redis-master-kill, vault-standby-kill, vault-two-kill,
-      vault-all-kill, vault-kill-again, vault-leader-freeze, vault-leader-isolate, postgresql-standby-kill,
-      postgresql-kill-again, postgresql-all-kill, postgresql-primary-freeze, postgresql-primary-isolate, pgpool-kill,
-      redis-replica-kill, redis-master-freeze, sentinel-kill, sentinel-two-kill, vault-leader-pod-delete,
-      vault-leader-pod-force, postgresql-primary-pod-delete, postgresql-primary-pod-force, redis-master-pod-delete,
-      redis-master-pod-force, vault-rolling-restart, postgresql-rolling-restart, pgpool-rolling-restart,
-      sentinel-rolling-restart, vault-configuration-change, postgresql-scale, vault-switchover, postgresql-switchover,
-      redis-switchover, vault-switchover-again, postgresql-switchover-again, redis-switchover-again,
-      postgresql-standby-down, redis-replica-down, vault-standby-down, postgresql-standby-down-half-watched,
-      redis-master-delay, postgresql-primary-packet-loss, postgresql-primary-slow-disk, vault-leader-full-disk,
-      vault-leader-clock-jump, vault-leader-one-way
-    ]
+    applies_to:
+      tags: [one-component, down-until-alert]
+      components: [vault, postgresql, redis, pgpool, sentinel]
+      except: [redis-master-isolate]
     checker: durability
     arguments: {stores: under-fault, copies: {postgresql: 3, vault: 3, redis: 2}}
     bound: 0
@@ -321,21 +298,7 @@ promises:
     sentence: No acknowledged write is lost or duplicated in any other store, and no refused write is stored
     case_name: No acknowledged write on any other store is lost, refused yet there, or there twice
     component: bystanders
-    experiments: [
-      vault-leader-kill, postgresql-primary-kill, redis-master-kill, identity-node-kill, vault-standby-kill,
-      vault-two-kill, vault-all-kill, vault-kill-again, vault-leader-freeze, vault-leader-isolate,
-      postgresql-standby-kill, postgresql-kill-again, postgresql-all-kill, postgresql-primary-freeze,
-      postgresql-primary-isolate, pgpool-kill, redis-replica-kill, redis-master-freeze, redis-master-isolate,
-      sentinel-kill, sentinel-two-kill, eventrelay-active-kill, eventrelay-consumer-kill, vault-leader-pod-delete,
-      vault-leader-pod-force, postgresql-primary-pod-delete, postgresql-primary-pod-force, redis-master-pod-delete,
-      redis-master-pod-force, identity-pod-delete, identity-pod-force, vault-rolling-restart,
-      postgresql-rolling-restart, pgpool-rolling-restart, sentinel-rolling-restart, identity-rolling-restart,
-      eventrelay-rolling-restart, identity-scale, injector-webhook-down, service-account-token-revoked,
-      vault-configuration-change, postgresql-scale, release-upgrade, vault-switchover, postgresql-switchover,
-      redis-switchover, vault-switchover-again, postgresql-switchover-again, redis-switchover-again,
-      certificates-replaced, redis-master-delay, postgresql-primary-packet-loss, postgresql-primary-slow-disk,
-      vault-leader-full-disk, vault-leader-clock-jump, vault-leader-one-way
-    ]
+    applies_to: {tags: [one-component]}
     checker: durability
     arguments: {stores: bystanders, copies: {postgresql: 3, vault: 3, redis: 2}}
     bound: 0
@@ -347,16 +310,9 @@ promises:
     sentence: Once a new leader has accepted a write, the old leader accepts no more
     case_name: Nothing is acknowledged by an old leader after the new leader's first acknowledgement
     component: "{component}"
-    experiments: [
-      vault-leader-kill, postgresql-primary-kill, redis-master-kill, vault-standby-kill, vault-two-kill,
-      vault-all-kill, vault-leader-freeze, vault-leader-isolate, postgresql-standby-kill, postgresql-all-kill,
-      postgresql-primary-freeze, postgresql-primary-isolate, pgpool-kill, redis-replica-kill, redis-all-kill,
-      redis-master-freeze, redis-master-isolate, vault-leader-pod-delete, vault-leader-pod-force,
-      postgresql-primary-pod-delete, postgresql-primary-pod-force, redis-master-pod-delete, redis-master-pod-force,
-      pgpool-rolling-restart, postgresql-primary-drain, postgresql-standby-drain, node-kill, node-pause, node-isolate,
-      vault-switchover, postgresql-switchover, redis-switchover, redis-master-delay, postgresql-primary-packet-loss,
-      postgresql-primary-slow-disk, vault-leader-full-disk, vault-leader-clock-jump, vault-leader-one-way
-    ]
+    applies_to:
+      tags: [leader-goes-once, leader-returns, leader-impaired, leader-untouched]
+      components: [vault, postgresql, redis, pgpool]
     checker: single_leader
     bound: 0
     unit: writes
@@ -368,12 +324,11 @@ promises:
   - id: postgresql-reads-never-go-back
     sentence: A read in PostgreSQL never misses a write that was acknowledged before it, or that an earlier read found
     component: postgresql
-    experiments: &transfers [
-      postgresql-primary-kill, postgresql-standby-kill, postgresql-kill-again, postgresql-all-kill,
-      postgresql-primary-freeze, postgresql-primary-isolate, pgpool-kill, postgresql-primary-pod-delete,
-      postgresql-primary-pod-force, postgresql-switchover, postgresql-switchover-again, postgresql-standby-down,
-      postgresql-standby-down-half-watched, postgresql-primary-packet-loss, postgresql-primary-slow-disk, storm
-    ]
+    applies_to:
+      tags: [one-component, down-until-alert]
+      components: [postgresql, pgpool]
+      except: [every-pod-replaced, every-pod-replaced-twice]
+    experiments: [storm]
     checker: reads_in_order
     bound: 0
     unit: contradicting reads and writes
@@ -385,7 +340,11 @@ promises:
   - id: postgresql-transfers-keep-their-total
     sentence: Transfers between two rows of PostgreSQL are atomic and serializable, so the total stays the same
     component: postgresql
-    experiments: *transfers
+    applies_to:
+      tags: [one-component, down-until-alert]
+      components: [postgresql, pgpool]
+      except: [every-pod-replaced, every-pod-replaced-twice]
+    experiments: [storm]
     checker: transfers
     bound: 0
     unit: contradicting transfers
@@ -397,12 +356,7 @@ promises:
     sentence: One fault causes at most one leader change
     case_name: One fault causes one leader change, by failover or by restart in place, and no second
     component: "{component}"
-    experiments: [
-      vault-leader-kill, postgresql-primary-kill, redis-master-kill, vault-two-kill, vault-all-kill,
-      postgresql-all-kill, redis-all-kill, eventrelay-active-kill, vault-leader-pod-delete, vault-leader-pod-force,
-      postgresql-primary-pod-delete, postgresql-primary-pod-force, redis-master-pod-delete, redis-master-pod-force,
-      postgresql-primary-drain, vault-switchover, postgresql-switchover, redis-switchover
-    ]
+    applies_to: {tags: [leader-goes-once]}
     checker: failover
     bound: 1
     unit: leader changes
@@ -415,10 +369,7 @@ promises:
     sentence: A leader that is frozen or cut off is replaced once, and does not lead again when it returns
     case_name: A leader that is frozen or cut off is replaced once, and leads no more when it is back
     component: "{component}"
-    experiments: [
-      postgresql-primary-freeze, postgresql-primary-isolate, redis-master-freeze, redis-master-isolate,
-      vault-leader-freeze, vault-leader-isolate, node-kill, node-pause, node-isolate, vault-leader-one-way
-    ]
+    applies_to: {tags: [leader-returns]}
     checker: failover
     arguments: {returns: true}
     bound: 1
@@ -432,10 +383,7 @@ promises:
     sentence: A leader that was replaced steps down within {bound} after it returns
     case_name: A leader that was replaced stops saying that it leads within 15 s after it is back
     component: "{component}"
-    experiments: [
-      postgresql-primary-freeze, postgresql-primary-isolate, redis-master-freeze, redis-master-isolate,
-      vault-leader-freeze, vault-leader-isolate, node-pause, node-isolate, vault-leader-one-way
-    ]
+    applies_to: {tags: [leader-returns], except: [node-kill]}
     checker: steps_down
     bound: 15000
     unit: ms after the fault
@@ -449,7 +397,7 @@ promises:
   - id: an-empty-disk-loses-nothing
     sentence: No acknowledged write is lost when a server comes back with an empty disk
     component: "{component}"
-    experiments: *empty-disk
+    applies_to: {tags: [empty-disk]}
     checker: durability
     arguments: {stores: under-fault, copies: {postgresql: 3, vault: 3, redis: 2}}
     bound: 0
@@ -463,7 +411,7 @@ promises:
     sentence: No acknowledged write is lost when a server comes back with an empty disk while its leader is down or restarting
     case_name: No acknowledged write is lost when a server comes back empty while its leader is away, or after it
     component: "{component}"
-    experiments: *empty-disk-alone
+    applies_to: {tags: [empty-disk-alone]}
     checker: durability
     arguments: {stores: under-fault, copies: {postgresql: 3, vault: 3, redis: 2}}
     bound: 0
@@ -477,7 +425,7 @@ promises:
     sentence: Writes are never interrupted for more than {bound} when a server comes back with an empty disk
     case_name: Writes are never away for more than 6 s when a server comes back with an empty disk
     component: "{component}"
-    experiments: *empty-disk
+    applies_to: {tags: [empty-disk]}
     checker: each_outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
     bound: 6000
@@ -491,7 +439,7 @@ promises:
     sentence: Writes succeed again within {bound} when one server loses its data and the leader is down for 10 s
     case_name: Writes are back within 40 s after a leader was taken away for 10 s beside an empty disk
     component: "{component}"
-    experiments: *empty-disk-alone
+    applies_to: {tags: [empty-disk-alone]}
     checker: outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
     bound: 40000
@@ -505,12 +453,7 @@ promises:
   - id: redundant-after-an-empty-disk
     sentence: Full redundancy is back within {bound} after a server came back with an empty disk
     component: "{component}"
-    experiments: [
-      vault-standby-disk-loss, postgresql-standby-disk-loss, redis-replica-disk-loss,
-      vault-standby-disk-loss-without-leader, postgresql-standby-disk-loss-without-primary,
-      redis-replica-disk-loss-without-master, vault-standby-disk-loss-leader-first,
-      postgresql-standby-disk-loss-primary-first, redis-replica-disk-loss-master-first
-    ]
+    applies_to: {tags: [empty-disk, empty-disk-alone]}
     checker: redundancy
     bound: 60000
     unit: ms
@@ -521,7 +464,7 @@ promises:
   - id: writes-back-after-a-bad-link-or-disk
     sentence: Writes and logins succeed within {bound} after the leader's link or disk works again
     component: "{component}"
-    experiments: [redis-master-delay, postgresql-primary-packet-loss, postgresql-primary-slow-disk]
+    applies_to: {tags: [leader-impaired], except: [vault-leader-full-disk, vault-leader-clock-jump]}
     checker: after_heal
     arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
     bound: 10000
@@ -558,7 +501,7 @@ promises:
   - id: a-working-leader-stays
     sentence: A leader that is slow or has the wrong time is not replaced
     component: "{component}"
-    experiments: [redis-master-delay, postgresql-primary-slow-disk, vault-leader-clock-jump]
+    applies_to: {tags: [leader-impaired], except: [postgresql-primary-packet-loss, vault-leader-full-disk]}
     checker: leader_stays
     bound: 0
     unit: leader changes
@@ -652,7 +595,7 @@ promises:
     sentence: A dead server causes exactly one alert, which arrives within {bound} and is resolved after the fault
     case_name: The alert for a dead server reaches the receiver within 74 s, once, ends with the fault, and no other comes
     component: "{component}"
-    experiments: *down
+    applies_to: {tags: [down-until-alert]}
     checker: alert
     arguments: {expected: {postgresql: PostgreSQLDown, redis: RedisDown, vault: VaultSealed}}
     bound: 74000
@@ -680,12 +623,7 @@ promises:
     sentence: No login fails because of a fault in Vault
     case_name: No login fails because the Vault leader is killed
     component: identity
-    experiments: [
-      vault-leader-kill, vault-standby-kill, vault-two-kill, vault-all-kill, vault-kill-again, vault-leader-freeze,
-      vault-leader-isolate, vault-leader-pod-delete, vault-leader-pod-force, vault-rolling-restart,
-      vault-configuration-change, vault-switchover, vault-switchover-again, vault-leader-full-disk,
-      vault-leader-clock-jump, vault-leader-one-way
-    ]
+    applies_to: {tags: [one-component], components: [vault]}
     checker: logins
     bound: 0
     unit: logins
@@ -711,11 +649,8 @@ promises:
     sentence: No login fails because of a fault in Redis
     case_name: No login fails because a Redis master is killed
     component: identity
-    experiments: [
-      redis-master-kill, redis-replica-kill, redis-all-kill, redis-master-freeze, redis-master-isolate, sentinel-kill,
-      sentinel-two-kill, redis-master-pod-delete, redis-master-pod-force, redis-rolling-restart,
-      sentinel-rolling-restart, redis-switchover, redis-switchover-again, redis-master-delay
-    ]
+    applies_to: {tags: [one-component], components: [redis, sentinel]}
+    experiments: [redis-all-kill, redis-rolling-restart]
     checker: logins
     bound: 0
     unit: logins
@@ -729,10 +664,8 @@ promises:
     sentence: Only logins in flight fail when an identity node is killed or replaced
     case_name: "An identity node is killed or its pod deleted: no login fails but those open at that moment"
     component: identity
-    experiments: [
-      identity-node-kill, identity-pod-delete, identity-pod-force, identity-rolling-restart, postgresql-standby-drain,
-      injector-webhook-down, release-upgrade
-    ]
+    applies_to: {tags: [one-component], components: [identity], except: [identity-scale, service-account-token-revoked]}
+    experiments: [postgresql-standby-drain]
     checker: logins
     bound: 0
     unit: logins
@@ -811,21 +744,7 @@ promises:
     sentence: No write to any other store fails
     case_name: Writes on stores not under fault go on without one failure
     component: bystanders
-    experiments: [
-      vault-leader-kill, postgresql-primary-kill, redis-master-kill, identity-node-kill, vault-standby-kill,
-      vault-two-kill, vault-all-kill, vault-kill-again, vault-leader-freeze, vault-leader-isolate,
-      postgresql-standby-kill, postgresql-kill-again, postgresql-all-kill, postgresql-primary-freeze,
-      postgresql-primary-isolate, pgpool-kill, redis-replica-kill, redis-master-freeze, redis-master-isolate,
-      sentinel-kill, sentinel-two-kill, eventrelay-active-kill, eventrelay-consumer-kill, vault-leader-pod-delete,
-      vault-leader-pod-force, postgresql-primary-pod-delete, postgresql-primary-pod-force, redis-master-pod-delete,
-      redis-master-pod-force, identity-pod-delete, identity-pod-force, vault-rolling-restart,
-      postgresql-rolling-restart, pgpool-rolling-restart, sentinel-rolling-restart, identity-rolling-restart,
-      eventrelay-rolling-restart, identity-scale, injector-webhook-down, service-account-token-revoked,
-      vault-configuration-change, postgresql-scale, release-upgrade, vault-switchover, postgresql-switchover,
-      redis-switchover, vault-switchover-again, postgresql-switchover-again, redis-switchover-again,
-      certificates-replaced, redis-master-delay, postgresql-primary-packet-loss, postgresql-primary-slow-disk,
-      vault-leader-full-disk, vault-leader-clock-jump, vault-leader-one-way
-    ]
+    applies_to: {tags: [one-component]}
     checker: bystanders
     bound: 0
     unit: writes
@@ -839,10 +758,7 @@ promises:
     sentence: Vault has three voting nodes again within {bound}
     case_name: Vault has three voters again within 30 s
     component: vault
-    experiments: [
-      vault-leader-kill, vault-all-kill, vault-kill-again, vault-leader-pod-delete, vault-leader-pod-force,
-      vault-switchover
-    ]
+    applies_to: {tags: [heals-itself], components: [vault]}
     checker: redundancy
     bound: 30000
     unit: ms
@@ -855,10 +771,7 @@ promises:
     sentence: Both PostgreSQL standbys replicate from the primary again within {bound}
     case_name: Both PostgreSQL standbys stream from the new primary again within 60 s
     component: postgresql
-    experiments: [
-      postgresql-primary-kill, postgresql-standby-kill, postgresql-all-kill, postgresql-primary-pod-delete,
-      postgresql-primary-pod-force, postgresql-switchover
-    ]
+    applies_to: {tags: [heals-itself], components: [postgresql]}
     checker: redundancy
     bound: 60000
     unit: ms
@@ -870,9 +783,7 @@ promises:
   - id: redis-redundant-again
     sentence: The Redis set has a master and an attached replica again within {bound}
     component: redis
-    experiments: [
-      redis-master-kill, redis-replica-kill, redis-master-pod-delete, redis-master-pod-force, redis-switchover
-    ]
+    applies_to: {tags: [heals-itself], components: [redis]}
     checker: redundancy
     bound: 30000
     unit: ms
@@ -884,7 +795,7 @@ promises:
   - id: identity-redundant-again
     sentence: Both identity nodes are ready again within {bound}
     component: identity
-    experiments: [identity-node-kill, identity-pod-delete, identity-pod-force]
+    applies_to: {tags: [heals-itself], components: [identity]}
     checker: redundancy
     bound: 30000
     unit: ms
@@ -974,10 +885,7 @@ promises:
     sentence: No read from the Redis set fails
     case_name: Reads from the set go on without one failure
     component: redis
-    experiments: [
-      redis-replica-kill, redis-master-freeze, redis-master-isolate, sentinel-kill, sentinel-two-kill,
-      sentinel-rolling-restart
-    ]
+    applies_to: {tags: [leader-untouched, leader-returns], components: [redis, sentinel]}
     checker: steady
     arguments: {paths: ["redis-{set}/read"]}
     bound: 0
@@ -990,7 +898,7 @@ promises:
   - id: no-write-notices-a-sentinel
     sentence: No write fails because Sentinels are killed
     component: redis
-    experiments: [sentinel-kill, sentinel-two-kill, sentinel-rolling-restart]
+    applies_to: {tags: [leader-untouched], components: [sentinel]}
     checker: steady
     arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 0
@@ -1035,10 +943,7 @@ promises:
     sentence: The leader does not change when another server fails
     case_name: A fault that hits no leader changes none
     component: "{component}"
-    experiments: [
-      vault-standby-kill, postgresql-standby-kill, pgpool-kill, redis-replica-kill, sentinel-kill, sentinel-two-kill,
-      pgpool-rolling-restart, sentinel-rolling-restart, postgresql-standby-drain
-    ]
+    applies_to: {tags: [leader-untouched]}
     checker: leader_stays
     bound: 0
     unit: leader changes
@@ -1154,7 +1059,7 @@ promises:
     sentence: Two leaders never accept writes at the same time while every pod is replaced
     case_name: Nothing is acknowledged by two leaders in turn while every pod is replaced
     component: "{component}"
-    experiments: [vault-rolling-restart, postgresql-rolling-restart, redis-rolling-restart]
+    applies_to: {tags: [every-pod-replaced], components: [vault, postgresql, redis]}
     checker: single_leader
     arguments: {changes: 3}
     bound: 0
@@ -1168,7 +1073,7 @@ promises:
     sentence: Two leaders never accept writes at the same time while every pod is replaced twice
     case_name: Nothing is acknowledged by two leaders in turn while every pod is replaced, and then once more
     component: "{component}"
-    experiments: [vault-configuration-change, postgresql-scale, redis-scale]
+    applies_to: {tags: [every-pod-replaced-twice]}
     checker: single_leader
     arguments: {changes: 8}
     bound: 0
@@ -1234,10 +1139,7 @@ promises:
     sentence: No acknowledged write is lost or duplicated in any store, and no refused write is stored
     case_name: No acknowledged write on any store is lost, refused yet there, or there twice
     component: bystanders
-    experiments: [
-      edge-kill, redis-rolling-restart, edge-rolling-restart, postgresql-primary-drain, postgresql-standby-drain,
-      redis-scale
-    ]
+    applies_to: {tags: [every-store]}
     checker: durability
     arguments: {stores: all, copies: {postgresql: 3, vault: 3, redis: 2}}
     bound: 0
@@ -1249,7 +1151,7 @@ promises:
   - id: vault-writes-back-without-answer
     sentence: Vault accepts writes again within {bound} after its leader is frozen or cut off
     component: vault
-    experiments: [vault-leader-freeze, vault-leader-isolate, vault-leader-one-way]
+    applies_to: {tags: [leader-returns], components: [vault]}
     checker: outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
     bound: 8000
@@ -1319,7 +1221,7 @@ promises:
   - id: node-lost-postgresql-writes
     sentence: PostgreSQL accepts writes again within {bound} after the node under its primary is lost
     component: postgresql
-    experiments: *nodes
+    applies_to: {tags: [node-lost], components: [postgresql]}
     checker: outage
     arguments: {paths: [postgresql/persistent, postgresql/fresh]}
     bound: 30000
@@ -1333,7 +1235,7 @@ promises:
   - id: node-lost-vault-writes
     sentence: Vault accepts writes again within {bound} after a node is lost
     component: vault
-    experiments: *any-node
+    applies_to: {tags: [node-lost]}
     checker: outage
     arguments: {paths: [vault/persistent, vault/fresh]}
     bound: 30000
@@ -1346,7 +1248,7 @@ promises:
   - id: node-lost-logins
     sentence: Logins succeed again within {bound} after the node under PostgreSQL's primary is lost
     component: identity
-    experiments: *nodes
+    applies_to: {tags: [node-lost], components: [postgresql]}
     checker: outage
     arguments: {paths: [login]}
     bound: 30000
@@ -1357,7 +1259,7 @@ promises:
   - id: node-lost-redis-reads
     sentence: Every Redis set can be read again within {bound} after a node is lost
     component: redis
-    experiments: *any-node
+    applies_to: {tags: [node-lost]}
     checker: outage
     arguments: {paths: [redis-1/read, redis-2/read, redis-3/read]}
     bound: 30000
@@ -1369,7 +1271,7 @@ promises:
   - id: node-back-redis-writes
     sentence: Every Redis set accepts writes again within {bound} after the lost node is back
     component: redis
-    experiments: *any-node
+    applies_to: {tags: [node-lost]}
     checker: after_heal
     arguments: {paths: [redis-1/persistent, redis-2/persistent, redis-3/persistent]}
     bound: 60000
@@ -1384,7 +1286,7 @@ promises:
     sentence: When a node is lost, no acknowledged write to PostgreSQL is lost or duplicated, and no refused write is stored
     case_name: No acknowledged write on PostgreSQL is lost, refused yet there, or there twice when a node is lost
     component: postgresql
-    experiments: *any-node
+    applies_to: {tags: [node-lost]}
     checker: durability
     arguments: {stores: postgresql, copies: {postgresql: 3}}
     bound: 0
@@ -1396,7 +1298,7 @@ promises:
     sentence: When a node is lost, no acknowledged write to Vault is lost or duplicated, and no refused write is stored
     case_name: No acknowledged write on Vault is lost, refused yet there, or there twice when a node is lost
     component: vault
-    experiments: *any-node
+    applies_to: {tags: [node-lost]}
     checker: durability
     arguments: {stores: vault, copies: {vault: 3}}
     bound: 0
@@ -1445,7 +1347,7 @@ promises:
     sentence: Both PostgreSQL standbys replicate again within {bound} after the node is back
     case_name: Both PostgreSQL standbys stream again within 120 s after the node is back
     component: postgresql
-    experiments: *nodes
+    applies_to: {tags: [node-lost], components: [postgresql]}
     checker: redundancy
     arguments: {since: heal}
     bound: 120000
@@ -1516,13 +1418,7 @@ promises:
   - id: redundant-after-the-fault
     sentence: Full redundancy is back within {bound} after the fault has ended
     component: "{component}"
-    experiments: [
-      postgresql-primary-freeze, postgresql-primary-isolate, redis-master-freeze, redis-master-isolate,
-      vault-standby-kill, vault-two-kill, vault-leader-freeze, vault-leader-isolate, postgresql-primary-drain,
-      postgresql-standby-drain, identity-scale, vault-configuration-change, postgresql-scale, redis-scale,
-      release-upgrade, redis-master-delay, postgresql-primary-packet-loss, postgresql-primary-slow-disk,
-      vault-leader-full-disk, vault-leader-clock-jump, vault-leader-one-way
-    ]
+    applies_to: {tags: [held-then-undone]}
     checker: redundancy
     arguments: {since: heal}
     bound: 60000
@@ -1537,7 +1433,7 @@ promises:
     sentence: Every accepted mail reaches its mailbox unchanged and exactly once, and no refused mail does
     case_name: Every acknowledged mail is in its mailbox, unchanged and once, and no refused one is
     component: mail
-    experiments: &mail-kills [postfix-kill, dovecot-kill, mailfront-kill, webmail-kill, mail-all-kill]
+    applies_to: {tags: [with-mail]}
     checker: durability
     arguments: {stores: dovecot, copies: {}}
     bound: 0
@@ -1563,7 +1459,7 @@ promises:
     sentence: Mail is accepted again within {bound} after a Postfix, front-end or webmail server is killed
     case_name: Mail is taken again within 1.5 s after a Postfix, a front or a webmail is killed
     component: mail
-    experiments: [postfix-kill, mailfront-kill, webmail-kill]
+    applies_to: {tags: [with-mail], components: [postfix, mailfront, webmail]}
     checker: outage
     arguments: {paths: [dovecot/fresh]}
     bound: 1500
@@ -1577,7 +1473,7 @@ promises:
     sentence: Mailboxes and webmail open again within {bound} after a Postfix, front-end or webmail server is killed
     case_name: Mailboxes and the webmail open again within 1.5 s after a Postfix, a front or a webmail is killed
     component: mail
-    experiments: [postfix-kill, mailfront-kill, webmail-kill]
+    applies_to: {tags: [with-mail], components: [postfix, mailfront, webmail]}
     checker: outage
     arguments: {paths: [dovecot/read, dovecot/webmail]}
     bound: 1500
@@ -1640,7 +1536,7 @@ promises:
     sentence: All mail servers answer again within {bound} after any of them is killed
     case_name: All servers of the mail answer again within 20 s after they were killed
     component: mail
-    experiments: *mail-kills
+    applies_to: {tags: [with-mail]}
     checker: redundancy
     bound: 20000
     unit: ms
@@ -1652,7 +1548,7 @@ promises:
     sentence: Every event reaches its consumer within {bound}, even if the active relay or the consumer is killed
     case_name: Every event reaches its consumer within 8 s, also while the active relay or the consumer is killed
     component: eventrelay
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill, eventrelay-rolling-restart]
+    applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_arrive
     bound: 8000
     unit: ms
@@ -1688,7 +1584,7 @@ promises:
     sentence: Every event that ZITADEL writes is delivered through the right queue, and no other event is
     case_name: Every event ZITADEL wrote is delivered from its own list, and none that it did not write
     component: eventrelay
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill, eventrelay-rolling-restart]
+    applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_delivered
     bound: 0
     unit: events
@@ -1701,7 +1597,7 @@ promises:
     sentence: No event takes effect twice, even if it is sent again
     case_name: No event has its effect twice, whatever is sent again
     component: eventrelay
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill, eventrelay-rolling-restart]
+    applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_once
     bound: 0
     unit: events
@@ -1712,7 +1608,7 @@ promises:
     sentence: Each queue delivers its events in the order in which ZITADEL wrote them
     case_name: Events are delivered in the order in which ZITADEL wrote them, list by list
     component: eventrelay
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill, eventrelay-rolling-restart]
+    applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_in_order
     bound: 0
     unit: events
@@ -1724,7 +1620,7 @@ promises:
   - id: no-login-fails-without-events
     sentence: No login fails because the event relay or a consumer is killed
     component: identity
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill, eventrelay-rolling-restart]
+    applies_to: {tags: [one-component], components: [eventrelay]}
     checker: logins
     bound: 0
     unit: logins
@@ -1748,7 +1644,8 @@ promises:
   - id: vault-writes-back-after-its-pod
     sentence: Vault accepts writes again within {bound} after the pod of its leader is deleted
     component: vault
-    experiments: [vault-leader-pod-delete, vault-leader-pod-force, postgresql-primary-drain, postgresql-standby-drain]
+    applies_to: {tags: [leader-pod-deleted], components: [vault]}
+    experiments: [postgresql-primary-drain, postgresql-standby-drain]
     checker: outage
     arguments: {paths: [vault/persistent, vault/fresh]}
     bound: 10000
@@ -1759,7 +1656,7 @@ promises:
   - id: postgresql-writes-back-after-its-pod
     sentence: PostgreSQL accepts writes again within {bound} after the pod of its primary is deleted
     component: postgresql
-    experiments: [postgresql-primary-pod-delete, postgresql-primary-pod-force, postgresql-primary-drain]
+    applies_to: {tags: [leader-pod-deleted], components: [postgresql]}
     checker: outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
     bound: 15000
@@ -1785,7 +1682,7 @@ promises:
   - id: logins-recover-after-a-postgresql-pod
     sentence: Logins succeed again within {bound} after the pod of the PostgreSQL primary is deleted
     component: identity
-    experiments: [postgresql-primary-pod-delete, postgresql-primary-pod-force, postgresql-primary-drain]
+    applies_to: {tags: [leader-pod-deleted], components: [postgresql]}
     checker: outage
     arguments: {paths: [login]}
     bound: 15000
@@ -1892,7 +1789,7 @@ promises:
   - id: leaders-change-no-oftener-than-pods
     sentence: While every pod is replaced, the leader changes at most three times
     component: "{component}"
-    experiments: [vault-rolling-restart, postgresql-rolling-restart, redis-rolling-restart]
+    applies_to: {tags: [every-pod-replaced], components: [vault, postgresql, redis]}
     checker: failover
     bound: 3
     unit: leader changes
@@ -1903,11 +1800,7 @@ promises:
     sentence: Every pod is replaced and the component is redundant again within {bound}
     case_name: Every pod is a new one and the component is redundant again within 180 s
     component: "{component}"
-    experiments: [
-      vault-rolling-restart, postgresql-rolling-restart, redis-rolling-restart, pgpool-rolling-restart,
-      sentinel-rolling-restart, identity-rolling-restart, eventrelay-rolling-restart, edge-rolling-restart,
-      service-account-token-revoked
-    ]
+    applies_to: {tags: [every-pod-replaced]}
     checker: redundancy
     bound: 180000
     unit: ms
@@ -1945,7 +1838,7 @@ promises:
     sentence: No acknowledged part of a film is lost, changed or duplicated, and each film is converted once
     case_name: No acknowledged chunk of a film is lost, changed or there twice, and each film is converted once
     component: videoapp
-    experiments: *uploads
+    applies_to: {tags: [with-uploads]}
     checker: durability
     arguments: {stores: under-fault, copies: {videoapp: 2}}
     bound: 0
@@ -2023,7 +1916,7 @@ promises:
     sentence: The volume and the services that use it are fully redundant again within {bound}
     case_name: Full redundancy of the volume and of what lives on it is back within 40 s
     component: "{component}"
-    experiments: [replica-kill, volume-kill, fileservice-kill, videoapp-kill]
+    applies_to: {tags: [heals-itself], components: [replica, volume, fileservice, videoapp]}
     checker: redundancy
     bound: 40000
     unit: ms
@@ -2037,7 +1930,7 @@ promises:
     sentence: There is proof that the fault hit every intended server
     case_name: The fault hit every victim, and that is proven
     component: "{component}"
-    experiments: *every
+    applies_to: every
     checker: proof
     bound: 0
     unit: unproven victims
@@ -2048,7 +1941,7 @@ promises:
     sentence: The fault is completely undone
     case_name: Nothing of the fault is left
     component: "{component}"
-    experiments: *every
+    applies_to: every
     checker: residue
     bound: 0
     unit: things left
@@ -2059,7 +1952,7 @@ promises:
     sentence: Users stay logged in through the fault, and revoked or replaced sessions and tokens stay invalid
     case_name: Who was logged in before the fault still is after it, and what was revoked or replaced stays refused
     component: identity
-    experiments: *every
+    applies_to: every
     checker: sessions
     bound: 0
     unit: wrong answers
@@ -2072,7 +1965,7 @@ promises:
     sentence: The clients recorded enough operations for a valid verdict
     case_name: The clients watched closely enough for the round to count
     component: clients
-    experiments: *every
+    applies_to: every
     checker: recording
     bound: 20
     unit: "% of due operations not issued"

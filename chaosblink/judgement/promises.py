@@ -11,6 +11,7 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.environment import EXPERIMENTS, PLATFORM
+from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers import UnknownChecker, checker
 from chaosblink.text_files import Schema, did_you_mean, problems
 
@@ -30,9 +31,10 @@ AMOUNT: Schema = {
 ENTRY: Schema = {
     "type": "object",
     "additionalProperties": False,
-    "required": ["id", "sentence", "component", "experiments", "checker", "bound", "unit", "reason", "source"],
+    "required": ["id", "sentence", "component", "checker", "bound", "unit", "reason", "source"],
     "properties": {
         **dict.fromkeys(("id", "sentence", "component", "checker", "unit", "reason", "source"), TEXT),
+        "applies_to": kinds.KIND,
         "experiments": NAMES,
         "bound": AMOUNT,
         "in_cluster": AMOUNT,
@@ -54,6 +56,7 @@ class Promise:
     sentence: str
     component: str
     experiments: list[str]
+    """The names of all experiments in which it is judged, including those that its `applies_to` selects."""
     checker: str
     bound: float | None
     unit: str
@@ -109,31 +112,61 @@ FOR_USERS_EXPERIMENTS = (
 
 def load(path: Path = PROMISES) -> list[Promise]:
     """Return every promise of a file; PromiseError unless existing experiments can judge each one."""
-    found = read(path)
-    known = [file.stem for file in EXPERIMENTS.rglob("*") if file.suffix in (".yaml", ".yml", ".json")]
-    for promise in found:
-        for name in promise.experiments:
-            if name not in known:
-                raise PromiseError(f"{path}: {promise.id}: there is no experiment {name}{did_you_mean(name, known)}")
-    return found
+    return _promises(path, kinds.tags_in(EXPERIMENTS))
 
 
 def read(path: Path) -> list[Promise]:
-    """Return every promise of a file, whether its experiments exist or not; PromiseError for an invalid one."""
+    """Return every promise of a file, whether the experiments that it names exist or not; PromiseError if invalid.
+
+    A run's copy only names experiments, so it is read without their files.
+    """
+    return _promises(path, None)
+
+
+def _promises(path: Path, known: kinds.Tags | None) -> list[Promise]:
+    """Return the promises of a file, each `applies_to` replaced by names; `known` are the names that it may use."""
+    entries = _entries(path)
+    by_kind = any("applies_to" in entry for entry in entries)
+    tags = kinds.tags_in(EXPERIMENTS) if known is None and by_kind else known or {}
+    general = []
+    for entry in entries:
+        kind, named = entry.pop("applies_to", None), entry.get("experiments", [])
+        missing = [name for name in named if known is not None and name not in known]
+        wrong = [f"there is no experiment {name}{did_you_mean(name, list(tags))}" for name in missing]
+        if kind == kinds.EVERY:
+            general.append(entry)
+        elif kind:
+            wrong += kinds.mistakes(kind, tags)
+            named = [*named, *(name for name in kinds.matching(kind, tags) if name not in named)]
+        if wrong:
+            raise PromiseError(f"{path}: {entry['id']}: {wrong[0]}")
+        entry["experiments"] = named
+    promised = sorted({name for entry in entries for name in entry["experiments"]})
+    for entry in general:
+        entry["experiments"] = list(promised)
+    if unused := [entry["id"] for entry in entries if not entry["experiments"]]:
+        raise PromiseError(f"{path}: {unused[0]}: it applies to no experiment; change `applies_to` or remove it")
+    return [Promise(**entry) for entry in entries]
+
+
+def _entries(path: Path) -> list[dict[str, Any]]:
+    """Return the entries of a file as written; PromiseError for an invalid one."""
     content = text_files.read_yaml(path)
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
         raise PromiseError(f"{path}: it has no list `promises`")
-    found: dict[str, Promise] = {}
+    found: dict[str, dict[str, Any]] = {}
     for number, entry in enumerate(content["promises"], 1):
         name = str(entry["id"]) if isinstance(entry, dict) and entry.get("id") else f"promise {number}"
         if wrong := "it is listed more than once" if name in found else next(_problems(entry), ""):
             raise PromiseError(f"{path}: {name}: {wrong}")
-        found[name] = Promise(**entry)
+        found[name] = entry
     return list(found.values())
 
 
 def _problems(entry: Any) -> Iterator[str]:
     yield from problems(entry, ENTRY)
+    if not {"applies_to", "experiments"} & {*entry}:
+        yield "it needs `applies_to` (a kind of experiment) or `experiments` (their names)"
     name, bound, arguments = entry["checker"], entry["bound"], entry.get("arguments", {})
     try:
         signature = inspect.signature(checker(name).judge)

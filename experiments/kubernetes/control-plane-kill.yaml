@@ -3,7 +3,7 @@ description: >-
   The node with the API is killed for 40 s: dead pods go unnoticed, no endpoint changes, and no pod is started
   elsewhere. Logins must not depend on any of that. The Vault node, PostgreSQL standby, Redis and Sentinel servers on
   this node are down as well.
-tags: [identity, node, control-plane, kill, kubernetes]
+tags: [identity, node, control-plane, kill, kubernetes, node-lost]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 240}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

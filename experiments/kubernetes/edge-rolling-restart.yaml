@@ -2,7 +2,7 @@ title: The edges are restarted pod by pod
 description: >-
   Both edge pods are replaced, one after the other. All traffic passes them: logins, identity's connections to PgPool
   and Redis, clients of Vault.
-tags: [edge, restart, kubernetes]
+tags: [edge, restart, kubernetes, every-store, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 90}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -1,7 +1,7 @@
 title: The event relays and their consumer are restarted pod by pod
 description: >-
   Both relays and the consumer are replaced, one after the other. Every event still arrives, once and in order.
-tags: [eventrelay, restart, kubernetes]
+tags: [eventrelay, restart, kubernetes, one-component, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 130}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

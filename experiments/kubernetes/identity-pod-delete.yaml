@@ -2,7 +2,7 @@ title: An identity pod is deleted
 description: >-
   One identity pod is deleted as a person or an upgrade would: it leaves the Services, finishes open requests and stops.
   Its controller creates another pod on any node, which reads its secrets from Vault through the injector.
-tags: [identity, pod, kubernetes]
+tags: [identity, pod, kubernetes, one-component, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 45}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -2,7 +2,7 @@ title: An identity pod is deleted by force
 description: >-
   One identity pod is deleted without a grace period: the API forgets it at once and the kubelet kills it after 2 s. Its
   controller creates another pod on any node, which reads its secrets from Vault through the injector.
-tags: [identity, pod, force, kubernetes]
+tags: [identity, pod, force, kubernetes, one-component, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 45}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

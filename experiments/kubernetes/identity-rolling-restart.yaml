@@ -2,7 +2,7 @@ title: Identity is restarted pod by pod
 description: >-
   Every identity pod is replaced by its Deployment. Each reads its secrets from Vault through the injector. No login
   may fail.
-tags: [identity, restart, kubernetes]
+tags: [identity, restart, kubernetes, one-component, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 90}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -3,7 +3,7 @@ description: >-
   Identity's Deployment gets one more pod, as with `kubectl scale`. It reads its secrets from Vault through the
   injector and takes its share of the logins for 15 s; then the ReplicaSet removes a pod of its choice. No login may
   fail, neither when a node joins nor when one leaves.
-tags: [identity, scale, kubernetes]
+tags: [identity, scale, kubernetes, one-component, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 90}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

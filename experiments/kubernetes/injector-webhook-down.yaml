@@ -4,7 +4,7 @@ description: >-
   refuses to create another pod, which could not start without its secrets. The other identity node serves alone. After
   10 s the injector is back. The ReplicaSet retries at growing intervals, so the new pod may take as long again as the
   injector was down.
-tags: [identity, injector, kubernetes]
+tags: [identity, injector, kubernetes, one-component]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 120}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

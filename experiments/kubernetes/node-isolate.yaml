@@ -2,7 +2,7 @@ title: The node of the PostgreSQL primary is cut off
 description: >-
   Every packet that enters or leaves the node is dropped for 40 s. Its servers keep running and reach each other: a
   primary with its own identity node, PgPool and edge, on the wrong side of the partition.
-tags: [postgresql, node, partition, kubernetes]
+tags: [postgresql, node, partition, kubernetes, leader-returns, node-lost]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 240}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -5,7 +5,7 @@ description: >-
   peers and proxies must notice that packets are no longer answered, and the control plane removes the node's endpoints
   from the Services after its grace period. After 40 s the node restarts at its old address, and all its servers must
   rejoin by themselves.
-tags: [postgresql, node, kill, kubernetes]
+tags: [postgresql, node, kill, kubernetes, leader-returns, node-lost]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 240}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

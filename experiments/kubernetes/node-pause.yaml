@@ -2,7 +2,7 @@ title: The node of the PostgreSQL primary is frozen
 description: >-
   Every process on the node stops for 40 s, including its kubelet, while its kernel still accepts connections that no
   process answers. When they resume, the primary, a Vault node and a Redis master do not know that they were replaced.
-tags: [postgresql, node, freeze, kubernetes]
+tags: [postgresql, node, freeze, kubernetes, leader-returns, node-lost]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 240}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

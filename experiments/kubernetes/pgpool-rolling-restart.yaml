@@ -1,7 +1,7 @@
 title: PgPool is restarted pod by pod
 description: >-
   Both PgPool pods are replaced, one after the other. Clients that one refuses are sent to the other.
-tags: [pgpool, restart, kubernetes]
+tags: [pgpool, restart, kubernetes, one-component, leader-untouched, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 110}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

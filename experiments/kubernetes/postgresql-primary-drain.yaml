@@ -4,7 +4,7 @@ description: >-
   Redis servers, perhaps PgPool, identity and edge. Disruption budgets decide the order. Pods whose volume is on this
   node wait for it; it is uncordoned after 20 s. PostgreSQL, Vault and logins must continue with the remaining nodes; a
   Redis set that lost one of its two servers accepts writes again when the node is back.
-tags: [postgresql, drain, kubernetes]
+tags: [postgresql, drain, kubernetes, every-store, leader-goes-once, leader-pod-deleted, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 140}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -3,7 +3,7 @@ description: >-
   The pod of the primary is deleted as a person or an upgrade would: PostgreSQL shuts down cleanly and sends its last
   records. A standby must be promoted, PgPool must follow it, and the new pod, with another address and the old data,
   must rejoin as a standby.
-tags: [postgresql, pod, kubernetes]
+tags: [postgresql, pod, kubernetes, one-component, leader-goes-once, leader-pod-deleted, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 70}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -3,7 +3,7 @@ description: >-
   The pod of the primary is deleted without a grace period: the API forgets it at once and the kubelet kills it after 2
   s, while its controller already creates a pod of the same name on the same data. Two servers on one data directory
   would destroy it, and each would acknowledge writes that the other does not have.
-tags: [postgresql, pod, force, kubernetes]
+tags: [postgresql, pod, force, kubernetes, one-component, leader-goes-once, leader-pod-deleted, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 70}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -3,7 +3,7 @@ description: >-
   Every PostgreSQL pod is replaced, one after the other, each ready before the next goes. A standby that has just been
   promoted may be the next. No outage of writes may be longer than after deleting the primary's pod, and no acknowledged
   write may be lost.
-tags: [postgresql, restart, kubernetes]
+tags: [postgresql, restart, kubernetes, one-component, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 200}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

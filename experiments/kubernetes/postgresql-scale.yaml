@@ -3,7 +3,7 @@ description: >-
   Two standbys are added, as in the owner's document (`postgresql-ha.postgresql.replicaCount=5`), and removed again. All
   servers restart one after the other to learn their new peers. No acknowledged write may be lost, not even with the
   removed standbys.
-tags: [postgresql, scale, kubernetes]
+tags: [postgresql, scale, kubernetes, one-component, every-pod-replaced-twice, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 420}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

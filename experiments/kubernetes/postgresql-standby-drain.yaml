@@ -2,7 +2,7 @@ title: A node without primary, PgPool and edge is drained
 description: >-
   A node without the PostgreSQL primary, a PgPool or an edge is cordoned and drained, with its standby, its Vault server
   and its Redis servers. Logins must not notice. The node is uncordoned after 20 s.
-tags: [postgresql, drain, kubernetes]
+tags: [postgresql, drain, kubernetes, every-store, leader-untouched, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 140}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

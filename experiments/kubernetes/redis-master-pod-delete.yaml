@@ -3,7 +3,7 @@ description: >-
   The pod of one set's master is deleted as a person or an upgrade would. The Sentinels must promote its replica,
   once, and follow host names whose addresses change; writes wait until the new pod is back as replica. A login must
   not notice.
-tags: [redis, pod, kubernetes]
+tags: [redis, pod, kubernetes, one-component, leader-goes-once, leader-pod-deleted, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 55}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

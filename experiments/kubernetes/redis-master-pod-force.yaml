@@ -2,7 +2,7 @@ title: The pod of a Redis master is deleted by force
 description: >-
   The pod of one set's master is deleted without a grace period: the API forgets it at once and the kubelet kills it
   after 2 s, while its controller already creates a pod of the same name on the same data. A login must not notice.
-tags: [redis, pod, force, kubernetes]
+tags: [redis, pod, force, kubernetes, one-component, leader-goes-once, leader-pod-deleted, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 55}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -3,7 +3,7 @@ description: >-
   Every Redis pod of all three sets is replaced: the masters' StatefulSet, then the replicas', one pod after the other.
   Each set changes its master at most twice; writes to it wait while one of its two servers is down, and logins do not
   notice.
-tags: [redis, restart, kubernetes]
+tags: [redis, restart, kubernetes, every-store, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 200}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -2,7 +2,7 @@ title: The release is upgraded and rolled back
 description: >-
   Helm upgrades the release with a value that replaces every identity pod, and rolls it back once all are ready. No
   login may fail, neither during the upgrade nor during the rollback.
-tags: [identity, upgrade, kubernetes]
+tags: [identity, upgrade, kubernetes, one-component, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 150}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

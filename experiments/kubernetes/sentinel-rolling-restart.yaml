@@ -2,7 +2,7 @@ title: The Sentinels are restarted pod by pod
 description: >-
   All Sentinel pods are replaced, one after the other, and come back with other addresses. Two are always up and none
   stores data, so no master may be replaced.
-tags: [sentinel, restart, kubernetes]
+tags: [sentinel, restart, kubernetes, one-component, leader-untouched, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 130}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -4,7 +4,7 @@ description: >-
   pods become invalid; the experiment checks that Vault refuses each of them. Running nodes keep the secrets that they
   have read. After 10 s every pod is replaced, one after the other, and logs in to Vault with a token of the new
   account.
-tags: [identity, token, kubernetes]
+tags: [identity, token, kubernetes, one-component, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 120}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

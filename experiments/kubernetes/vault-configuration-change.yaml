@@ -2,7 +2,7 @@ title: Vault is reconfigured under load
 description: >-
   A Helm upgrade changes one of Vault's settings, Raft's performance multiplier, and a rollback changes it back. Every
   node restarts twice, one after the other. Writes pause only for elections, and logins do not need Vault.
-tags: [vault, configuration, kubernetes]
+tags: [vault, configuration, kubernetes, one-component, every-pod-replaced-twice, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 240}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -3,7 +3,7 @@ description: >-
   The pod of the Raft leader is deleted as a person or an upgrade would: it has 30 s to shut down. It should hand over
   first; otherwise the other two elect a leader. The new pod has another address and the old data, and must unseal
   itself and vote again.
-tags: [vault, pod, kubernetes]
+tags: [vault, pod, kubernetes, one-component, leader-goes-once, leader-pod-deleted, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 50}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

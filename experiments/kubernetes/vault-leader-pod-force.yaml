@@ -3,7 +3,7 @@ description: >-
   The pod of the Raft leader is deleted without a grace period: the API forgets it at once and the kubelet kills it
   after 2 s, while its controller already creates a pod of the same name on the same data. The two must never run Vault
   at the same time.
-tags: [vault, pod, force, kubernetes]
+tags: [vault, pod, force, kubernetes, one-component, leader-goes-once, leader-pod-deleted, heals-itself]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 50}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

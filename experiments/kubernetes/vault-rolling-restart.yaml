@@ -3,7 +3,7 @@ description: >-
   Every Vault pod is replaced, one after the other, each ready before the next goes, as an upgrade does. The leader is
   replaced as well, and its successor may be the next: leadership changes at most three times, and no outage of writes
   may be longer than after deleting the leader's pod.
-tags: [vault, restart, kubernetes]
+tags: [vault, restart, kubernetes, one-component, every-pod-replaced]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 150}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
