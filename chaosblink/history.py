@@ -30,6 +30,10 @@ TRANSFERS = "transfers.jsonl"
 """What transfers between two accounts in PostgreSQL found, one per line; as above."""
 RESTORED = "restored.jsonl"
 """Contents of servers that were restored from a backup, one store per line; only in rounds that restore."""
+PATIENT = "patient.jsonl"
+"""Writes of the patient paths, one per line. They have no deadline and measure no time; missing in earlier releases."""
+PATIENT_KINDS = THROUGH_EDGE, DIRECT, PLAIN = "patient", "patient-direct", "patient-plain"
+"""The second part of a patient path's name. On Redis, the first two confirm each write with `WAIT`."""
 OTHERS = "others"
 """The `cpu` events under this name are for programs that belong to neither the platform nor the run."""
 MACHINE = "machine"
@@ -40,6 +44,11 @@ def store_of(path: str) -> str:
     """`redis-2/fresh` -> `redis-2`; the edge's Redis entrance counts as set 1."""
     store = path.partition("/")[0]
     return "redis-1" if store == EDGE_REDIS else store
+
+
+def kind_of(path: str) -> str:
+    """`redis-2/fresh` -> `fresh`."""
+    return path.partition("/")[2]
 
 
 class HistoryError(ValueError):

@@ -21,6 +21,7 @@ from chaosblink.clients.events import EventrelayPath
 from chaosblink.clients.login_path import LoginPath
 from chaosblink.clients.mail import MailPath
 from chaosblink.clients.openid import OpenIdPath
+from chaosblink.clients.patient import PatientProber, patient_client
 from chaosblink.clients.postgresql import PostgresqlPath
 from chaosblink.clients.prober import Prober, Recorder, watchdog
 from chaosblink.clients.redis import RedisPath, RedisReadPath
@@ -49,6 +50,8 @@ def path_of(spec: Spec, path: PathSpec) -> Path:
     component = path.path.split("/", maxsplit=1)[0].split("-", maxsplit=1)[0]
     if component not in PATHS:
         raise ValueError(f"unknown path {path.path!r}")
+    if path.patient:
+        return patient_client(spec, path)
     if component == "redis" and path.path.endswith("/read"):
         return RedisReadPath(spec, path)
     if component == "login" and spec.openid:
@@ -63,7 +66,9 @@ async def run(spec: Spec) -> None:
     recorder = Recorder(File(spec.folder), [path.path for path in spec.paths])
     follows = follow(spec.book, partial(update_instances, spec.instances))
     prefix = f"{time.monotonic_ns() // 1_000_000:x}"
-    probers = [Prober(path, path_of(spec, path), recorder, prefix) for path in spec.paths]
+    probers = [
+        (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix) for path in spec.paths
+    ]
     chores = [
         asyncio.create_task(job)
         for job in (watch(stopping), watchdog(recorder), _flush(recorder), _tell(recorder), follows)

@@ -89,15 +89,17 @@ class Kept(Generic[C]):
     exhausted by requests that hang.
     """
 
-    def __init__(self, connect: Callable[[], Awaitable[C]], limit: int, apart_s: float = 0) -> None:
+    def __init__(self, connect: Callable[[], Awaitable[C]], limit: int, apart_s: float = 0, full: bool = False) -> None:
         """`connect` opens one connection or raises.
 
         `apart_s` is for a server whose logins are expensive. After a failure, attempts start at random intervals of
         about this many seconds, so that clients do not overload a server that has just returned. An attempt continues
         even if its operation times out, and the next operation uses it. An outage is then measured to within 1.5 times
         `apart_s`.
+
+        A `full` pool opens all its connections and uses them in turn, even if one would be enough.
         """
-        self._connect = connect
+        self._connect, self._full = connect, full
         self._apart_s, self._failed, self._door = apart_s, False, asyncio.Lock()
         self._idle: list[C] = []
         self._free = limit
@@ -114,8 +116,8 @@ class Kept(Generic[C]):
                 if turn.done() and not turn.cancelled():
                     self._next()
                 raise
-        if self._idle:
-            return self._idle.pop()
+        if self._idle and not (self._full and self._free):
+            return self._idle.pop(0 if self._full else -1)
         self._free -= 1
         connecting = asyncio.ensure_future(self._try_to_connect())
         try:

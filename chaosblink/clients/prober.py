@@ -5,22 +5,22 @@ from __future__ import annotations
 import asyncio
 import json
 import time
+from collections import defaultdict
 from functools import partial
 from pathlib import Path as File
 
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.history import Event, Operation, Outcome, to_line
+from chaosblink.history import PATIENT, PATIENT_KINDS, Event, Operation, Outcome, kind_of, to_line
 
 
 class Recorder:
     """Buffers lines until `flush`, which appends once per file, so that several processes may share a timeline."""
 
     def __init__(self, folder: File, paths: list[str], history: str = "history.jsonl") -> None:
-        """Files are `history` and `timeline.jsonl` in `folder`, which must exist."""
+        """Files are `history`, `patient.jsonl` and `timeline.jsonl` in `folder`, which must exist."""
         self._folder, self._history = folder, history
-        self._operations: list[str] = []
-        self._events: list[str] = []
+        self._lines: defaultdict[str, list[str]] = defaultdict(list)
         self.counts = {path: {"ok": 0, "fail": 0, "unknown": 0, "due": 0} for path in paths}
 
     def due(self, path: str) -> None:
@@ -30,15 +30,16 @@ class Recorder:
     def operation(self, operation: Operation) -> None:
         """Keep a finished operation for the next flush."""
         self.counts[operation.path][operation.outcome] += 1
-        self._operations.append(to_line(operation))
+        file = PATIENT if kind_of(operation.path) in PATIENT_KINDS else self._history
+        self._lines[file].append(to_line(operation))
 
     def event(self, event: Event) -> None:
         """Keep a timeline event for the next flush."""
-        self._events.append(to_line(event))
+        self._lines["timeline.jsonl"].append(to_line(event))
 
     def flush(self) -> None:
         """Append what was kept; OSError when the files cannot be written."""
-        for name, lines in ((self._history, self._operations), ("timeline.jsonl", self._events)):
+        for name, lines in self._lines.items():
             if lines:
                 with (self._folder / name).open("ab", buffering=0) as file:
                     file.write("".join(lines).encode())
@@ -82,11 +83,13 @@ class Prober:
             await asyncio.wait(self._open, timeout=self._spec.deadline_ms / 1e3 + 1)
         await self._path.close()
 
-    def _issue(self, due: int) -> None:
+    def _attempt(self, due: int) -> Attempt:
         self._issued += 1
         self._recorder.due(self._spec.path)
-        identity = f"{self._prefix}-{self._issued:06d}"
-        attempt = Attempt(identity, due, time.monotonic_ns(), self._spec.deadline_ms / 1e3)
+        return Attempt(f"{self._prefix}-{self._issued:06d}", due, time.monotonic_ns(), self._spec.deadline_ms / 1e3)
+
+    def _issue(self, due: int) -> None:
+        attempt = self._attempt(due)
         task = asyncio.ensure_future(self._path.operate(attempt))
         timer = asyncio.get_running_loop().call_later(attempt.deadline_s, self._expire, attempt, task)
         self._open.add(task)
@@ -103,6 +106,9 @@ class Prober:
     def _finished(self, attempt: Attempt, timer: asyncio.TimerHandle, task: asyncio.Task[None]) -> None:
         timer.cancel()
         self._open.discard(task)
+        self._record_result(attempt, task)
+
+    def _record_result(self, attempt: Attempt, task: asyncio.Task[None]) -> None:
         error = asyncio.CancelledError() if task.cancelled() else task.exception()
         if attempt.recorded:
             return

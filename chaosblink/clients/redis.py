@@ -166,7 +166,7 @@ class RedisPath:
         self._password = secret(spec.redis.password_file)
         self._timeout_s = path.deadline_ms / 1e3
         self._key = key(spec.run, path.path)
-        self._fresh = path.path.endswith("/fresh")
+        self._fresh, self._wait = path.path.endswith("/fresh"), spec.redis.wait
         self._master = _master(spec, spec.redis, path.path)
         self._edges = None if self._master else turns(spec.redis.edge_address)
         self._kept: Kept[Connection] = Kept(self._connect, path.connections)
@@ -181,10 +181,10 @@ class RedisPath:
         try:
             attempt.sent = True
             await command(link, "RPUSH", self._key, attempt.id)
-            if self._route.wait:
+            if self._wait:
                 attempt.step = "WAIT"
                 await command(link, "WAIT", "1", "0")  # only the attempt's deadline ends it
-            attempt.server = self._spec.name_of("redis", link.host) if self._master else ""
+            attempt.server = self._server(link)
             sound = True
         finally:
             if not sound and self._master:
@@ -203,6 +203,9 @@ class RedisPath:
         if attempt.step:
             return "unknown", f"{attempt.step}:{reason(error)}"
         return judge(error, attempt, is_certain(error), reason(error))
+
+    def _server(self, link: Connection) -> str:
+        return self._spec.name_of("redis", link.host) if self._master else ""
 
     async def _connect(self) -> Connection:
         if self._master:

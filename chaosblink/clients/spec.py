@@ -12,7 +12,7 @@ from typing import Any
 from chaosblink import components
 from chaosblink.components import tls
 from chaosblink.components.server import Known
-from chaosblink.history import BEHIND, EDGE_REDIS
+from chaosblink.history import BEHIND, DIRECT, EDGE_REDIS, PATIENT_KINDS, PLAIN, THROUGH_EDGE, kind_of, store_of
 from chaosblink.instances import Instance, name_at
 from chaosblink.platforms import Target
 
@@ -65,12 +65,20 @@ class PathSpec:
     `eventrelay/persistent` (login and PostgreSQL routes), `dovecot/fresh`, `dovecot/read`, `dovecot/webmail`,
     `videoapp/upload` (login route).
     `connections` bounds the kept connections of a persistent path.
+
+    On a patient path (`patient_paths`), each of the `connections` writes every `interval_ms` and waits for the answer.
+    Its `deadline_ms` counts only from the end of the round.
     """
 
     path: str
     interval_ms: float
     deadline_ms: float
     connections: int = 8
+
+    @property
+    def patient(self) -> bool:
+        """Whether its writes have no deadline."""
+        return kind_of(self.path) in PATIENT_KINDS
 
 
 @dataclass(frozen=True, slots=True)
@@ -317,6 +325,32 @@ def bystander_paths(focus: list[PathSpec], also_used: Iterable[str] = ()) -> lis
     writers = [PathSpec(f"{store}/persistent", BYSTANDER, DEADLINE, connections=4) for store in bystanders]
     known = {path.path for path in (*focus, *writers)}
     return writers + [PathSpec(path, BYSTANDER, usable_paths()[path]) for path in also_used if path not in known]
+
+
+PATIENT_PACE = {THROUGH_EDGE: (500, 2), DIRECT: (300, 3), PLAIN: (30, 3)}
+"""The interval of each connection in ms, and the connections. Plain writes are as frequent as `redis-1/persistent`."""
+LAST_ANSWER = 1000
+"""Milliseconds that the end of a round waits for a patient write."""
+
+
+def patient_paths(focus: list[PathSpec], redis_wait: bool = False) -> list[PathSpec]:
+    """Return the patient writers of the stores in focus: through the edge, and directly at the servers.
+
+    The edge leads only to Redis set 1. With `redis_wait`, a third path writes to Redis without `WAIT`. If several
+    stores are in focus, they share the pace.
+    """
+    written = dict.fromkeys(store_of(path.path) for path in focus)
+    stores = [store for store in written if store.partition("-")[0] in ("postgresql", "vault", "redis")]
+    names = []
+    for store in stores:
+        is_redis = store.startswith("redis-")
+        if not is_redis or store == store_of(EDGE_REDIS):
+            names.append(f"{EDGE_REDIS if is_redis else store}/{THROUGH_EDGE}")
+        names.append(f"{store}/{DIRECT}")
+        if is_redis and redis_wait:
+            names.append(f"{store}/{PLAIN}")
+    paces = {name: PATIENT_PACE[kind_of(name)] for name in names}
+    return [PathSpec(name, ms * len(stores), LAST_ANSWER, connections) for name, (ms, connections) in paces.items()]
 
 
 def usable_paths() -> dict[str, int]:

@@ -74,9 +74,9 @@ async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
         return str((await answer.json())["auth"]["client_token"])
 
 
-def url(route: VaultRoute, path: str) -> str:
-    """Return the URL of an API path under the route's host name."""
-    return f"{'https' if route.ca_file else 'http'}://{route.host}:{route.port}/v1/{path}"
+def url(route: VaultRoute, path: str, port: int = 0) -> str:
+    """Return the URL of an API path under the route's host name, at the route's port unless another is given."""
+    return f"{'https' if route.ca_file else 'http'}://{route.host}:{port or route.port}/v1/{path}"
 
 
 class VaultPath:
@@ -90,16 +90,14 @@ class VaultPath:
             raise ValueError(f"{path.path} needs a vault route")
         self._spec, self._route = spec, spec.vault
         self._fresh, self._limit = path.path.endswith("/fresh"), path.connections
-        self._url = url(spec.vault, f"{spec.vault.mount}/data/{folder(spec.run)}/")
+        self._folder = f"{spec.vault.mount}/data/{folder(spec.run)}/"
         self._token = ""
         self._client: aiohttp.ClientSession | None = None
 
     async def open(self) -> None:
         """Log in once, because a token survives a change of leader."""
         # no limit for fresh connections: every due operation opens one while older ones hang
-        limit = 0 if self._fresh else self._limit
-        context = trust(self._route.ca_file, curve=self._route.curve) if self._route.ca_file else NO_TLS
-        self._client = session(self._route.address, context, limit, self._fresh)
+        self._client = self._session(self._route.address, 0 if self._fresh else self._limit)
         while not self._token:
             try:
                 self._token = await log_in(self._client, self._route)
@@ -110,9 +108,21 @@ class VaultPath:
         """Write the attempt's id as a new secret. Uses POST, because aiohttp repeats a PUT by itself."""
         if self._client is None or not self._token:
             raise Refused("no-token")
-        headers = {"X-Vault-Token": self._token}
-        async with self._client.post(
-            self._url + attempt.id, data=b'{"data":{"chaos":"1"}}', headers=headers, trace_request_ctx=attempt
+        await self._write(self._client, attempt)
+
+    def _session(self, address: str, limit: int) -> aiohttp.ClientSession:
+        context = trust(self._route.ca_file, curve=self._route.curve) if self._route.ca_file else NO_TLS
+        return session(address, context, limit, self._fresh)
+
+    async def _write(self, client: aiohttp.ClientSession, attempt: Attempt, own_port: int = 0) -> None:
+        """Write through the edge, or at one server's `own_port`; that server must not pass the write on."""
+        headers = {"X-Vault-Token": self._token} | ({"X-Vault-No-Request-Forwarding": "true"} if own_port else {})
+        async with client.post(
+            url(self._route, self._folder + attempt.id, own_port),
+            data=b'{"data":{"chaos":"1"}}',
+            headers=headers,
+            allow_redirects=not own_port,
+            trace_request_ctx=attempt,
         ) as answer:
             await answer.read()
             if not 200 <= answer.status < 300:

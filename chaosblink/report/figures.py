@@ -330,7 +330,7 @@ def _stores(recorded: Round) -> list[StoreFigures]:
 
 
 def _store(recorded: Round, store: str) -> StoreFigures:
-    mine = [one for one in recorded.operations if one.writes and store_of(one.path) == store]
+    mine = [one for one in recorded.written if store_of(one.path) == store]
     acknowledged = sum(one.outcome == "ok" for one in mine)
     reads = [read for read in recorded.final_reads if read.store == store]
     copies = durability(mine, reads, store)

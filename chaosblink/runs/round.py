@@ -115,13 +115,15 @@ class RoundUnderWay:
         focus = spec.focus_paths(experiment.component, planned.set, experiment.takes_a_node)
         self._focus = spec.paced(target, focus)
         self._paths = self._focus + spec.paced(target, spec.bystander_paths(self._focus, experiment.also_used))
+        self._patient = spec.paced(target, spec.patient_paths(focus, experiment.redis_wait))
         self._needed = {path.path: NEEDED if path in self._focus else FEW for path in self._paths}
         paces = [path.interval_ms / 1000 * self._needed[path.path] for path in self._paths]
         self._settles_within = max(SETTLES_WITHIN, 2 * max(paces))
         self._run, self._folder = run, run / planned.folder
         self._go, self._logs = self._folder / GO_FILE, self._folder / "logs"
         run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
-        self._told = specs.clients(target, run_id, self._folder, self._paths, streams.book, experiment.redis_wait)
+        paths = self._paths + self._patient
+        self._told = specs.clients(target, run_id, self._folder, paths, streams.book, experiment.redis_wait)
         self._sessions = Sessions(specs.login_route(target))
 
     def run(self, weakened: bool) -> None:
@@ -146,6 +148,7 @@ class RoundUnderWay:
                 self._streams.round_begins()
                 # The recording needs this many in all, and a few after the load of the toolkit's start.
                 more = {path: max(FEW, number - writers.succeeded(path)) for path, number in self._needed.items()}
+                more |= {path.path: max(0, FEW - writers.succeeded(path.path)) for path in self._patient}
                 self._until_succeeded(writers, more, "before the fault")
                 self._streams.until_ready()
                 toolkit.check()
@@ -169,6 +172,7 @@ class RoundUnderWay:
             text = self._target.log(instance, log_ends.get(instance.name, 0))
             (self._logs / f"{instance.name}.log").write_text(text)
         about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
+        about["patient_paths"] = [path.path for path in self._patient]
         write_round(self._run, self._planned, self._experiment, paths=self._paths_told(), **about)
 
     def _toolkit(self, weakened: bool) -> Companion:

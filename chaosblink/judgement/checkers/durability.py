@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Literal
 
-from chaosblink.history import Event, FinalRead, Operation
+from chaosblink.history import PATIENT, PATIENT_KINDS, PLAIN, Event, FinalRead, Operation, kind_of
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 
@@ -34,6 +35,8 @@ class Copy:
     phantoms: list[str]
     unwritten: list[str]
     duplicates: list[str]
+    lost_plain: list[str] = field(default_factory=list)
+    """Lost writes of the Redis path that does without `WAIT` beside confirmed ones: measured, but not promised."""
 
     @property
     def wrong(self) -> set[str]:
@@ -60,7 +63,7 @@ class Copy:
         return f"{self.instance} ({self.role or 'role unknown'}): " + ", ".join(told)
 
 
-@checks(HISTORY, FINAL_READS)
+@checks(HISTORY, PATIENT, FINAL_READS)
 def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int]) -> Finding:
     """No acknowledged operation is lost, no refused or unwritten one is there and none twice, on any server.
 
@@ -69,7 +72,7 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     judged = recorded.stores(stores)
     if not judged:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = [copy for store in judged for copy in durability(recorded.operations, recorded.final_reads, store)]
+    found = [copy for store in judged for copy in durability(recorded.written, recorded.final_reads, store)]
     wrong = {operation for copy in found for operation in copy.wrong}
     if len(wrong) > bound:
         return Finding("fail", len(wrong), "; ".join(str(copy) for copy in found if copy.wrong))
@@ -81,13 +84,23 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
         seen = f"{checked} acknowledged writes found on {len(found) - len(inferred)} of {len(found)} servers"
         weaker = f"{WEAKER} for {names(inferred)}, which cannot be read but have applied the leader's Raft log"
         return Finding("pass", len(wrong), f"{seen}; {weaker}")
-    return Finding("pass", len(wrong), f"{checked} acknowledged writes found on each of {len(found)} servers")
+    seen = f"{checked} acknowledged writes found on each of {len(found)} servers"
+    if plain := sum(op.outcome == "ok" and store_of(op.path) in judged for op in recorded.patient if is_plain(op)):
+        lost = {operation for copy in found for operation in copy.lost_plain}
+        seen += f"; {len(lost)} of {plain} further writes without WAIT were lost"
+    return Finding("pass", len(wrong), seen)
+
+
+def is_plain(op: Operation) -> bool:
+    """Whether it is a Redis write without `WAIT` in an experiment whose promises are about confirmed writes."""
+    return kind_of(op.path) == PLAIN
 
 
 def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], store: str) -> list[Copy]:
     """Compare the operations on `store` with each complete final read of it; `unknown` ones may be there or not."""
     mine = [op for op in operations if op.writes and store_of(op.path) == store]
-    acknowledged = [op.id for op in mine if op.outcome == "ok"]
+    acknowledged = [op.id for op in mine if op.outcome == "ok" and not is_plain(op)]
+    plain = [op.id for op in mine if op.outcome == "ok" and is_plain(op)]
     refused = [op.id for op in mine if op.outcome == "fail"]
     ours = {op.id for op in mine}
     copies = []
@@ -98,8 +111,40 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
             lost = [operation for operation in acknowledged if operation not in held]
             phantoms = [operation for operation in refused if operation in held]
             unwritten = [operation for operation in held if operation not in ours]
-            copies.append(Copy(store, read.instance, read.role, len(acknowledged), lost, phantoms, unwritten, twice))
+            found = (lost, phantoms, unwritten, twice, [operation for operation in plain if operation not in held])
+            copies.append(Copy(store, read.instance, read.role, len(acknowledged), *found))
     return copies
+
+
+@dataclass(frozen=True, slots=True)
+class Tally:
+    """Acknowledged writes of one kind, and how many of them some server lacks; None if no leader was read."""
+
+    acknowledged: int
+    lost: int | None
+
+
+def redis_writes(recorded: Round) -> dict[str, Tally]:
+    """Count the `plain` writes to the Redis set under fault, and those `confirmed` by WAIT, where there were any."""
+    if recorded.led != "redis":
+        return {}
+    copies = durability(recorded.written, recorded.final_reads, recorded.store)
+    lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
+    read, all_wait = any(copy.role in LEADERS for copy in copies), _all_wait(recorded)
+    kinds: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
+    for op in recorded.written:
+        if op.outcome == "ok" and store_of(op.path) == recorded.store:
+            waited = not is_plain(op) and (all_wait or kind_of(op.path) in PATIENT_KINDS)
+            kinds["confirmed" if waited else "plain"].add(op.id)
+    return {kind: Tally(len(ids), len(ids & lost) if read else None) for kind, ids in kinds.items() if ids}
+
+
+def _all_wait(recorded: Round) -> bool:
+    """Return whether the timed writers used WAIT, which the clients' settings record in every release that has it."""
+    try:
+        return bool(json.loads((recorded.folder / "workload.json").read_text(encoding="utf-8"))["redis"]["wait"])
+    except (OSError, ValueError, LookupError, TypeError):
+        return any(map(is_plain, recorded.patient))
 
 
 def _last_reads(reads: Iterable[FinalRead], store: str) -> list[FinalRead]:
@@ -118,14 +163,21 @@ def unread(recorded: Round, store: str, copies: Mapping[str, int]) -> list[str]:
         gaps.append(f"{store} was not read on a leader")
     if not any(op.outcome == "ok" and op.writes for op in recorded.operations if store_of(op.path) == store):
         gaps.append(f"no write to {store} was acknowledged, so nothing is proven")
-    return gaps
+    return gaps + idle_patient_paths(recorded, store)
+
+
+def idle_patient_paths(recorded: Round, store: str) -> list[str]:
+    """Return a sentence for each patient path to a store that had no write acknowledged before the fault."""
+    worked = {op.path for op in recorded.patient if op.outcome == "ok" and op.end <= (recorded.t0 or op.end)}
+    idle = [path for path in recorded.settings.get("patient_paths", []) if path not in worked]
+    return [f"no write on {path} was acknowledged before the fault" for path in idle if store_of(path) == store]
 
 
 IN_FLIGHT_MS = 100.0
 """A write acknowledged this shortly before a partition may not have reached the replica yet: its packets are cut."""
 
 
-@checks(HISTORY, TIMELINE, FINAL_READS, T0)
+@checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, T0)
 def bounded_loss(
     recorded: Round, bound: float, stores: str, copies: Mapping[str, int], side: Literal["before", "after"]
 ) -> Finding:
@@ -139,7 +191,7 @@ def bounded_loss(
     judged = recorded.stores(stores)
     if not judged:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = [copy for store in judged for copy in durability(recorded.operations, recorded.final_reads, store)]
+    found = [copy for store in judged for copy in durability(recorded.written, recorded.final_reads, store)]
     strange = any(copy.strange for copy in found)
     lost = {operation for copy in found for operation in copy.lost}
     far, wrong_side = _distances(recorded, lost, side)
@@ -158,7 +210,7 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
 
     An acknowledgement lies between start and end of its operation; the end is when a client could rely on it.
     """
-    acknowledged = [op for op in recorded.operations if op.id in lost]
+    acknowledged = [op for op in recorded.written if op.id in lost]
     after = [milliseconds(op.end - recorded.hit_at) for op in acknowledged]
     if side == "before":
         late = sum(op.end > recorded.killed_at(op.server) + recorded.unsure for op in acknowledged)
@@ -167,6 +219,6 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
 
 
 def _told(recorded: Round, found: list[Copy], lost: set[str]) -> str:
-    acknowledged = sum(op.outcome == "ok" and op.writes for op in recorded.operations)
+    acknowledged = sum(op.outcome == "ok" and not is_plain(op) for op in recorded.written)
     strange = [f"{len(ids)} {kind} on {copy.instance}" for copy in found for kind, ids in copy.kinds.items() if ids]
     return "; ".join([f"{len(lost)} of {acknowledged} acknowledged writes lost", *strange])

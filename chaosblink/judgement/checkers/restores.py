@@ -28,7 +28,7 @@ def restored(recorded: Round, bound: float) -> Finding:
     if faults:
         return Finding("fail", None, "; ".join(faults))
     back = {identity for each in read.values() for identity in each.ids}
-    written = [op for op in recorded.operations if op.writes and op.outcome == "ok" and op.end <= recorded.hit_at]
+    written = [op for op in recorded.written if op.outcome == "ok" and op.end <= recorded.hit_at]
     proven = [op for op in written if op.id in back]
     if not proven:
         return unknown("no write was acknowledged before the backups, so nothing is proven")
@@ -40,7 +40,7 @@ def restored(recorded: Round, bound: float) -> Finding:
 
 def _wrong(recorded: Round, read: FinalRead, backed_up: int) -> Iterator[str]:
     """Say what a restored store lacks, and what it should not have."""
-    mine = [op for op in recorded.operations if op.writes and store_of(op.path) == read.store]
+    mine = [op for op in recorded.written if store_of(op.path) == read.store]
     held = Counter(read.ids)
     kinds = {
         "lost": [op.id for op in mine if op.outcome == "ok" and op.end < backed_up and op.id not in held],

@@ -13,6 +13,7 @@ from chaosblink.history import (
     APPLICATIONS,
     BEHIND,
     METRICS,
+    PATIENT,
     RESTORED,
     SESSIONS,
     TRANSFERS,
@@ -63,6 +64,13 @@ class Round:
     load: list[dict[str, Any]] | None = None
     """The load generator's requests; None without its file, which a run always writes but a copy may lack."""
     problems: dict[str, str] = field(default_factory=dict)
+    patient: list[Operation] = field(default_factory=list)
+    """The writes of the patient paths. They measure no time, so they are not among `operations` and `paths`."""
+
+    @property
+    def written(self) -> list[Operation]:
+        """Every write, timed or patient: what the final reads are compared with."""
+        return [op for op in (*self.operations, *self.patient) if op.writes]
 
     @property
     def component(self) -> str:
@@ -187,6 +195,8 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     recorded.metrics = _added(recorded, METRICS, read_events)
     recorded.restored = _added(recorded, RESTORED, read_final_reads)
     recorded.transfers = _added(recorded, TRANSFERS, read_transfers)
+    if recorded.settings.get("patient_paths") or (folder / PATIENT).exists():
+        recorded.patient = _read(recorded, PATIENT, read_operations, [])
     if recorded.component == "eventrelay":
         recorded.event_reads = _read(recorded, "event_reads.jsonl", read_event_reads, [])
     return recorded

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from chaosblink.history import Operation
+from chaosblink.history import PATIENT, PATIENT_KINDS, Operation, kind_of
+from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
@@ -28,14 +29,16 @@ class Overlap:
         return f"{told}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
 
-@checks(HISTORY, TIMELINE)
+@checks(HISTORY, PATIENT, TIMELINE)
 def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
     """At most `bound` operations on the store under fault were acknowledged by a leader already replaced.
 
     If a round has several faults, or replaces every server, the leader may change up to `changes` times, even back to
     an earlier one. Then only further changes count; two servers that lead at once cause dozens.
+
+    Plain Redis writes beside confirmed ones do not count here: a thawed master acknowledges them, and they are lost.
     """
-    writes = [op for op in recorded.operations if op.writes and store_of(op.path) == recorded.store]
+    writes = [op for op in recorded.written if store_of(op.path) == recorded.store and not is_plain(op)]
     acknowledged = [op for op in writes if op.outcome == "ok"]
     found = overlaps(acknowledged)
     late = sum(len(overlap.late) for overlap in found)
@@ -45,6 +48,8 @@ def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
         return Finding("fail", late, "; ".join(map(str, found)))
     if not acknowledged:
         return unknown(f"no write to {recorded.store} was acknowledged")
+    if idle := idle_patient_paths(recorded, recorded.store):
+        return unknown("; ".join(idle))
     nameless = sum(1 for op in acknowledged if not op.server)
     if nameless:
         return unknown(f"{nameless} of {len(acknowledged)} acknowledgements do not say which server gave them")
@@ -94,7 +99,7 @@ ASKED = 10
 """Writes that must have been tried meanwhile; with fewer nothing is proven."""
 
 
-@checks(HISTORY, TIMELINE, T0)
+@checks(HISTORY, PATIENT, TIMELINE, T0)
 def no_majority(recorded: Round, bound: float) -> Finding:
     """At most `bound` writes were acknowledged that began after the last victim's death and ended before any answered.
 
@@ -107,14 +112,14 @@ def no_majority(recorded: Round, bound: float) -> Finding:
     if back is None:
         return unknown("no victim was recorded as down and then up again")
     gone += recorded.unsure
-    writes = [op for op in recorded.operations if op.writes and store_of(op.path) == recorded.store]
+    writes = [op for op in recorded.written if store_of(op.path) == recorded.store]
     meanwhile = [op for op in writes if op.start > gone and op.end < back]
     acknowledged = [op.id for op in meanwhile if op.outcome == "ok"]
     window = milliseconds(back - gone)
     if len(acknowledged) > bound:
         why = f"acknowledged without a majority, within {window:g} ms: {names(acknowledged)}"
         return Finding("fail", len(acknowledged), why)
-    tried = sum(gone < op.start < back for op in writes)
+    tried = sum(gone < op.start < back for op in writes if kind_of(op.path) not in PATIENT_KINDS)
     if tried < ASKED:
         return unknown(f"only {tried} writes were tried in the {window:g} ms without a majority ({ASKED} needed)")
     return Finding("pass", len(acknowledged), f"{tried} writes tried in {window:g} ms without a majority")

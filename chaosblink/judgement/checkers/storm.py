@@ -58,7 +58,7 @@ def storm_leaders(recorded: Round, bound: float) -> Finding:
     def judge(wave: Round, _ended: int) -> Finding:
         findings = []
         for store in wave.stores("all"):
-            writes = [op for op in wave.operations if op.writes and op.outcome == "ok" and store_of(op.path) == store]
+            writes = [op for op in wave.written if op.outcome == "ok" and store_of(op.path) == store]
             turns = terms(writes)
             # A leader may be elected again: then the server in between must not acknowledge after it.
             again = sum(turns[at : at + 2] == turns[at + 2 : at + 4] for at in range(len(turns)))
@@ -78,9 +78,9 @@ def _each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Findi
     findings = []
     for start, end in zip(starts, [*(event.at for event in starts[1:]), math.inf], strict=False):
         events = [event for event in recorded.events if start.at <= event.at < end]
-        wave = replace(
-            recorded, events=events, operations=[op for op in recorded.operations if start.at <= op.end < end]
-        )
+        operations = [op for op in recorded.operations if start.at <= op.end < end]
+        patient = [op for op in recorded.patient if start.at <= op.start and op.end < end]
+        wave = replace(recorded, events=events, operations=operations, patient=patient)
         hit = {event.data["id"] for event in wave.faults("bitten") if proven(event.data.get("proof") or {})}
         undone = hit & {event.data["id"] for event in wave.faults("healed")}
         if wave.reverted is None or len(undone) < start.data["faults"]:

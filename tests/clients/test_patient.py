@@ -1,0 +1,136 @@
+"""Patient writers against real servers: they wait as long as it takes, and find the leader themselves."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import redis
+
+from chaosblink.clients.__main__ import path_of
+from chaosblink.clients.patient import PatientProber
+from chaosblink.clients.postgresql import TABLE
+from chaosblink.clients.prober import Recorder
+from chaosblink.clients.spec import PathSpec, PostgresqlRoute, RedisRoute, Spec, focus_paths, patient_paths
+from chaosblink.history import PATIENT, read_operations
+from chaosblink.platforms import Instance
+from chaosblink.waiting import until
+from tests.clients.conftest import HERE, PASSWORD
+
+LAST_ANSWER_MS = 200
+
+
+def write(spec, name, meanwhile, every_ms=20):
+    """Return the operations of three connections; `meanwhile` runs in a thread and gets the counts so far."""
+
+    async def run():
+        path = PathSpec(name, every_ms, LAST_ANSWER_MS, connections=3)
+        recorder, stopping = Recorder(Path(spec.folder), [name]), asyncio.Event()
+        writing = asyncio.create_task(
+            PatientProber(path, path_of(spec, path), recorder, "t").run(time.monotonic_ns(), stopping)
+        )
+        try:
+            await asyncio.to_thread(meanwhile, recorder.counts[name])
+        finally:
+            stopping.set()
+            await writing
+        recorder.flush()
+
+    asyncio.run(run())
+    assert not Path(spec.folder, "history.jsonl").exists()
+    return read_operations(Path(spec.folder, PATIENT))
+
+
+def succeed(counts):
+    had = counts["ok"]
+    until(lambda: counts["ok"] >= had + 6, 20, "six more writes", every=0.02)
+
+
+@pytest.fixture
+def database(postgresql, password_file, tmp_path, administrator):
+    administrator.execute(TABLE)
+    servers = [Instance(f"postgresql-{n}", "postgresql", n, *at, "") for n, at in enumerate([("127.0.0.2", 1)] * 2)]
+    servers[1] = replace(servers[1], address=HERE, port=postgresql.port)
+    return Spec("patient", str(tmp_path), [], servers, PostgresqlRoute(HERE, postgresql.port, str(password_file)))
+
+
+def three_wait(administrator):
+    query = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    until(lambda: administrator.execute(query).fetchone()[0] == 3, 20, "three writes wait", every=0.02)
+
+
+@pytest.mark.parametrize("name", ["postgresql/patient", "postgresql/patient-direct"])
+def test_a_late_acknowledgement_is_recorded(database, administrator, name):
+    def hold_up(counts):
+        with administrator.transaction():
+            administrator.execute("LOCK TABLE chaos_ops")
+            three_wait(administrator)
+            administrator.execute("SELECT pg_sleep(%s)", [2 * LAST_ANSWER_MS / 1000])
+        succeed(counts)
+
+    operations = write(database, name, hold_up)
+    late = [op for op in operations if op.end - op.start > 2 * LAST_ANSWER_MS * 1e6]
+    assert len(late) >= 3
+    assert {(op.outcome, op.server) for op in late} == {("ok", "postgresql-1")}
+
+
+def test_all_connections_are_open_before_a_fault_although_one_would_do(database, administrator):
+    def three_are_open(_counts):
+        query = "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'chaosblink%' AND query ~ '^INSERT'"
+        until(lambda: administrator.execute(query).fetchone()[0] == 3, 20, "three sessions", every=0.02)
+
+    assert {op.outcome for op in write(database, "postgresql/patient-direct", three_are_open, every_ms=600)} == {"ok"}
+
+
+def test_a_write_that_is_still_open_at_the_end_is_unknown(database, administrator):
+    with administrator.transaction():
+        administrator.execute("LOCK TABLE chaos_ops")
+        operations = write(database, "postgresql/patient-direct", lambda _: three_wait(administrator))
+    assert [op.outcome for op in operations] == ["unknown"] * 3
+
+
+@pytest.fixture
+def lists(redis_server, sentinel, password_file, tmp_path):
+    servers = [
+        Instance("redis-master-0", "redis", 0, HERE, redis_server.port, ""),
+        Instance("sentinel-0", "sentinel", 0, HERE, sentinel.port, ""),
+    ]
+    return Spec("run-1", str(tmp_path), [], servers, redis=RedisRoute(str(password_file), "", HERE, redis_server.port))
+
+
+@pytest.mark.parametrize("name", ["redis-master/patient", "redis-1/patient-direct"])
+def test_a_redis_write_waits_for_a_frozen_replica(lists, redis_server, replica, name):
+    master = redis.Redis(HERE, redis_server.port, password=PASSWORD)
+
+    def thaw_late(counts):
+        until(lambda: master.info("clients")["blocked_clients"] == 3, 20, "three writes wait", every=0.02)
+        master.blpop(["nothing"], 2 * LAST_ANSWER_MS / 1000)
+        assert counts == {"ok": 0, "fail": 0, "unknown": 0, "due": 3}
+        replica.resume()
+        succeed(counts)
+
+    replica.pause()
+    assert {(op.outcome, op.server) for op in write(lists, name, thaw_late)[:6]} == {("ok", "redis-master-0")}
+
+
+def test_a_plain_write_needs_no_replica_although_the_others_wait(lists):
+    waiting = replace(lists, redis=replace(lists.redis, wait=True))
+    assert "ok" in {op.outcome for op in write(waiting, "redis-1/patient-plain", succeed)}
+
+
+@pytest.mark.parametrize(
+    ("component", "number", "wait", "expected"),
+    [
+        ("pgpool", 1, False, ["postgresql/patient", "postgresql/patient-direct"]),
+        ("vault", 1, True, ["vault/patient", "vault/patient-direct"]),
+        ("redis", 1, False, ["redis-master/patient", "redis-1/patient-direct"]),
+        ("redis", 2, True, ["redis-2/patient-direct", "redis-2/patient-plain"]),
+        ("identity", 1, False, []),
+        ("dovecot", 1, False, []),
+    ],
+)
+def test_the_store_under_fault_has_patient_paths(component, number, wait, expected):
+    assert [path.path for path in patient_paths(focus_paths(component, number), wait)] == expected
