@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from importlib import import_module
-from typing import TYPE_CHECKING
 
+from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import Bound, Component, Group, Redundancy, Server
 from chaosblink.environment import CHART
 from chaosblink.instances import PlatformError
-
-if TYPE_CHECKING:
-    from chaosblink.platforms import Target
 
 NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component, with a module and a class of the same name."""
@@ -22,7 +19,7 @@ LEADING = frozenset(kind.leading for kind in ALL.values()) - {""}
 """Roles that only one instance may have (in Redis: one of a set)."""
 
 
-def of(target: Target, name: str) -> Component:
+def of(target: Deployment, name: str) -> Component:
     """Return the component of that name; PlatformError for an unknown name."""
     if name not in ALL:
         raise PlatformError(f"no component is called {name!r}; there are {', '.join(ALL)}")

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.postgresql import pg_bin
 from chaosblink.components.server import Answer, Group, Known, Server, Sql
 from chaosblink.components.vault import Vault
 from chaosblink.instances import Instance
 from chaosblink.waiting import Timeout, until
-
-if TYPE_CHECKING:
-    from chaosblink.platforms.local.layout import Layout
-
 
 PAUSED_S = 15.0
 """Longer than a backup takes here."""
@@ -28,7 +25,7 @@ class Backup(Server):
     question = Sql(b"SELECT pg_is_in_recovery() AS standby")
 
     @classmethod
-    def variables(cls, layout: Layout, instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
         """Which of the installed versions runs, and which Vault it restores."""
         return {"PG_BIN": pg_bin(), **Vault.variables(layout, instance)}
 

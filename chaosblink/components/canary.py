@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Group, Http, Server
 from chaosblink.instances import Instance
-
-if TYPE_CHECKING:
-    from chaosblink.platforms.local.layout import Layout
 
 
 class Canary(Server):
@@ -20,6 +16,6 @@ class Canary(Server):
     question = Http("/")
 
     @classmethod
-    def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Where the edge listens."""
         return {"EDGE_PORT": str(layout.edges[0].port)}

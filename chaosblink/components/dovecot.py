@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Group, Known, Line, Server
 from chaosblink.instances import Instance
-
-if TYPE_CHECKING:
-    from chaosblink.platforms.local.layout import Layout
 
 
 class Dovecot(Server):
@@ -22,7 +20,7 @@ class Dovecot(Server):
     deadline_ms = 5000  # a mail needs a login
 
     @classmethod
-    def variables(cls, layout: Layout, instance: Instance) -> dict[str, str]:  # noqa: ARG003
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:  # noqa: ARG003
         """The networks that may report a client's address."""
         return {"MAIL_FRONTS": " ".join(front.address for front in layout.instances("mailfront"))}
 

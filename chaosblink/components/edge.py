@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
+from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import Group, Http, Library, Server
 from chaosblink.instances import Instance, PlatformError
 
@@ -12,8 +13,6 @@ if TYPE_CHECKING:
     import httpx
 
     from chaosblink.components import https
-    from chaosblink.platforms import Target
-    from chaosblink.platforms.local.layout import Layout
 else:
     httpx, https = Library("httpx"), Library("chaosblink.components.https")
 
@@ -31,7 +30,7 @@ class Edge(Server):
     certificate = (HOST, "vault.blinkchamber.test", "app.blinkchamber.test", "edge.ingress.svc.cluster.local")
 
     @classmethod
-    def variables(cls, layout: Layout, instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
         """Its backends."""
         return {
             **{name.upper(): layout.listed(name) for name in ("identity", "pgpool", "vault", "videoapp")},
@@ -60,13 +59,13 @@ NEVER_MS = 3_600_000.0
 """Means "never follows" if active checks are off. One hour is above every promise, and valid JSON."""
 
 
-def follow_ms(target: Target) -> float:
+def follow_ms(target: Deployment) -> float:
     """Return the time until a server that became ready gets traffic: `downinter` x `rise` of the edge's checks."""
     checks = _checks(target)
     return checks["downinter"] * checks["rise"] if checks else NEVER_MS
 
 
-def leave_ms(target: Target) -> float:
+def leave_ms(target: Deployment) -> float:
     """Return how long a dead server gets traffic: `inter`, then `fastinter` until `fall` checks have failed.
 
     Source: HAProxy configuration manual, section 5.2, "inter"; a killed server refuses the check at once.
@@ -75,7 +74,7 @@ def leave_ms(target: Target) -> float:
     return checks["inter"] + (checks["fall"] - 1) * checks["fastinter"] if checks else NEVER_MS
 
 
-def _checks(target: Target) -> dict[str, float]:
+def _checks(target: Deployment) -> dict[str, float]:
     """Return the edge's `default-server` settings from its files, times in ms; empty without active checks.
 
     HAProxy does not report the intervals at run time, in either its statistics or its exporter.

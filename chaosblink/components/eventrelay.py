@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Bound, Group, Http, Known, Page, Redundancy, Server
 from chaosblink.instances import Instance, PlatformError
-
-if TYPE_CHECKING:
-    from chaosblink.platforms.local.layout import Layout
 
 CONSUMER = "consumer"
 RESTART_MS = 3000.0
@@ -45,7 +43,7 @@ class Eventrelay(Server):
     working = ("active", "standby", CONSUMER)
 
     @classmethod
-    def variables(cls, _layout: Layout, instance: Instance) -> dict[str, str]:
+    def variables(cls, _layout: LocalPlan, instance: Instance) -> dict[str, str]:
         """Which of the two programs it runs."""
         return {"PROGRAM": "consumer" if instance.name.startswith("eventconsumer") else "relay"}
 

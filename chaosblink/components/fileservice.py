@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Bound, Group, Http, Known, Page, Server
 from chaosblink.instances import Instance
-
-if TYPE_CHECKING:
-    from chaosblink.platforms.local.layout import Layout
 
 REMOUNT_MS = 12_000.0
 """Restart, at most 5 s until the volume is free, file system check, and mount."""
@@ -23,7 +19,7 @@ class Fileservice(Server):
     question = Http("/")
 
     @classmethod
-    def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """The controller of its volume; in a cluster it uses the cluster's storage."""
         return {"VOLUME_SERVERS": layout.listed("volume")}
 

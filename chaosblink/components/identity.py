@@ -7,6 +7,7 @@ import re
 from typing import TYPE_CHECKING
 
 from chaosblink.components import edge
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Bound, Group, Http, Known, Library, Page, Server
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance
@@ -15,7 +16,6 @@ if TYPE_CHECKING:
     import httpx
 
     from chaosblink.components import https
-    from chaosblink.platforms.local.layout import Layout
 else:
     httpx, https = Library("httpx"), Library("chaosblink.components.https")
 
@@ -37,7 +37,7 @@ class Identity(Server):
         return Http(cls.question.path, HOST if os.environ.get(TRUSTED_CA) else "")
 
     @classmethod
-    def variables(cls, _layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, _layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Its public host name."""
         return {"EXTERNAL_URL": f"https://{HOST}"}
 

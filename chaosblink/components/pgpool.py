@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any
 
+from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.postgresql import DATABASES, PASSWORDS, Postgresql
 from chaosblink.components.server import Answer, Group, Known, Redundancy, Server, Sql
 from chaosblink.instances import Instance, name_at
@@ -12,8 +13,6 @@ from chaosblink.instances import Instance, name_at
 if TYPE_CHECKING:
     import psycopg
 
-    from chaosblink.platforms import Target
-    from chaosblink.platforms.local.layout import Layout
 
 UP = ("up", "waiting")
 """`waiting` is a backend that is up and has no client yet (PgPool-II manual, SHOW POOL_NODES)."""
@@ -39,12 +38,12 @@ class Pgpool(Server):
     # every server for its other ones, which takes a quarter of a core when it is polled.
     question = Sql(b"SHOW pool_health_check_stats")
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Deployment) -> None:
         super().__init__(target)
         self._postgresql = Postgresql(target)
 
     @classmethod
-    def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Its backends, and the networks from which clients may log in."""
         return {
             "BACKENDS": layout.listed("postgresql"),

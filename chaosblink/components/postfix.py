@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Group, Known, Line, Server
 from chaosblink.instances import Instance
-
-if TYPE_CHECKING:
-    from chaosblink.platforms.local.layout import Layout
 
 
 class Postfix(Server):
@@ -20,7 +16,7 @@ class Postfix(Server):
     question = Line()
 
     @classmethod
-    def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """The networks that may report the logged-in user."""
         return {"MAIL_FRONTS": " ".join(front.address for front in layout.instances("mailfront"))}
 

@@ -7,6 +7,7 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import PATIENCE_S, Answer, Bound, Group, Known, Library, Redundancy, Server, Sql
 from chaosblink.instances import Instance, PlatformError
 
@@ -14,8 +15,6 @@ if TYPE_CHECKING:
     import psycopg
 
     from chaosblink.components import libpq
-    from chaosblink.platforms import Target
-    from chaosblink.platforms.local.layout import Layout
 else:
     psycopg, libpq = Library("psycopg"), Library("chaosblink.components.libpq")
 
@@ -45,13 +44,13 @@ class Postgresql(Server):
     working = ("primary", "standby")
     intervals: ClassVar = {"persistent": 40, "fresh": 100}  # a commit is flushed by two servers
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Deployment) -> None:
         super().__init__(target)
         self._awaited = ""
         """The only server that was missing at the last check of redundancy."""
 
     @classmethod
-    def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """The networks from which clients may log in, and the installed version to run."""
         return {
             "ALLOWED_NETWORK": layout.network,
@@ -218,7 +217,7 @@ has started with it; 0.6 s on an idle machine."""
 REPMGR = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
 
 
-def _settings(target: Target, instance: Instance) -> dict[str, float]:
+def _settings(target: Deployment, instance: Instance) -> dict[str, float]:
     """Return one server's live repmgr settings (s and counts) and PostgreSQL settings (ms)."""
     try:
         with Postgresql(target).administrator(instance) as asked:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Http, Known, Library, Page, Server
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:
     import httpx
 
-    from chaosblink.platforms.local.layout import Layout
 else:
     httpx = Library("httpx")
 
@@ -24,7 +24,7 @@ class Prometheus(Server):
     question = Http("/api/v1/status/buildinfo")
 
     @classmethod
-    def variables(cls, layout: Layout, instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
         """Where its exporters listen. Without a network namespace, it shares its loopback address with all servers."""
         return {} if layout.namespaces else {"EXPORTERS": instance.address}
 

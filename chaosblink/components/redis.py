@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import PATIENCE_S, Answer, Bound, Commands, Group, Known, Library, Redundancy, Server
 from chaosblink.components.tls import for_redis
 from chaosblink.instances import Instance, PlatformError
@@ -11,8 +12,6 @@ from chaosblink.instances import Instance, PlatformError
 if TYPE_CHECKING:
     import redis
 
-    from chaosblink.platforms import Target
-    from chaosblink.platforms.local.layout import Layout
 else:
     redis = Library("redis")
 
@@ -35,7 +34,7 @@ class Redis(Server):
     intervals: ClassVar = {"persistent": 10, "fresh": 25, "read": 50}
 
     @classmethod
-    def variables(cls, layout: Layout, instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
         """Its set and the Sentinels."""
         return {
             "SET": str(instance.ordinal + 1),
@@ -173,7 +172,7 @@ REJOIN_MS = 2000.0
 1 s, transfer of a small data set 0.5 s. The restart itself happens while the Sentinels are still waiting."""
 
 
-def _min_replicas(target: Target, instance: Instance) -> int:
+def _min_replicas(target: Deployment, instance: Instance) -> int:
     try:
         with Redis(target).client(instance) as asked:
             answer: Any = asked.config_get("min-replicas-to-write")

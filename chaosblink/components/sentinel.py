@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.redis import Redis, connection, version
 from chaosblink.components.server import Answer, Commands, Group, Known, Library, Redundancy, Server
 from chaosblink.instances import Instance
@@ -11,7 +12,6 @@ from chaosblink.instances import Instance
 if TYPE_CHECKING:
     import redis
 
-    from chaosblink.platforms.local.layout import Layout
 else:
     redis = Library("redis")
 
@@ -25,7 +25,7 @@ class Sentinel(Server):
     question = Commands((), needs=())
 
     @classmethod
-    def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """The initial master of each set."""
         masters = [i for i in layout.instances("redis") if i.name.startswith("redis-master")]
         return {"MASTERS": " ".join(f"set-{i.ordinal + 1}={i.address}" for i in masters)}

@@ -5,13 +5,10 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple
 
+from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.instances import Instance, PlatformError, name_at
-
-if TYPE_CHECKING:
-    from chaosblink.platforms import Target
-    from chaosblink.platforms.local.layout import Layout
 
 CA = "ca.crt"
 
@@ -177,11 +174,11 @@ class Server:
         cls.groups = cls.groups or (Group(cls.name, user="nobody"),)
         cls._kinds[cls.name] = cls
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Deployment) -> None:
         self._target = target
 
     @classmethod
-    def variables(cls, layout: Layout, instance: Instance) -> dict[str, str]:  # noqa: ARG003
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:  # noqa: ARG003
         """Return the start script's additional variables on a local platform."""
         return {}
 

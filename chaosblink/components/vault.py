@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from urllib.parse import urlsplit
 
 from chaosblink.components import edge
+from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import (
     PATIENCE_S,
     Answer,
@@ -27,8 +28,6 @@ if TYPE_CHECKING:
     import hvac
 
     from chaosblink.components import https
-    from chaosblink.platforms import Target
-    from chaosblink.platforms.local.layout import Layout
 else:
     httpx, hvac, https = Library("httpx"), Library("hvac"), Library("chaosblink.components.https")
 
@@ -52,12 +51,12 @@ class Vault(Server):
     intervals: ClassVar = {"persistent": 50, "fresh": 100}  # a write is one Raft entry, flushed by two servers
     certificate = (HOST,)
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Deployment) -> None:
         super().__init__(target)
         self._token = ""
 
     @classmethod
-    def variables(cls, layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """Which product runs."""
         return {"VAULT_PRODUCT": "vault" if is_hashicorp(layout.values) else "openbao"}
 
@@ -147,7 +146,7 @@ TAKEOVER_MS = 1000.0
 """From winning the election to answering writes: the new leader loads keys, mounts and leases (0.2 s on this data)."""
 
 
-def _raft_timeout(target: Target, name: str) -> float:
+def _raft_timeout(target: Deployment, name: str) -> float:
     """Return the slowest live setting in ms, from what each server logged (in ns) when it last set up Raft.
 
     Heartbeat and election timeout are twice the leader lease (raft's DefaultConfig, all scaled by one multiplier), but

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING
 
+from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Bound, Group, Http, Known, Page, Redundancy, Server
 from chaosblink.instances import Instance
-
-if TYPE_CHECKING:
-    from chaosblink.platforms.local.layout import Layout
 
 PING_S, GIVEN_UP_S = 2.0, 8.0
 """As in Longhorn: the controller pings each replica every 2 s and drops one that is silent for 8 s."""
@@ -26,7 +23,7 @@ class Volume(Server):
     question = Http("/status")
 
     @classmethod
-    def variables(cls, _layout: Layout, _instance: Instance) -> dict[str, str]:
+    def variables(cls, _layout: LocalPlan, _instance: Instance) -> dict[str, str]:
         """How often it pings the replicas, and when it drops one."""
         return {"PING_S": str(PING_S), "GIVEN_UP_S": str(GIVEN_UP_S)}
 

@@ -5,26 +5,23 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 import pytest
 
 from chaosblink.environment import ROOT, SUITES
 
-if TYPE_CHECKING:
-    from chaosblink.runs.run import Session
-
 SHIPPED = ("test_conformance*.py", "findings/*", "procedures/*", "test_promises.py", "*/test_soak.py")
 """The product's own suites; all other files are the users' rules for experiments (docs/extending.md)."""
-SESSION = pytest.StashKey["Session"]()
-"""The current run, for the fixtures of the root conftest.py."""
+SESSION = pytest.StashKey[Any]()
+"""The current run, which this module only hands to the fixtures of the root conftest.py."""
 INTERRUPTED = 130
 
 
 class _Run:
     """A pytest plugin that tells Ctrl-C from an exit by the tests, and gives the current run to fixtures."""
 
-    def __init__(self, session: Session | None) -> None:
+    def __init__(self, session: object) -> None:
         self._session, self.interrupted = session, False
 
     def pytest_configure(self, config: pytest.Config) -> None:
@@ -38,7 +35,7 @@ class _Run:
 
 
 def try_files(
-    files: Iterable[Path], options: Iterable[str], plugins: Iterable[object] = (), session: Session | None = None
+    files: Iterable[Path], options: Iterable[str], plugins: Iterable[object] = (), session: object = None
 ) -> int:
     """Run pytest on test files and return its exit code, 130 when it was interrupted."""
     ours = ["-c", os.devnull, f"--rootdir={ROOT}", f"--confcutdir={ROOT}", "-o", f"pythonpath={ROOT}"]
@@ -54,7 +51,7 @@ def own() -> list[Path]:
     return sorted(path for path in found if not any(path.match(pattern) for pattern in SHIPPED))
 
 
-def try_own(session: Session) -> int:
+def try_own(session: object) -> int:
     """Run the users' own suites on the current run and return the exit code: 0 passed or none exist, 1 failed."""
     files = own()
     if not files:
