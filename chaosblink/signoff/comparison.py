@@ -153,7 +153,7 @@ def _by_verdicts(key: str, old: Figure | None, new: Figure | None) -> Change:
         return Change(key, BROKEN, old, new, "the promise is now broken")
     for which, figure in (("new", new), ("old", old)):
         if figure.verdict in _NO_FIGURE:
-            return Change(key, UNCLEAR, old, new, f"{_NO_FIGURE[figure.verdict]} in the {which} run")
+            return Change(key, UNCLEAR, old, new, f"{_why_no_figure(figure)} in the {which} run")
     if old.unit != new.unit:
         return Change(key, UNCLEAR, old, new, f"its unit was {old.unit}")
     if (old.verdict, new.verdict) == ("fail", "pass") and old.bound == new.bound:
@@ -161,6 +161,12 @@ def _by_verdicts(key: str, old: Figure | None, new: Figure | None) -> Change:
     if new.verdict == "fail" and None in new.rounds and None not in old.rounds:
         return Change(key, UNCLEAR, old, new, "a round of the new run has no figure")
     return Change(key, SAME, old, new)
+
+
+def _why_no_figure(figure: Figure) -> str:
+    if figure.verdict == "unknown" and (missing := figure.rounds.count(None)):
+        return f"it could not be judged in {missing} of {len(figure.rounds)} rounds"
+    return _NO_FIGURE[figure.verdict]
 
 
 def _matters(old: Figure, test: Ranked) -> bool:

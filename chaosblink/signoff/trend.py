@@ -5,9 +5,10 @@ from __future__ import annotations
 import codecs
 import hashlib
 import json
+import re
 from collections import deque
 from collections.abc import Iterable, Iterator
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 import msgspec
@@ -19,6 +20,10 @@ TREND = "trend.jsonl"
 """In a run's folder: the runs that its page shows, itself last."""
 SHOWN = 30
 """The most runs in a trend."""
+CONFLICT_MARK = re.compile(rb"(<{7}|\|{7}|={7}|>{7})(\s|$)")
+"""Git leaves these lines when two machines appended to one file; the runs on both sides count."""
+HARDWARE = ("cores", "memory_gib")
+"""What a trend notes of a machine; the system's version changes too often on hosted runners."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +39,7 @@ class Entry:
     values: dict[str, str]
     figures: dict[str, tuple[float | None, str]]
     format: int = text_files.FORMAT
+    machine: dict[str, str] = field(default_factory=dict)
 
     @property
     def identity(self) -> tuple[float, str, str]:
@@ -41,13 +47,15 @@ class Entry:
         return started(self.wall), self.seed, self.target
 
     def changed_since(self, before: Entry) -> list[str]:
-        """Name the versions and values that differ from an earlier run's."""
+        """Name the versions, values and hardware that differ from an earlier run's."""
         names = other_versions(before.versions, self.versions)
         versions = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
         values = [
             name for name in sorted(before.values | self.values) if before.values.get(name) != self.values.get(name)
         ]
-        return versions + [f"values of {', '.join(values)}"] * bool(values)
+        moved = bool(self.machine and before.machine) and self.machine != before.machine
+        machine = f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})"
+        return versions + [f"values of {', '.join(values)}"] * bool(values) + [machine] * moved
 
 
 def entry(run: Snapshot) -> Entry:
@@ -61,7 +69,13 @@ def entry(run: Snapshot) -> Entry:
         for key, figure in run.figures.items()
         if figure.experiment in run.experiments
     }
-    return Entry(run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures)
+    machine = {name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine}
+    return Entry(run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures, machine=machine)
+
+
+def _whole(amount: str) -> str:
+    """Round an amount, because machines of one type report slightly different memory."""
+    return f"{float(amount):.0f}" if re.fullmatch(r"\d+\.\d+", amount) else amount
 
 
 def until(last: Entry, entries: Iterable[Entry]) -> list[Entry]:
@@ -79,6 +93,8 @@ def read(file: Path) -> Iterator[Entry]:
     """Yield the runs of a file one at a time, none if it does not exist; FileError names a line that is no run."""
     decoder = msgspec.json.Decoder()
     for number, line in enumerate(_lines(file), 1):
+        if CONFLICT_MARK.match(line.removeprefix(codecs.BOM_UTF8)):
+            continue
         try:  # concatenated files may lack a last newline, or each begin with a byte order mark
             for content in decoder.decode_lines(line.replace(codecs.BOM_UTF8, b"")):
                 text_files.check_format(content, file)
