@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
 from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
+
+if TYPE_CHECKING:
+    from chaosblink.signoff.signature import Decision
 
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -86,48 +89,92 @@ def sign(
     waivers = [signature.Waiver(promise, until.date(), reason) for promise, until, reason in waive]
     now = datetime.now().astimezone().isoformat(timespec="seconds")
     decision = signature.Decision(comment if by is None else by, fingerprint, now, not reject, waivers, note)
-    signing.sign(run, decision, key)
+    decision = signing.sign(run, decision, key)
     if compared := summary.read(run).comparison:
         _print(compared)
-    _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}", f"report: {run / 'index.html'}")
+    _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}", *_scope(decision))
+    _print(f"report: {run / 'index.html'}")
 
 
 @click.command()
 @click.argument("run", type=FOLDER)
 @click.option("--signers", type=FILE, help="ssh-keygen's file of allowed signers; without it, any key is accepted.")
+@click.option("--complete", is_flag=True, help="Require every file of the run, not only the three of a baseline.")
 @clear_errors
-def verify(run: Path, signers: Path | None) -> None:
+def verify(run: Path, signers: Path | None, complete: bool) -> None:
     """Check a run's signature, and list every file that was changed, added or removed since.
 
+    A folder with only figures.json, signoff.json and signoff.json.sig is checked as a baseline.
     Exit code 0 when the run was accepted, is unchanged and no waiver has expired, 1 otherwise, 2 for bad input.
     """
     from chaosblink.judgement.recorded_run import check_folder
     from chaosblink.signoff import signature
+    from chaosblink.signoff.files import HARMLESS
+    from chaosblink.signoff.snapshot import FIGURES
 
-    if not signature.is_signed(run):
+    if not signature.is_signed(run) and not (run / FIGURES).exists():
         check_folder(run)
     if signers and signers.resolve().is_relative_to(run.resolve()):
         raise PlatformError(f"{signers} is part of the run, so it proves nothing: use your own list of signers")
     try:
-        statement = signature.verified(run, signers)
+        statement, retired = signature.checked(run, signers)
     except signature.NotVerified as error:
         _print(f"NOT VERIFIED: {error}")
         sys.exit(1)
-    decision, changes = statement.decision, signature.changes(run, statement)
+    decision, differences = statement.decision, signature.differences(run, statement)
+    absent = set() if complete else signature.beyond_baseline(statement, differences)
+    differences = [each for each in differences if each not in absent]
     objections = {
-        "CHANGED since it was signed": changes,
+        "CHANGED since it was signed": any(what not in HARMLESS for what, _ in differences),
         "REJECTED by its signer": not decision.accepted,
         "EXPIRED: a waiver has ended": any(waiver.expired for waiver in decision.waivers),
     }
     found = [text for text, applies in objections.items() if applies]
-    _print(*found or ["UNCHANGED since it was signed"], *(f"  {what}: {name}" for what, name in changes))
+    unchanged = "BASELINE ONLY: decision and figures are as signed" if absent else "UNCHANGED since it was signed"
+    _print(*found or [unchanged], *_differences(differences))
+    if absent:
+        _print(f"The report and the recordings ({len(absent)} files) are not here and were NOT checked.")
     _print(f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}")
     _print(*(f"  waived until {waiver.until}: {waiver.promise} ({waiver.reason})" for waiver in decision.waivers))
-    if decision.note:
-        _print(f"  note: {decision.note}")
-    unchecked = "The signer was NOT checked: anyone can change a run and sign it again. Use --signers FILE."
-    _print(f"{signers} allows this signer." if signers else unchecked)
+    _print(*[f"  note: {decision.note}"] * bool(decision.note), *_scope(decision))
+    _print(_trust(signers, retired))
     sys.exit(1 if found else 0)
+
+
+def _differences(differences: list[tuple[str, str]]) -> Iterator[str]:
+    """Yield a line for each difference, one for all line ends, and the usual cause of lost files."""
+    from chaosblink.signoff.files import IGNORED, LINE_ENDS, REMOVED
+
+    for what, name in differences:
+        if what != LINE_ENDS:
+            yield f"  {what}: {name}" + " (left by a tool, not signed)" * (what == IGNORED)
+    if converted := sum(what == LINE_ENDS for what, _ in differences):
+        yield f"  files that differ only in their line ends (CRLF), as after git on Windows: {converted}"
+    removed = [name for what, name in differences if what == REMOVED]
+    if removed and all(name.endswith(".log") or "/logs/" in name or "/." in f"/{name}" for name in removed):
+        yield "Only logs or hidden files are missing: check .gitignore, or whether an upload skips hidden files."
+
+
+def _scope(decision: Decision) -> Iterator[str]:
+    """Yield what the decision rests on, and what was not run or not timed."""
+    if not (scope := decision.scope):
+        yield "  not run: this signature of an earlier release has no list; see the report"
+        return
+    yield f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
+    for word, reasons in (("not run", scope.not_run), ("not timed", scope.not_timed)):
+        yield from (f"  {word}: {', '.join(promises)} ({why})" for why, promises in reasons.items())
+
+
+def _trust(signers: Path | None, retired: bool) -> str:
+    """Say what is known about the signer."""
+    if not signers:
+        return "The signer was NOT checked: anyone can change a run and sign it again. Use --signers FILE."
+    if not retired:
+        return f"{signers} allows this signer."
+    return (
+        f"{signers} allows this signer at that time, but the key has EXPIRED since. The time is only the signer's "
+        "claim: anyone with the old key can backdate a run. If the key may have leaked, remove its line."
+    )
 
 
 def _print(*lines: str) -> None:

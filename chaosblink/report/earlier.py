@@ -80,7 +80,7 @@ def snapshot_of(folder: Path) -> Snapshot:
     """Return a run's snapshot without writing into its folder; that of a signed run must be the one that was signed."""
     if signature.is_signed(folder):
         statement = signature.verified(folder)
-        if not (folder / FIGURES).exists() or signature.digest(folder / FIGURES) != statement.files.get(FIGURES):
+        if not signature.has_signed_figures(folder, statement):
             raise signature.NotVerified(f"{folder / FIGURES} is not the file that was signed: restore it")
         signer = statement.decision.by if statement.decision.accepted else ""
         return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by=signer)
@@ -154,7 +154,7 @@ def check_distinct(baseline: Path | None, run: Path) -> None:
 def check_comparable(compared: Comparison) -> None:
     """Raise PlatformError with the reason if the runs, or some of their figures, cannot be compared."""
     if compared.obstacle:
-        step = "choose another baseline" if compared.refused else "repeat that run on a quiet machine"
+        step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
         raise PlatformError(f"cannot compare: {compared.obstacle}; {step}")
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
 from chaosblink import text_files
@@ -13,16 +14,17 @@ from chaosblink.judgement.recorded_run import check_folder, is_strict
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report.junit import junit
 from chaosblink.report.publish import mirror, render
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, read_rows, word_of
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, Row, read_rows, word_of
 from chaosblink.signoff import signature
-from chaosblink.signoff.signature import SIGNATURE, STATEMENT, Decision, Statement
+from chaosblink.signoff.files import SIGNATURE, STATEMENT, digests_with_lf, is_litter
+from chaosblink.signoff.signature import Decision, Scope, Statement
 
 LONGEST = 300
 """The most characters in a name, a note or a reason, which must fit into the box on the first page."""
 
 
-def sign(run: Path, decision: Decision, key: Path) -> None:
-    """Sign a run; its folder changes only once the signature exists."""
+def sign(run: Path, decision: Decision, key: Path) -> Decision:
+    """Sign a run and return the decision with its scope; the folder changes only once the signature exists."""
     check_folder(run)
     signature.check_unsigned(run)
     _check_wording(decision)
@@ -35,21 +37,35 @@ def sign(run: Path, decision: Decision, key: Path) -> None:
         )
     with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
         draft = mirror(run, Path(scratch))
-        shown = _words(draft)
+        shown = _words(read_rows(draft, []))
         write_verdicts(draft)
-        judged = _words(draft)
+        rows = read_rows(draft, [])
+        judged = _words(rows)
         if other := [name for name in shown if judged.get(name) != shown[name]]:
             step = "run `chaosblink report` on it and read the report again"
             raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
-        _check_waivers(decision, judged, is_strict(run))
+        _check_waivers(decision, rows, is_strict(run))
+        decision = replace(decision, scope=_scope(rows))
         junit(draft)
         try:
             render(draft, decision=decision)
         except text_files.FileError as error:  # the user can only repair the original
             raise text_files.FileError(str(error).replace(str(draft), str(run))) from None
         written = {file.name: signature.digest(file) for file in draft.iterdir() if file.is_file()}
-        signature.sign(draft, Statement(decision, files | written), key)
+        signed = {name: kind for name, kind in (files | written).items() if not is_litter(name, kind)}
+        with_lf = digests_with_lf(draft, signed)
+        signature.sign(draft, Statement(decision, signed, with_lf), key)
         _install(draft, run, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
+    return decision
+
+
+def _scope(rows: list[Row]) -> Scope:
+    without: dict[str, dict[str, list[str]]] = {NOT_RUN: {}, NOT_TIMED: {}}
+    for row in rows:
+        if (reasons := without.get(word_of(row))) is not None:
+            reasons.setdefault(row["why"] or "no reason was given", []).append(_key(row))
+    ran = {row["experiment"] for row in rows if row["experiment"] and word_of(row) not in (NOT_RUN, UNKNOWN)}
+    return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED])
 
 
 def _install(draft: Path, run: Path, names: list[str]) -> None:
@@ -59,13 +75,17 @@ def _install(draft: Path, run: Path, names: list[str]) -> None:
             copy.replace(run / copy.name)
 
 
-def _words(run: Path) -> dict[str, str]:
-    return {f"{row['experiment']}/{row['promise']}": word_of(row) for row in read_rows(run, [])}
+def _words(rows: list[Row]) -> dict[str, str]:
+    return {_key(row): word_of(row) for row in rows}
+
+
+def _key(row: Row) -> str:
+    return f"{row['experiment']}/{row['promise']}"
 
 
 def _check_wording(decision: Decision) -> None:
     if not decision.by.strip():
-        raise PlatformError("the signer has no name: give yours with --by")
+        raise PlatformError("the signer has no name (the default is the key's comment): give yours with --by")
     if decision.waivers and not decision.accepted:
         raise PlatformError("a rejected run has no waivers: leave out --reject or --waive")
     for waiver in decision.waivers:
@@ -80,7 +100,8 @@ def _check_wording(decision: Decision) -> None:
             raise PlatformError(f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST} characters")
 
 
-def _check_waivers(decision: Decision, words: dict[str, str], strict: bool) -> None:
+def _check_waivers(decision: Decision, rows: list[Row], strict: bool) -> None:
+    words = _words(rows)
     for waiver in decision.waivers:
         if not any(map(waiver.covers, words)):
             hint = text_files.did_you_mean(waiver.promise, [*words, *(key.partition("/")[2] for key in words)])
@@ -92,4 +113,6 @@ def _check_waivers(decision: Decision, words: dict[str, str], strict: bool) -> N
     amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN) or (strict and word == NOT_TIMED)]
     if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
         named = ", ".join(left[:5]) + f" and {len(left) - 5} more" * (len(left) > 5)
+        if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):
+            named += f" (could not be judged: {why.partition('; ')[0]})"
         raise PlatformError(f"not kept: {named}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

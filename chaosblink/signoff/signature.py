@@ -2,25 +2,48 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
-import shutil
-import stat
-import subprocess
+import tempfile
+import time
 import unicodedata
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, date, datetime
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
-from chaosblink.signoff import snapshot
+from chaosblink.signoff import files, keys, snapshot
+from chaosblink.signoff.files import FOLDER, SIGNATURE, SPECIAL, STATEMENT, digest, digests
+from chaosblink.signoff.keys import NAMESPACE, USUAL_KEYS, describe, usual_key
+from chaosblink.signoff.signers import Signed, Signers
+from chaosblink.signoff.snapshot import FIGURES, Snapshot, started
 
-STATEMENT, SIGNATURE = "signoff.json", "signoff.json.sig"
-NAMESPACE = "chaosblink"
-"""Keeps a signature that was made for another purpose, such as a commit, from counting here."""
-FOLDER, SPECIAL = "folder", "link or special file"
-"""In place of a digest."""
-USUAL_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
+__all__ = [
+    "FOLDER",
+    "NAMESPACE",
+    "SIGNATURE",
+    "SPECIAL",
+    "STATEMENT",
+    "USUAL_KEYS",
+    "Decision",
+    "NotVerified",
+    "Scope",
+    "Statement",
+    "Waiver",
+    "beyond_baseline",
+    "changes",
+    "check_unsigned",
+    "checked",
+    "describe",
+    "differences",
+    "digest",
+    "digests",
+    "has_signed_figures",
+    "is_signed",
+    "is_text",
+    "sign",
+    "usual_key",
+    "verified",
+]
 
 
 class NotVerified(PlatformError):
@@ -46,6 +69,15 @@ class Waiver:
 
 
 @dataclass(frozen=True, slots=True)
+class Scope:
+    """What a decision rests on: the experiments that ran, and by reason each `experiment/promise` without a result."""
+
+    experiments: list[str]
+    not_run: dict[str, list[str]]
+    not_timed: dict[str, list[str]]
+
+
+@dataclass(frozen=True, slots=True)
 class Decision:
     """Who accepted or rejected a run, when, and under which conditions; `key` is a fingerprint."""
 
@@ -55,6 +87,8 @@ class Decision:
     accepted: bool
     waivers: list[Waiver]
     note: str = ""
+    scope: Scope | None = None
+    """Set by signing; earlier releases did not record it."""
 
     @property
     def word(self) -> str:
@@ -68,6 +102,8 @@ class Statement:
 
     decision: Decision
     files: dict[str, str]
+    files_with_lf: dict[str, str] = field(default_factory=dict)
+    """For each file that contains CRLF, its SHA-256 once git has turned those into LF."""
 
 
 def is_text(character: str) -> bool:
@@ -86,60 +122,33 @@ def check_unsigned(run: Path) -> None:
         raise PlatformError(f"{run} is signed and must not change: use a copy without {STATEMENT} and {SIGNATURE}")
 
 
-def digest(path: Path) -> str:
-    """Return a file's SHA-256; links are not followed, and pipes and devices are not opened."""
-    mode = path.lstat().st_mode
-    if not stat.S_ISREG(mode):
-        return FOLDER if stat.S_ISDIR(mode) else SPECIAL
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
-
-
-def digests(run: Path) -> dict[str, str]:
-    """Return the digest of everything in a folder except the signature's own two files."""
-    found, waiting = {}, [run]
-    try:
-        while waiting:
-            for path in waiting.pop().iterdir():
-                kind = found[path.relative_to(run).as_posix()] = digest(path)
-                if kind == FOLDER:
-                    waiting.append(path)
-    except OSError as error:
-        raise PlatformError(f"{error.filename} cannot be read: {error.strerror}; check its permissions") from None
-    return {name: found[name] for name in sorted(found) if name not in (STATEMENT, SIGNATURE)}
+def differences(run: Path, statement: Statement) -> list[tuple[str, str]]:
+    """List how each path differs from the signed ones, including the harmless differences."""
+    return files.differences(run, statement.files, statement.files_with_lf)
 
 
 def changes(run: Path, statement: Statement) -> list[tuple[str, str]]:
-    """List each path that was changed, added or removed; not removed empty folders, which archives often drop."""
-    then, now = statement.files, digests(run)
-    found = [("changed" if name in then else "added", name) for name in now if now[name] != then.get(name)]
-    return found + [("removed", name) for name in then if name not in now and then[name] != FOLDER]
+    """List each path that was changed, added or removed."""
+    return [(what, name) for what, name in differences(run, statement) if what not in files.HARMLESS]
 
 
-def usual_key() -> Path:
-    """Return the user's default SSH key."""
-    for name in USUAL_KEYS:
-        if (key := Path.home() / ".ssh" / name).exists():
-            return key
-    raise PlatformError("there is no key in ~/.ssh: name one with --key, or make one with `ssh-keygen -t ed25519`")
+def beyond_baseline(statement: Statement, found: list[tuple[str, str]]) -> set[tuple[str, str]]:
+    """Return the differences that reduce a run to the three files of a baseline; none if more of the run is left."""
+    signed = {name for name, kind in statement.files.items() if kind != FOLDER and not files.is_litter(name, kind)}
+    absent = {(files.REMOVED, name) for name in signed - {FIGURES}}
+    return absent if absent <= {*found} else set()
 
 
-def describe(key: Path) -> tuple[str, str]:
-    """Return a key's fingerprint and its comment, which is usually its owner's address."""
-    done = _ssh_keygen("-l", "-f", str(key.absolute()))
-    if done.returncode:
-        raise PlatformError(f"{key} is not a usable SSH key ({_said(done)}): name another with --key")
-    _bits, fingerprint, *words, _kind = done.stdout.decode(errors="replace").split("\n")[0].split()
-    return fingerprint, "" if words == ["no", "comment"] else " ".join(words)
+def has_signed_figures(run: Path, statement: Statement) -> bool:
+    """Return whether a folder holds the figures that were signed, with whichever line ends."""
+    path, signed = run / FIGURES, statement.files.get(FIGURES)
+    return path.is_file() and not path.is_symlink() and signed in (digest(path), files.digest_with_lf(path))
 
 
 def sign(folder: Path, statement: Statement, key: Path) -> None:
     """Write the statement and its signature into a folder; ssh-keygen itself asks for a passphrase."""
     snapshot.write(folder / STATEMENT, statement)
-    file = str((folder / STATEMENT).absolute())
-    done = _ssh_keygen("-Y", "sign", "-n", NAMESPACE, "-f", str(key.absolute()), file)
-    if done.returncode:
-        raise PlatformError(f"ssh-keygen cannot sign with {key} ({_said(done)}): check the key, or name another")
+    keys.sign(folder / STATEMENT, key)
     verified(folder)
 
 
@@ -148,27 +157,55 @@ def verified(run: Path, signers: Path | None = None) -> Statement:
 
     Only `signers`, a file of allowed signers, ties the key to the name. Without it, any key is accepted.
     """
-    for name in (STATEMENT, SIGNATURE):
-        if (run / name).is_symlink() or not (run / name).is_file():
-            raise NotVerified(f"{run} is not signed: it has no file {name}")
-    content, common = (run / STATEMENT).read_bytes(), ("-n", NAMESPACE, "-s", str((run / SIGNATURE).absolute()))
-    done = _ssh_keygen("-Y", "check-novalidate", *common, given=content)
-    if done.returncode:
-        raise NotVerified(f"{run / STATEMENT} does not match its signature")
+    return checked(run, signers)[0]
+
+
+def checked(run: Path, signers: Path | None = None) -> tuple[Statement, bool]:
+    """Return what `verified` does, and whether `signers` allowed the key only when it signed, but no longer today."""
+    signed = _signed(run)
     statement = snapshot.read(run / STATEMENT, Statement)
-    by, key = statement.decision.by, statement.decision.key
-    if done.stdout.split()[-1:] != [key.encode()]:
+    if signed.key != statement.decision.key:
         raise NotVerified(f"{run / STATEMENT} was not signed with the key that it names")
-    if signers and _ssh_keygen("-Y", "verify", *common, "-f", str(signers), "-I", by, given=content).returncode:
-        raise NotVerified(f"{signers} does not allow the key {key} to sign as {by!r}")
-    return statement
+    if not signers:
+        return statement, False
+    allowed, by = Signers.read(signers), statement.decision.by
+    if refusal := allowed.refusal(signed, by, _signing_time(run, statement)):
+        raise NotVerified(refusal)
+    return statement, bool(allowed.refusal(signed, by, time.time()))
 
 
-def _ssh_keygen(*arguments: str, given: bytes | None = None) -> subprocess.CompletedProcess[bytes]:
-    if not shutil.which("ssh-keygen"):
-        raise PlatformError("signatures need ssh-keygen: install OpenSSH's client (Debian: openssh-client)")
-    return subprocess.run(["ssh-keygen", *arguments], input=given, capture_output=True, check=False)
+def _signing_time(run: Path, statement: Statement) -> float:
+    """Return the time that the signer claims, but none before the run began or after the present."""
+    claimed = started(statement.decision.wall) or time.time()
+    began = started(snapshot.read(run / FIGURES, Snapshot).wall) if has_signed_figures(run, statement) else 0
+    return min(max(claimed, began), time.time())
 
 
-def _said(done: subprocess.CompletedProcess[bytes]) -> str:
-    return done.stderr.decode(errors="replace").strip().rpartition("\n")[2].rstrip(".")
+def _signed(run: Path) -> Signed:
+    """Return the statement's bytes as they were signed, before git on Windows gave both files other line ends."""
+    content, signature = (_read(run, name).replace(b"\r\n", b"\n") for name in (STATEMENT, SIGNATURE))
+    with tempfile.NamedTemporaryFile(prefix="chaosblink-verify-") as copy:
+        Path(copy.name).write_bytes(signature)
+        done = keys.ssh_keygen("-Y", "check-novalidate", "-n", NAMESPACE, "-s", copy.name, given=content)
+    if not done.returncode:
+        *_, kind, _, key = done.stdout.decode().split()
+        return Signed(content, signature, key, kind.endswith("-CERT"))
+    if b"\n<<<<<<< " in b"\n" + content + b"\n" + signature:
+        cause = "git's conflict marks are in one of them; take all files from one side of the merge"
+    elif b"namespace" in done.stderr:
+        cause = "the signature was made for another purpose; sign with `chaosblink sign`"
+    elif b"incorrect signature" in done.stderr:
+        cause = "it was edited or reformatted, or the signature is another run's; restore both files"
+    else:
+        cause = f"{SIGNATURE} is damaged or no SSH signature; restore it"
+    raise NotVerified(f"{run / STATEMENT} does not match its signature: {cause}")
+
+
+def _read(run: Path, name: str) -> bytes:
+    path = run / name
+    if path.is_symlink() or not path.is_file():
+        raise NotVerified(f"{run} is not signed: it has no file {name}")
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise PlatformError(f"{path} cannot be read: {error.strerror}; check its permissions") from None

@@ -18,6 +18,7 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import rounds
+from chaosblink.report import signing
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
 from chaosblink.signoff import signature, trend
@@ -189,6 +190,32 @@ def test_a_report_finds_the_last_accepted_run_and_keeps_it(runs, keys):
     call(0, "report", alone)
     page = read(alone / "index.html").text
     assert all(text in page for text in (f"before: {then}", "The last 3 runs", "Name Signature Date"))
+
+
+def test_a_signed_decision_lists_what_was_not_run(runs, keys):
+    run = runs / "later"
+    edit(run / "plan.json", lambda plan: plan.update(not_run={"redis-master-kill": "there is no Redis"}))
+    (run / "verdicts.json").unlink(missing_ok=True)
+    (run / ".DS_Store").touch()
+    for said in (call(0, "sign", run, "--key", keys / "own"), call(0, "verify", run)):
+        assert all(text in said for text in (f"rests on: {EXPERIMENT};", "not run: redis-master-kill/", "no Redis"))
+    statement = signature.verified(run)
+    assert "redis-master-kill/redis-writes-back" in statement.decision.scope.not_run["there is no Redis"]
+    assert ".DS_Store" not in statement.files
+    assert "Not run: redis-master-kill/" in read(run / "index.html").text
+
+
+def test_a_signed_decision_lists_what_was_not_timed():
+    rows = [{"experiment": "kill", "promise": "back", "verdict": "not timed", "why": "a busy machine"}]
+    assert signing._scope(rows) == signature.Scope(["kill"], {}, {"a busy machine": ["kill/back"]})
+
+
+def test_a_run_that_was_cut_short_is_neither_accepted_nor_compared(runs, keys):
+    run = runs / "later"
+    shutil.rmtree(run / EXPERIMENT)
+    (run / "verdicts.json").unlink(missing_ok=True)
+    assert "could not be judged: " in call(2, "sign", run, "--key", keys / "own")
+    assert "in 1 of 1 rounds in the new run" in call(2, "compare", runs / "signed", run)
 
 
 def test_a_run_is_not_its_own_baseline(runs):

@@ -1,0 +1,121 @@
+"""Checks a signer against ssh-keygen's file of allowed signers, and says why the file does not allow a key."""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import codecs
+import hashlib
+import re
+import tempfile
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from chaosblink.instances import PlatformError
+from chaosblink.signoff.keys import NAMESPACE, ssh_keygen
+
+KEY = re.compile(r"(?:^|\s)(?:ssh|ecdsa|sk|rsa)-\S+\s+(AAAA[A-Za-z0-9+/]+=*)")
+OPTION = r'(?:"[^"]*"|[^\s"])+'
+STEPS = {
+    "namespace": f'add {NAMESPACE} to its namespaces, without spaces, as in namespaces="git,{NAMESPACE}"',
+    "not yet valid": "the run was signed before that",
+    "expired": "sign a copy with a current key",
+    "bad options": 'write options as in namespaces="git,chaosblink",valid-before="20301231Z"',
+}
+"""What to do, by words in ssh-keygen's complaint about a line."""
+
+
+@dataclass(frozen=True, slots=True)
+class Signed:
+    """A valid signature of `content`, made with the key of this fingerprint or with a certificate for that key."""
+
+    content: bytes
+    signature: bytes
+    key: str
+    certificate: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Signers:
+    """A file of allowed signers."""
+
+    path: Path
+    lines: list[bytes]
+
+    @classmethod
+    def read(cls, path: Path) -> Signers:
+        """Read the file once, since it may be a pipe, without the marks and line ends that Windows editors add."""
+        try:
+            content = path.read_bytes()
+        except OSError as error:
+            raise PlatformError(f"{path} cannot be read: {error.strerror}; name another file") from None
+        if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            content = content.decode("utf-16", errors="replace").encode()
+        return cls(path, content.replace(codecs.BOM_UTF8, b"").splitlines())
+
+    def refusal(self, signed: Signed, by: str, at: float) -> str:
+        """Return why the file does not allow a signature in this name at this time; empty if it does."""
+        with tempfile.TemporaryDirectory(prefix="chaosblink-verify-") as scratch:
+            allowed, signature = Path(scratch, "allowed"), Path(scratch, "signature")
+            allowed.write_bytes(b"".join(line + b"\n" for line in self.lines))
+            signature.write_bytes(signed.signature)
+            verify = ("-Y", "verify", "-n", NAMESPACE, "-s", str(signature), "-f", str(allowed), "-I", by, "-O")
+            done = ssh_keygen(
+                *verify, time.strftime("verify-time=%Y%m%d%H%M%SZ", time.gmtime(at)), given=signed.content
+            )
+            if b'Invalid "verify-time"' in done.stderr:  # before 9.1, OpenSSH takes only local times
+                local = time.strftime("verify-time=%Y%m%d%H%M%S", time.localtime(at))
+                done = ssh_keygen(*verify, local, given=signed.content)
+        if not done.returncode:
+            return ""
+        found = re.findall(rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", done.stderr.decode(errors="replace"))
+        cause = self._cause(signed, {int(number): said for number, said in found})
+        return f"{self.path} does not allow the key {signed.key} to sign as {by!r}: {cause}"
+
+    def _cause(self, signed: Signed, complaints: dict[int, str]) -> str:
+        """Return the likeliest cause; ssh-keygen complains, by line, only where the signer's name matches."""
+        every = enumerate((line.decode(errors="replace").strip() for line in self.lines), 1)
+        lines = {number: line for number, line in every if line and not line.startswith("#")}
+        listed = [number for number, line in lines.items() if _fingerprint(line) == signed.key]
+        authorities = [number for number, line in lines.items() if "cert-authority" in line.lower()]
+        if listed and not complaints.keys() & listed:
+            if not signed.certificate:
+                return f"line {listed[0]} {_misnamed(lines[listed[0]])}"
+            if not authorities:
+                return f"line {listed[0]} has the plain key, but a certificate signed: list its cert-authority"
+        if complaints:
+            number = max(complaints, key=lambda number: (number in listed, number in authorities))
+            said = complaints[number]
+            step = next((step for words, step in STEPS.items() if words in said), "")
+            if said == "invalid key":
+                step = "keep the key on one line, and join options with commas"
+            return f"line {number}: {said}" + f"; {step}" * bool(step)
+        if signed.certificate:
+            return "a certificate signed, and no line names its cert-authority for this signer"
+        if authorities:
+            return "no line has this key, and a cert-authority counts only for a run signed with --key KEY-cert.pub"
+        if not any(map(_fingerprint, lines.values())):
+            return "it holds no public key; each line needs a name, a space, and the content of a .pub file"
+        return "no line has this key"
+
+
+def _misnamed(line: str) -> str:
+    """Say what a line that has the signer's key has in place of the signer's name."""
+    fields = re.findall(OPTION, KEY.split(line)[0])
+    if not fields or re.match(r'[\w,-]+="|(no-[\w-]+|restrict)(,|$)', fields[0]):
+        return "has the key without a name, as authorized_keys does: begin it with the name, followed by the key"
+    if len(fields) > 1 and not re.search(r"=|^cert-authority$", fields[1], re.IGNORECASE):
+        return "has a space in its names: separate names with commas alone, and put a name with spaces in double quotes"
+    return f"has the key for {fields[0]}: add the signer's name there, or sign a copy with --by"
+
+
+def _fingerprint(line: str) -> str:
+    """Return the fingerprint of the key in a line; empty without one."""
+    if not (found := KEY.search(line)):
+        return ""
+    try:
+        digest = hashlib.sha256(base64.b64decode(found[1])).digest()
+    except binascii.Error:
+        return ""
+    return "SHA256:" + base64.b64encode(digest).decode().rstrip("=")
