@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import json
 import os
+import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cached_property
@@ -18,11 +19,12 @@ from urllib.parse import urlencode
 import urllib3
 from kubernetes import client, config
 from kubernetes.config import kube_config
+from urllib3.util import create_urllib3_context
 from websocket import WebSocketException
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, TARGET
-from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes import kubeconfig, names
 
 PATIENCE = (3.0, 15.0)
 """Timeouts in seconds for connecting and for an answer."""
@@ -78,6 +80,9 @@ class Api:
         self.configuration = configuration
         self.client = client.ApiClient(configuration)
         self._kinds: dict[str, dict[str, Json]] = {}
+        if configuration.verify_ssl and configuration.ssl_ca_cert:
+            with connection(f"the certificates for cluster {cluster} cannot be used"):
+                _accept_old_cas(self.client.rest_client.pool_manager.connection_pool_kw)
 
     def credentials(self) -> dict[str, str]:
         """Return the authorization header, with a renewed token if needed; empty with client certificates."""
@@ -199,13 +204,27 @@ class Api:
             return Missing(f"cluster {self.cluster}: nothing found when trying to {what}")
         if status == 409:
             return Conflict(f"cluster {self.cluster}: conflict when trying to {what}")
-        if status in (401, 403):
+        if status == 401:
+            expired = "the login has expired or is not valid: log in again"
+            return PlatformError(f"cluster {self.cluster}: no permission to {what} ({said}); {expired}")
+        if status == 403:
             return PlatformError(f"cluster {self.cluster}: no permission to {what} ({said})")
         if status == 429:
             return Later(f"cluster {self.cluster} would not {what} now: {said}")
         if status in (500, 502, 503, 504):
             return Away(f"cluster {self.cluster} could not {what}: {status} {said}")
         return PlatformError(f"cluster {self.cluster} would not {what}: {status} {said}")
+
+
+def _accept_old_cas(pool: dict[str, Any]) -> None:
+    """Verify certificates as kubectl does. Since Python 3.13, urllib3 refuses a CA without key identifiers."""
+    context = create_urllib3_context()
+    if context.verify_flags & ssl.VERIFY_X509_STRICT:
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context.load_verify_locations(pool.pop("ca_certs"))
+        if pool.get("cert_file"):
+            context.load_cert_chain(pool.pop("cert_file"), pool.pop("key_file"))
+        pool["ssl_context"] = context
 
 
 def _address(path: str, query: Json) -> str:
@@ -250,7 +269,7 @@ def of_context(context: str) -> Api:
     """Return the cluster of a context of the kubeconfig; PlatformError if there is no such context."""
     configuration = client.Configuration()
     try:
-        config.load_kube_config(context=context, client_configuration=configuration)
+        kubeconfig.load(context, configuration)
     except (config.ConfigException, OSError) as error:
         raise PlatformError(f"no context {context!r} can be used: {_first_line(error)}; {_contexts()}") from None
     return Api(configuration, context)
