@@ -64,9 +64,10 @@ def disallow(name: str) -> None:
 @name_option
 @clear_errors
 def describe(name: str) -> None:
-    """Print a first file for --platform with the PostgreSQL, Redis and Vault servers of a cluster.
+    """Print a first file for --platform with the PostgreSQL, Redis, Vault and identity servers of a cluster.
 
-    It changes nothing and needs the right to list pods and services in all namespaces.
+    It changes nothing and needs the right to list pods and services in all namespaces. If it may also list Secrets and
+    EndpointSlices, it guesses less. It prints the names and keys of Secrets, never their values.
     """
     from chaosblink.platforms.kubernetes.api import connect
     from chaosblink.platforms.kubernetes.inventory import described

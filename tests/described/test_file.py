@@ -11,13 +11,15 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
+from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms.kubernetes import described, platform_file
+from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.label_selectors import selects
 from chaosblink.runs.described import promises
 from tests.described.guide import TEXT, blocks
-from tests.kubernetes.conftest import api as api
 from tests.kubernetes.fake_api import CONTEXT
 
 SHOP = "postgresql: {namespace: shop, selector: app=orders, service: 'orders-rw:5432', secret: app, back_within: 7s}"
@@ -31,7 +33,8 @@ def written(folder: Path, text: str) -> Path:
 def test_the_guide_shows_every_kind_and_key(tmp_path: Path) -> None:
     assert platform_file.read(written(tmp_path, blocks("yaml"))).keys() == platform_file.KINDS.keys()
     first_cells = "".join(re.findall(r"^\| (`.*?) \|", TEXT, re.MULTILINE))
-    assert set(re.findall(r"\w+", first_cells)) == set(platform_file.KEYS)
+    about_accounts = {"keys", *platform_file.IN_THE_FILE}  # these may be explained with the Secrets instead
+    assert set(re.findall(r"\w+", first_cells)) - about_accounts == set(platform_file.KEYS) - about_accounts
 
 
 def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:
@@ -57,6 +60,11 @@ def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:
         (SHOP.replace("7s", "soon"), "run", "as in 30s"),
         (SHOP.replace("app=orders", "''"), "run", "labels of the pods"),
         (SHOP.replace("app=orders", "{app: orders}"), "run", "no list or mapping"),
+        (SHOP.replace("app=orders", "a in b"), "run", "as for kubectl"),
+        (SHOP.replace("back_within: 7s", "keys: password"), "run", "as in {password: redis-password}"),
+        (SHOP.replace("back_within: 7s", "keys: {pasword: a}"), "run", "did you mean postgresql.keys.password?"),
+        (SHOP.replace("back_within: 7s", "keys: {password: ../a}"), "run", "OTHER-SECRET/KEY"),
+        ("redis: {namespace: shop, selector: a, keys: {password: auth}}", "run", "name the Secret in redis.secret"),
         (SHOP.replace("shop", "../shop"), "run", "a name in lower case"),
         (SHOP, "run node-kill", "choose from postgresql-primary-kill"),
         (SHOP, "run vault-leader-kill", "describes no vault"),
@@ -87,3 +95,36 @@ def test_the_file_sets_the_bounds_and_what_is_not_run(tmp_path: Path) -> None:
     logins = found["postgresql-logins-within"]
     finding = checker(logins.checker)(Round("", 1, tmp_path), logins.bound, **logins.arguments)
     assert (finding.verdict, finding.why) == ("not run", "the platform file describes no identity")
+
+
+@pytest.mark.parametrize(
+    ("selector", "selected"),
+    [
+        ("app==orders, role in (primary, read)", True),
+        ("app = orders,role!=pooler,patroni,!gone,other notin (a),n>1,n<3,patroni=", True),
+        ("role notin (primary)", False),
+        ("!patroni", False),
+        ("index", False),
+        ("n>2", False),
+        ("app!=orders", False),
+    ],
+)
+def test_selectors_are_those_of_kubectl(selector: str, selected: bool, tmp_path: Path) -> None:
+    read = platform_file.read(written(tmp_path, SHOP.replace("app=orders", f"'{selector}'")))["postgresql"].selector
+    assert selects(read, {"app": "orders", "role": "primary", "patroni": "", "n": "2"}) == selected
+
+
+@pytest.mark.parametrize(
+    ("more", "keys", "said"),
+    [
+        ("", ("user", "password", "dbname"), "no username; add `keys: {username: user}` to the entry"),
+        ("", ("username", "password"), "has username, password, but no dbname; add `dbname: NAME` to the entry"),
+        ("keys: {password: hunter2}", ("pass",), "keys.password: the Secret app has no such key; its keys are pass"),
+        ("keys: {ca.crt: tls/ca.crt}", (), "shop has no Secret tls"),
+    ],
+)
+def test_a_secret_that_lacks_a_value_is_told_with_the_remedy(more: str, keys: Any, said: str, shop: Any) -> None:
+    shop.secret("app", *keys)
+    part = platform_file.read(written(shop.file.parent, SHOP.replace("back_within: 7s", more)))["postgresql"]
+    with pytest.raises(PlatformError, match=re.escape(said)):
+        described.credentials(of_context(CONTEXT), part)

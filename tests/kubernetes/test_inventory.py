@@ -77,26 +77,25 @@ def test_an_operators_postgresql_is_described(api: Any) -> None:
             "secret": "shop-app",
         }
     }
-    assert "# Cluster shop: shop-1, shop-2, shop-3\n" in text
+    assert "# Cluster shop (CloudNativePG): shop-1, shop-2, shop-3\n" in text
 
 
 def test_two_servers_in_one_pod_are_two_entries(api: Any) -> None:
     text = described(api, bitnami_redis())
     selector = "app.kubernetes.io/component=node,app.kubernetes.io/name=redis"
     assert yaml.safe_load(text) == {
-        "redis": {"namespace": "database", "selector": selector, "secret": "chaosblink-redis"},
-        "sentinel": {"namespace": "database", "selector": selector},
+        "redis": {"namespace": "database", "selector": selector},
+        "sentinel": {"namespace": "database", "selector": selector, "master": "mymaster"},
     }
 
 
-def test_a_second_server_of_a_kind_is_a_comment(api: Any) -> None:
+def test_a_single_server_is_a_comment_beside_servers_that_can_fail_over(api: Any) -> None:
     labels = {"app.kubernetes.io/component": "postgresql"}
     ours = pod("database", "postgresql-0", "StatefulSet postgresql", labels, {"postgresql": [5432]})
     text = described(api, ([ours], [service("database", "db", labels, 5432)]), cloudnative_pg())
-    entry = {"namespace": "database", "selector": "app.kubernetes.io/component=postgresql"}
-    assert yaml.safe_load(text) == {"postgresql": entry | {"service": "db:5432", "secret": "chaosblink-postgresql"}}
+    assert yaml.safe_load(text)["postgresql"]["service"] == "shop-rw:5432"
     assert "# Left out, because a file has only one postgresql.\n" in text
-    assert "#   service: shop-rw:5432" in text
+    assert "#   service: db:5432" in text
 
 
 def test_a_proxy_is_not_listed_as_a_server(api: Any) -> None:

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import json
 import secrets
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.platforms.kubernetes.manifests import Applier, render
-from chaosblink.platforms.kubernetes.platform_file import KINDS, Part, Parts
+from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, KINDS, Part, Parts
+from chaosblink.platforms.kubernetes.platform_file import ZITADEL as ZITADEL
+from chaosblink.platforms.kubernetes.products import IN_FRONT, OTHER_KEYS
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
-
-ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
-"""Further keys of the identity's Secret; the first one selects ZITADEL's way to log in."""
 
 
 def members(api: Api, part: Part) -> list[Member]:
@@ -31,7 +31,8 @@ def members(api: Api, part: Part) -> list[Member]:
 
 def _container(pod: Json, part: Part) -> str:
     boxes = {box["name"]: [one["containerPort"] for one in box.get("ports", [])] for box in pod["spec"]["containers"]}
-    fit = [part.container] if part.container else [name for name in boxes if part.port in boxes[name]] or list(boxes)
+    servers = [name for name in boxes if not IN_FRONT.search(name)] or list(boxes)
+    fit = [part.container] if part.container else [name for name in boxes if part.port in boxes[name]] or servers
     if len(fit) != 1 or fit[0] not in boxes:
         raise PlatformError(f"set {part.kind}.container to the server of {pod['metadata']['name']}: {', '.join(boxes)}")
     return fit[0]
@@ -54,33 +55,83 @@ def entrance(api: Api, part: Part) -> tuple[str, int]:
 
 
 def credentials(api: Api, part: Part) -> dict[str, str]:
-    """Return the values of a part's Secret, if it names one; PlatformError if one is missing."""
-    if not part.secret:
-        return {}
+    """Return the values of a part's account, from the file and its Secrets; PlatformError if one is missing."""
+    read = {name: _secret(api, part, name) for name in part.secrets}
+    held = dict(read.get(part.secret, {}))
+    if part.kind in ("redis", "sentinel"):
+        held.pop("username", None)  # a Secret that other servers share may name their user
+    for name, (secret, key) in part.sources.items():
+        if key not in read[secret]:
+            has = ", ".join(read[secret]) or "none"
+            raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {has}")
+        held[name] = read[secret][key]
+    held |= {name: value for name in IN_THE_FILE if (value := getattr(part, name))}
+    needed = KINDS[part.kind].credentials + (ZITADEL if ZITADEL[0] in held else ()) if part.secret else ()
+    if lacking := [name for name in needed if name not in held]:
+        has = list(read[part.secret])
+        raise PlatformError(
+            f"{part.kind}.secret: {part.namespace}/{part.secret} has {', '.join(has) or 'no keys'}, "
+            f"but no {' or '.join(lacking)}; {' and '.join(_remedy(part, name, has) for name in lacking)}"
+        )
+    return held
+
+
+def _secret(api: Api, part: Part, name: str) -> dict[str, str]:
     try:
-        held = api.secret(part.namespace, part.secret)
+        held = api.secret(part.namespace, name)
     except Missing:
-        held = {}
-    needed = KINDS[part.kind].credentials + (ZITADEL if ZITADEL[0] in held else ())
-    if lacking := ", ".join(key for key in needed if key not in held):
-        raise PlatformError(f"{part.kind}.secret: create the Secret {part.namespace}/{part.secret} with {lacking}")
+        if name != part.secret:
+            raise PlatformError(f"{part.kind}.keys: {part.namespace} has no Secret {name}; name another") from None
+        needed = ", ".join(KINDS[part.kind].credentials)
+        raise PlatformError(f"{part.kind}.secret: create the Secret {part.namespace}/{name} with {needed}") from None
     return {key: value.decode(errors="replace").strip("\r\n") for key, value in held.items()}
+
+
+def _remedy(part: Part, name: str, has: list[str]) -> str:
+    """Return what to add to the file for a value that its Secret does not have under the usual key."""
+    likely = [key for key in has if key in OTHER_KEYS.get(name, ()) or name in key.lower()]
+    if not likely and name in KINDS[part.kind].optional:
+        return f"add `{name}: NAME` to the entry"
+    return f"add `keys: {{{name}: {(likely or ['KEY'])[0]}}}` to the entry"
+
+
+def problems(api: Api, parts: Parts) -> Iterator[str]:
+    """Yield one line for each thing that the file names and the cluster lacks."""
+    for part in parts.values():
+        for step in (_find_pods, credentials, _find_service):
+            try:
+                step(api, part)
+            except Away:
+                raise
+            except PlatformError as error:
+                yield str(error)
+                if step is _find_pods:  # with a wrong namespace, everything else is missing too
+                    break
+
+
+def _find_pods(api: Api, part: Part) -> None:
+    if not members(api, part):
+        raise PlatformError(f"{part.kind}: no pod in {part.namespace} has {part.selector}; correct the selector")
+
+
+def _find_service(api: Api, part: Part) -> None:
+    if part.service:
+        entrance(api, part)
+    if part.kind == "identity":  # a store proves this with its data
+        wanted = _service(api, part).get("selector", {}).items()
+        if not all(one.pod and wanted <= one.pod["metadata"]["labels"].items() for one in members(api, part)):
+            raise PlatformError(f"identity: {part.service} does not lead to all selected pods; correct the selector")
+
+
+def refuse(lines: Iterable[str]) -> None:
+    """Raise PlatformError with one line for each problem, if there is any."""
+    if found := list(dict.fromkeys(lines)):
+        raise PlatformError("\nchaosblink: ".join(found))
 
 
 def check(api: Api, parts: Parts) -> None:
     """Raise PlatformError unless the cluster has everything that the file names."""
-    for part in parts.values():
-        if not (found := members(api, part)):
-            raise PlatformError(f"{part.kind}: no pod in {part.namespace} has {part.selector}; correct the selector")
-        credentials(api, part)
-        if part.service:
-            entrance(api, part)
-        if part.kind == "identity":  # a store proves this with its data
-            wanted = _service(api, part).get("selector", {}).items()
-            if not all(one.pod and wanted <= one.pod["metadata"]["labels"].items() for one in found):
-                raise PlatformError(
-                    f"identity: {part.service} does not lead to all selected pods; correct the selector"
-                )
+    refuse(problems(api, parts))
 
 
 class DescribedTarget(KubernetesTarget):

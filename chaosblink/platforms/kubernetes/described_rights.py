@@ -20,7 +20,7 @@ def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
     """Return the Secrets and Services of each namespace."""
     found: dict[str, dict[str, list[str]]] = {part.namespace: {} for part in parts.values()}
     for part in parts.values():
-        for resource, name in (("secrets", part.secret), ("services", part.service_name)):
+        for resource, name in (*(("secrets", each) for each in part.secrets), ("services", part.service_name)):
             if name:
                 found[part.namespace].setdefault(resource, []).append(name)
     return found

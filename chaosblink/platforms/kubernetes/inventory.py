@@ -1,30 +1,38 @@
-"""`chaosblink describe`: a cluster's PostgreSQL, Redis, Sentinel and Vault servers, however they were installed."""
+"""`chaosblink describe`: a cluster's PostgreSQL, Redis, Vault and identity servers, however they were installed."""
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
 
 import yaml
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json
+from chaosblink.platforms.kubernetes import inventory_accounts as accounts
+from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
+from chaosblink.platforms.kubernetes.inventory_services import Surroundings, in_front, labels, selects, way_in
+from chaosblink.platforms.kubernetes.label_selectors import selects as selector_selects
 from chaosblink.platforms.kubernetes.platform_file import KINDS
+from chaosblink.platforms.kubernetes.products import (
+    CHANGING,
+    IN_FRONT,
+    PORT_NAMES,
+    PORTS,
+    PRODUCTS,
+    ROLES,
+    UNKNOWN,
+    WRITES,
+    Product,
+)
 
-PORTS = {5432: "postgresql", 6379: "redis", 26379: "sentinel", 8200: "vault"}
-"""Ports by which a server is recognized; its container must declare it."""
-IN_FRONT = re.compile("pool|bouncer|proxy|exporter")
-"""Containers with these names listen on a server's port, but are not servers."""
-CHANGING = re.compile("hash$|version$|chart$")
-"""Labels that change with an upgrade."""
-WRITES = re.compile(r"-rw$|primary|master|active")
-"""Services with such names lead to the server that accepts writes."""
+__all__ = ["CHANGING", "IN_FRONT", "PORTS", "WRITES", "Found", "described", "servers"]
 
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """Servers of one kind that belong together, with the Services that lead to them."""
+    """Servers of one kind that belong together, with the Services of their namespace."""
 
     kind: str
     port: int
@@ -32,28 +40,59 @@ class Found:
     """Kind and name of what manages their pods."""
     pods: list[Json]
     services: list[Json]
+    product: Product = UNKNOWN
+    container: str = ""
+    around: Surroundings = field(default_factory=Surroundings)
 
     @property
     def namespace(self) -> str:
         return str(self.pods[0]["metadata"]["namespace"])
 
-    def entry(self) -> dict[str, str]:
+    def entry(self) -> dict[str, Any]:
         """Return their entry in the description."""
-        whole = [each for each in self.services if all(_selects(each, pod) for pod in self.pods)]
-        common = set.intersection(*(set(_labels(pod).items()) for pod in self.pods))
-        common = {(key, value) for key, value in common if not CHANGING.search(key)}
-        # A Service for writes selects by role, which changes.
-        whole.sort(key=lambda each: (bool(WRITES.search(each["metadata"]["name"])), len(each["spec"]["selector"])))
-        chosen = whole[0]["spec"]["selector"] if whole else dict(common)
-        selector = ",".join(f"{key}={value}" for key, value in sorted(chosen.items()))
-        entry = {"namespace": self.namespace, "selector": selector}
-        if self.services and "service" in KINDS[self.kind].required:
-            entry["service"] = f"{min(self.services, key=_rank)['metadata']['name']}:{self.port}"
-        if operated := _labels(self.pods[0]).get("cnpg.io/cluster"):
-            entry["secret"] = f"{operated}-app"
-        elif self.kind != "sentinel":
-            entry["secret"] = f"chaosblink-{self.kind}"
-        return entry
+        return self.proposal()[0]
+
+    def proposal(self) -> tuple[dict[str, Any], dict[str, str]]:
+        """Return their entry, and comments on its keys."""
+        entry: dict[str, Any] = {"namespace": self.namespace}
+        notes, boxes = {}, self.pods[0]["spec"]["containers"]
+        box = next((each for each in boxes if each["name"] == self.container), boxes[0])
+        entry["selector"], notes["selector"] = self._selector()
+        if self.port != KINDS[self.kind].port:
+            entry["port"] = self.port
+        if len(boxes) > 1 and [each for each in boxes if self.port in _declared(each)] != [box]:
+            entry["container"] = box["name"]
+        if "service" in KINDS[self.kind].required:
+            service, notes["service"] = way_in(self)
+            entry |= {"service": service} if service else {}
+        own, theirs = accounts.proposal(self, box, entry.get("service", ""))
+        return entry | own, notes | theirs
+
+    def _selector(self) -> tuple[str, str]:
+        """Return a selector for exactly these pods, whatever their roles, and a comment."""
+        common = dict(set.intersection(*(set(labels(pod).items()) for pod in self.pods)))
+        stable = {key: value for key, value in sorted(common.items()) if _stays(key, value)}
+        chosen = {key: common[key] for key in (*self.product.installation, *self.product.servers) if key in common}
+        whole = [each["spec"]["selector"] for each in self.services if all(selects(each, pod) for pod in self.pods)]
+        chosen = chosen or min((each for each in whole if each.items() <= stable.items()), key=len, default=stable)
+        terms = [f"{key}={value}" for key, value in sorted(chosen.items())]
+        strangers = []
+        for other in (pod for pod in self.around.pods if pod not in self.pods):
+            if terms and selector_selects(",".join(terms), labels(other)):
+                terms += (apart := list(self._apart(other, stable))[:1])
+                strangers += [] if apart else [other["metadata"]["name"]]
+        return ",".join(terms), f"a guess: it also selects {', '.join(strangers)}" if strangers else ""
+
+    def _apart(self, other: Json, stable: dict[str, str]) -> Iterator[str]:
+        """Yield terms that select these pods and not the other."""
+        yield from (f"{key}={value}" for key, value in stable.items() if labels(other).get(key) != value)
+        for key, value in sorted(labels(other).items()):
+            if _stays(key, value) and all(labels(pod).get(key) != value for pod in self.pods):
+                yield f"{key}!={value}"
+
+
+def _stays(key: str, value: str) -> bool:
+    return not CHANGING.search(key) and value not in ROLES
 
 
 def described(api: Api) -> str:
@@ -62,50 +101,121 @@ def described(api: Api) -> str:
     if not found:
         ports = ", ".join(map(str, PORTS))
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
-    lines, seen = [f"# The servers of cluster {api.cluster}."], set()
-    for each in found:
-        kind, entry = KINDS[each.kind], each.entry()
-        lines += ["", f"# {each.owner}: {', '.join(pod['metadata']['name'] for pod in each.pods)}"]
-        text = yaml.safe_dump({each.kind: entry}, sort_keys=False, width=1000).splitlines()
-        if "secret" in entry:
-            text[-1] += f"  # a Secret with {', '.join(kind.credentials)}: create it, or name yours"
-        if each.kind in seen or not set(kind.required) <= set(entry) or not entry["selector"]:
-            why = f"a file has only one {each.kind}" if each.kind in seen else "they lack a Service or labels"
+    lines = [f"# The servers of cluster {api.cluster}."]
+    taken: dict[str, Found] = {}
+    for each in sorted(found, key=lambda each: (each.kind, -_fitness(each, found))):
+        entry, notes = each.proposal()
+        product = f" ({each.product.name})" if each.product.name else ""
+        lines += ["", f"# {each.owner}{product}: {', '.join(pod['metadata']['name'] for pod in each.pods)}"]
+        text = [f"{each.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
+        if why := _left_out(each, entry, taken, found):
             lines += [f"# {line}" for line in (f"Left out, because {why}.", *text)]
         else:
             lines += text
-            seen.add(each.kind)
+            taken[each.kind] = each
     return "\n".join(lines)
+
+
+def _lines(key: str, value: Any, note: str) -> list[str]:
+    text = yaml.safe_dump([{key: value}], default_flow_style=False, width=10_000).removeprefix("- ").rstrip()
+    first, *others = f"  {text}".splitlines()
+    return [f"{first}  # {' '.join(note.split())}" if note else first, *others]
+
+
+def _left_out(one: Found, entry: dict[str, Any], taken: dict[str, Found], found: list[Found]) -> str:
+    if one.kind in taken:
+        return f"a file has only one {one.kind}"
+    if one.kind == "sentinel" and "redis" in taken and one not in _sentinels(taken["redis"], found):
+        return "they watch another Redis"
+    if not entry["selector"]:
+        return "their pods share no label"
+    if not set(KINDS[one.kind].required) <= set(entry):
+        return "no Service with a cluster IP leads to the server that accepts writes"
+    return ""
+
+
+def _sentinels(redis: Found, found: list[Found]) -> list[Found]:
+    """Return the Sentinels in the same pods, or else those of the namespace that run in pods of their own."""
+    near = [each for each in found if each.kind == "sentinel" and each.namespace == redis.namespace]
+    shared = [each.pods for each in found if each.kind == "redis"]
+    return [each for each in near if each.pods == redis.pods] or [each for each in near if each.pods not in shared]
+
+
+def _fitness(one: Found, found: list[Found]) -> int:
+    """Return a higher number for servers that can fail over."""
+    return (len(one.pods) > 1) + (one.kind == "redis" and bool(_sentinels(one, found)))
 
 
 def servers(api: Api) -> list[Found]:
     """Return the servers of all namespaces, sorted by kind, namespace and owner."""
-    services = api.ask("list services", f"{CORE}/services")["items"]
-    groups: dict[tuple[int, str, str], list[Json]] = defaultdict(list)
+    services: dict[str, list[Json]] = defaultdict(list)
+    for service in api.ask("list services", f"{CORE}/services")["items"]:
+        services[service["metadata"]["namespace"]].append(service)
+    pods: dict[str, list[Json]] = defaultdict(list)
     for pod in api.ask("list pods", f"{CORE}/pods")["items"]:
         if pod["status"].get("phase") in ("Pending", "Running"):
-            for port in _ports(pod):
-                groups[port, pod["metadata"]["namespace"], _owner(pod)].append(pod)
-    found = []
-    for (port, namespace, owner), pods in groups.items():
-        leading = [
-            each
-            for each in services
-            if each["metadata"]["namespace"] == namespace
-            and any(_selects(each, pod) for pod in pods)
-            and port in [one["port"] for one in each["spec"].get("ports", [])]
-        ]
-        found.append(Found(PORTS[port], port, owner, pods, leading))
+            pods[pod["metadata"]["namespace"]].append(pod)
+    found = [each for place in pods for each in _in_namespace(api, place, pods[place], services[place])]
     return sorted(found, key=lambda each: (each.kind, each.namespace, each.owner))
 
 
-def _ports(pod: Json) -> list[int]:
+def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[Found]:
+    groups: dict[tuple[str, int, str, str], list[tuple[Json, Product, str]]] = defaultdict(list)
+    for pod in (each for each in pods if not _owner(each).startswith("Job ")):
+        product = next((each for each in PRODUCTS if selector_selects(each.marks, labels(pod))), UNKNOWN)
+        installation = ",".join(labels(pod).get(key, "") for key in product.installation) or _owner(pod)
+        for kind, port, container in _listeners(pod, product, [each for each in services if selects(each, pod)]):
+            groups[kind, port, product.name, installation].append((pod, product, container))
+    if not groups:
+        return
+    slices = _optional(api, f"/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices")
+    secrets = _optional(api, f"{CORE}/namespaces/{namespace}/secrets", fieldSelector="type!=helm.sh/release.v1")
+    keys = None if secrets is None else {each["metadata"]["name"]: list(each.get("data") or {}) for each in secrets}
+    around = Surroundings(pods, slices or [], keys)
+    for (kind, port, _, _), members in groups.items():
+        own, (_, product, container) = [member[0] for member in members], members[0]
+        yield Found(kind, port, ", ".join(sorted(set(map(_owner, own)))), own, services, product, container, around)
+
+
+def _optional(api: Api, path: str, **query: str) -> list[Json] | None:
+    """Return a list of objects, or None if the user may not read it."""
+    try:
+        return list(api.ask(f"list {path.rpartition('/')[2]}", path, **query)["items"] or [])
+    except Away:
+        raise
+    except PlatformError:
+        return None
+
+
+def _listeners(pod: Json, product: Product, services: list[Json]) -> list[tuple[str, int, str]]:
+    """Return the kind, port and container of each server in a pod; `services` select the pod."""
+    boxes = [box for box in pod["spec"]["containers"] if not in_front(box)]
+    targets = [port.get("targetPort", port["port"]) for each in services for port in each["spec"].get("ports") or []]
+    if product.kind and boxes:
+        box = next((each for each in boxes if set(product.ports) & set(_declared(each))), boxes[0])
+        named = [port["containerPort"] for port in box.get("ports") or [] if port.get("name") in targets]
+        served = [port for port in product.ports if port in targets + named]
+        return [(product.kind, (served or product.ports)[0], box["name"])]
     found = []
-    for box in pod["spec"]["containers"]:
-        known = [port["containerPort"] for port in box.get("ports") or [] if port["containerPort"] in PORTS]
-        if len(known) == 1 and not IN_FRONT.search(box["name"]):  # a proxy has several
-            found += known
+    for box in boxes:
+        ports = {_kind(port): port["containerPort"] for port in reversed(box.get("ports") or []) if _kind(port)}
+        if len(ports) == 1:  # a proxy has several
+            found += [(kind, port, box["name"]) for kind, port in ports.items()]
+    reached = set(targets) & set(PORTS)
+    alone = len(boxes) == 1 and not any(
+        _kind(port) for box in pod["spec"]["containers"] for port in box.get("ports") or []
+    )
+    if alone and len(reached) == 1:
+        found += [(PORTS[port], port, boxes[0]["name"]) for port in reached]
     return found
+
+
+def _kind(port: Json) -> str:
+    return PORTS.get(port["containerPort"]) or PORT_NAMES.get(port.get("name", ""), "")
+
+
+def _declared(box: Json) -> list[int]:
+    return [port["containerPort"] for port in box.get("ports") or []]
 
 
 def _owner(pod: Json) -> str:
@@ -114,19 +224,4 @@ def _owner(pod: Json) -> str:
     kind, name = (managers[0]["kind"], managers[0]["name"]) if managers else ("Pod", pod["metadata"]["name"])
     if kind != "ReplicaSet":
         return f"{kind} {name}"
-    return f"Deployment {name.removesuffix('-' + _labels(pod).get('pod-template-hash', ''))}"
-
-
-def _labels(pod: Json) -> dict[str, str]:
-    return dict(pod["metadata"].get("labels") or {})
-
-
-def _selects(service: Json, pod: Json) -> bool:
-    selector = service["spec"].get("selector")
-    return bool(selector) and selector.items() <= _labels(pod).items()
-
-
-def _rank(service: Json) -> tuple[bool, bool, str]:
-    """Sort Services: first those that accept writes, then those with an address of their own."""
-    name = service["metadata"]["name"]
-    return not WRITES.search(name), service["spec"].get("clusterIP") == "None", name
+    return f"Deployment {name.removesuffix('-' + labels(pod).get('pod-template-hash', ''))}"

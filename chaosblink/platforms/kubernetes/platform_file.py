@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from chaosblink import scalars, text_files
+from chaosblink.platforms.kubernetes import label_selectors
 from chaosblink.text_files import FileError, Schema
 
 
@@ -21,10 +22,16 @@ class Kind(NamedTuple):
 
 
 BOUNDS = ("back_within", "redundant_within")
+IN_THE_FILE = ("username", "dbname")
+"""Values that the file may hold itself, because they are not secret."""
+TLS = ("ca.crt", "tls.crt", "tls.key")
+"""Optional values: the servers' CA, and for Redis a client certificate with its key."""
+ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
+"""Further keys of the identity's Secret; the first one selects ZITADEL's way to log in."""
 KINDS = {
-    "postgresql": Kind(5432, ("service", "secret"), BOUNDS, ("username", "password", "dbname")),
-    "redis": Kind(6379, (), ("secret", *BOUNDS), ("password",)),
-    "sentinel": Kind(26379, (), ("secret", "master"), ("password",)),
+    "postgresql": Kind(5432, ("service", "secret"), (*IN_THE_FILE, *BOUNDS), ("username", "password", "dbname")),
+    "redis": Kind(6379, (), ("secret", "username", *BOUNDS), ("password",)),
+    "sentinel": Kind(26379, (), ("secret", "username", "master"), ("password",)),
     "vault": Kind(8200, ("service", "secret"), ("mount", "host", *BOUNDS), ("token",)),
     "identity": Kind(8080, ("service", "secret", "issuer"), BOUNDS, ("username", "password", "client_id")),
 }
@@ -37,16 +44,29 @@ def _text(pattern: str, description: str) -> Schema:
 
 
 NAME, LABEL = "[a-z0-9][a-z0-9.-]*", r"[\w./-]+=[\w.-]*"
+ISSUER = r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?"
 KEYS: dict[str, Schema] = {
     **dict.fromkeys(("namespace", "secret", "container", "host"), _text(NAME, "a name in lower case")),
     **dict.fromkeys(BOUNDS, _text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
-    "selector": _text(f"{LABEL}(,{LABEL})*", "labels of the pods, as in app=orders,tier=db"),
+    "selector": _text(label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"),
     "service": _text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
     "master": _text(r"[\w.-]+", "the Sentinels' name of the master"),
     "mount": _text(r"[\w-]+(/[\w-]+)*", "the path of a KV v2 engine, as in secret"),
-    "issuer": _text(r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?", "a URL, as in https://id.example.com"),
+    "issuer": _text(ISSUER, "a URL, as in https://id.example.com"),
+    **dict.fromkeys(IN_THE_FILE, _text(r"[^\x00-\x1f]+", "a name")),
 }
+
+
+def _keys(kind: str) -> Schema:
+    """Return the schema of `keys`, which says under which key a Secret has each value."""
+    more = {"redis": ("username", *TLS), "sentinel": ("username",), "identity": ("client_secret", *ZITADEL, TLS[0])}
+    key = _text(rf"({NAME}/)?[\w.-]+", "a key of the Secret, or OTHER-SECRET/KEY")
+    properties = dict.fromkeys((*KINDS[kind].credentials, *more.get(kind, TLS[:1])), key)
+    hint = "a mapping, as in {password: redis-password}"
+    return {"type": "object", "additionalProperties": False, "properties": properties, "description": hint}
+
+
 SCHEMA: Schema = {
     "additionalProperties": False,
     "properties": {
@@ -56,7 +76,8 @@ SCHEMA: Schema = {
             "required": ["namespace", "selector", *kind.required],
             "properties": {
                 key: KEYS[key] for key in ("namespace", "selector", "port", "container", *kind.required, *kind.optional)
-            },
+            }
+            | {"keys": _keys(name)},
         }
         for name, kind in KINDS.items()
     },
@@ -80,7 +101,21 @@ class Part:
     issuer: str = ""
     back_within: str = "30s"
     redundant_within: str = "120s"
-    given: dict[str, str | int] = field(default_factory=dict)
+    given: dict[str, Any] = field(default_factory=dict)
+    username: str = ""
+    dbname: str = ""
+    keys: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def sources(self) -> dict[str, tuple[str, str]]:
+        """The Secret and key of each value in `keys`."""
+        split = {name: source.rpartition("/") for name, source in self.keys.items()}
+        return {name: (secret or self.secret, key) for name, (secret, _, key) in split.items()}
+
+    @property
+    def secrets(self) -> list[str]:
+        """Every Secret that the entry names."""
+        return list(dict.fromkeys(filter(None, (self.secret, *(secret for secret, _ in self.sources.values())))))
 
     @property
     def service_name(self) -> str:
@@ -116,8 +151,12 @@ def read(path: Path) -> Parts:
         str(kind): {str(key): _typed(key, value) for key, value in entry.items()} for kind, entry in content.items()
     }
     for kind, entry in content.items():
-        if nested := [key for key, value in entry.items() if isinstance(value, dict | list)]:
+        if nested := [key for key, value in entry.items() if isinstance(value, dict | list) and key != "keys"]:
             raise FileError(f"{path}: {kind}.{nested[0]}: it takes one line of text, no list or mapping")
     if wrong := next(text_files.problems(content, SCHEMA), ""):
         raise FileError(f"{path}: {wrong}")
-    return {kind: Part(kind, **{"port": KINDS[kind].port, **entry}, given=entry) for kind, entry in content.items()}
+    parts = {kind: Part(kind, **{"port": KINDS[kind].port, **entry}, given=entry) for kind, entry in content.items()}
+    for kind, part in parts.items():
+        if not all(secret for secret, _ in part.sources.values()):
+            raise FileError(f"{path}: {kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY")
+    return parts

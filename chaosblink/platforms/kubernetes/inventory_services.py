@@ -1,0 +1,143 @@
+"""Follows Services and their endpoints to find the one through which applications write."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from enum import IntEnum
+from typing import TYPE_CHECKING
+
+from chaosblink.platforms.kubernetes.api import Json
+from chaosblink.platforms.kubernetes.products import IN_FRONT, POOLER_PORTS, READS, ROLES, WRITES
+
+if TYPE_CHECKING:
+    from chaosblink.platforms.kubernetes.inventory import Found
+
+FOLLOWERS = ROLES[3:]
+
+
+@dataclass(frozen=True, slots=True)
+class Surroundings:
+    """The pods and EndpointSlices of a namespace, and the keys of its Secrets (None if they may not be read)."""
+
+    pods: list[Json] = field(default_factory=list)
+    slices: list[Json] = field(default_factory=list)
+    secrets: dict[str, list[str]] | None = None
+
+
+class Leads(IntEnum):
+    """Where a Service leads; the best choice is first."""
+
+    TO_THEIR_POOLER = 1
+    TO_THE_LEADER = 2
+    TO_A_POOLER = 3
+    TO_NO_POD = 4
+    TO_ALL = 5
+    TO_ONE = 6
+
+
+GUESSES = {
+    Leads.TO_A_POOLER: "a guess: it leads to a pooler in the same namespace",
+    Leads.TO_NO_POD: "a guess: its labels fit, but no endpoint shows where it leads",
+    Leads.TO_ONE: "a guess: it leads to one server, which may not be the leader",
+}
+
+
+def labels(one: Json) -> dict[str, str]:
+    return dict(one["metadata"].get("labels") or {})
+
+
+def selects(service: Json, pod: Json) -> bool:
+    selector = service["spec"].get("selector")
+    return bool(selector) and selector.items() <= labels(pod).items()
+
+
+def in_front(box: Json) -> bool:
+    """Return whether a container is a pooler, a proxy or an exporter."""
+    return bool(IN_FRONT.search(f"{box['name']} {box.get('image', '').rpartition('/')[2].partition(':')[0]}"))
+
+
+def way_in(found: Found) -> tuple[str, str]:
+    """Return the best Service as `name:port`, and a comment; both are empty if none accepts writes."""
+    ways = sorted(_ways(found), key=lambda way: (way[0], not WRITES.search(way[1]), way[1]))
+    if not ways:
+        return "", ""
+    (leads, name, port), note = ways[0], GUESSES.get(ways[0][0], "")
+    if leads == Leads.TO_ALL and found.kind == "postgresql" and len(found.pods) > 1:
+        note = "a guess: it also leads to standbys, which refuse writes; name the primary's Service"
+    elif others := [f"{other}:{number}" for how, other, number in ways[1:] if how <= Leads.TO_A_POOLER]:
+        pooler = " through the pooler" if leads == Leads.TO_THEIR_POOLER else ""
+        note = f"{note or f'a guess{pooler}'}; your applications may use {' or '.join(others)}"
+    return f"{name}:{port}", note
+
+
+def _ways(found: Found) -> Iterator[tuple[Leads, str, int]]:
+    for service in found.services:
+        name, spec = service["metadata"]["name"], service["spec"]
+        if spec.get("clusterIP", "None") in ("None", "") or _for_reads(service):
+            continue
+        reached = _reached(service, found)
+        own = [pod for pod in reached if pod in found.pods]
+        poolers = [pod for pod in reached if not own and any(map(_pools, pod["spec"]["containers"]))]
+        if own and (port := _port(service, own[0], (found.port,))):
+            yield _among_servers(service, own, found), name, port
+        elif poolers and found.kind == "postgresql" and (port := _port(service, poolers[0], POOLER_PORTS)):
+            if leads := _pooler(poolers[0], found):
+                yield leads, name, port
+        elif not reached and _related(service, found) and (port := _port(service, found.pods[0], (found.port,))):
+            yield Leads.TO_NO_POD, name, port
+
+
+def _for_reads(service: Json) -> bool:
+    roles = {**labels(service), **(service["spec"].get("selector") or {})}.values()
+    return bool(READS.search(service["metadata"]["name"]) or set(roles) & set(FOLLOWERS))
+
+
+def _pools(box: Json) -> bool:
+    return in_front(box) and "exporter" not in box["name"]
+
+
+def _reached(service: Json, found: Found) -> list[Json]:
+    """Return the pods behind a Service. Patroni writes the endpoints of a Service without a selector itself."""
+    pods = found.around.pods or found.pods
+    if service["spec"].get("selector"):
+        return [pod for pod in pods if selects(service, pod)]
+    name = service["metadata"]["name"]
+    slices = [each for each in found.around.slices if labels(each).get("kubernetes.io/service-name") == name]
+    addresses = {address for each in slices for one in each.get("endpoints") or [] for address in one["addresses"]}
+    return [pod for pod in pods if pod["status"].get("podIP") in addresses]
+
+
+def _among_servers(service: Json, reached: list[Json], found: Found) -> Leads:
+    selector = service["spec"].get("selector") or {}
+    by_role = not selector or set(selector.values()) & set(ROLES) or any(map(WRITES.search, selector))
+    if len(reached) == 1 and (by_role or WRITES.search(service["metadata"]["name"])):
+        return Leads.TO_THE_LEADER
+    return Leads.TO_ONE if len(reached) == 1 < len(found.pods) else Leads.TO_ALL
+
+
+def _pooler(pod: Json, found: Found) -> Leads | None:
+    """Return how sure it is that a pooler writes to these servers; None if it does not."""
+    if set(labels(pod).values()) & set(FOLLOWERS):
+        return None
+    if found.product.installation and _related(pod, found):
+        return Leads.TO_THEIR_POOLER
+    belongs_elsewhere = found.product.installation and set(found.product.installation) <= set(labels(pod))
+    return None if belongs_elsewhere else Leads.TO_A_POOLER
+
+
+def _related(one: Json, found: Found) -> bool:
+    """Return whether a Service or pooler has the labels of these servers' installation."""
+    theirs = labels(one) | (one["spec"].get("selector") or {})
+    ours = labels(found.pods[0])
+    keys = found.product.installation or [key for key in theirs if theirs[key] not in ROLES]
+    return bool(keys) and all(theirs.get(key) == ours.get(key) for key in keys)
+
+
+def _port(service: Json, pod: Json, wanted: tuple[int, ...]) -> int:
+    """Return the Service's port that leads to one of these ports of a pod; 0 if there is none."""
+    declared = [port for box in pod["spec"]["containers"] for port in box.get("ports") or []]
+    named = {port["name"]: port["containerPort"] for port in declared if "name" in port}
+    targets = {port["port"]: port.get("targetPort", port["port"]) for port in service["spec"].get("ports") or []}
+    exact = [port for port, target in targets.items() if named.get(target, target) in wanted]
+    return int(next(iter(exact or [port for port in targets if port in wanted]), 0))
