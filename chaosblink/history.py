@@ -95,8 +95,7 @@ class Event:
     view      component, instance, of, sees   (the leader according to a Sentinel, repmgr node, PgPool or proxy)
     redundant component, redundant (bool), why
     cpu       instance, percent (of one core, since the sample before), rss; `others` also cores (of the machine)
-    machine   waited_us (for which tasks waited for a CPU, since boot; none where the kernel does not tell), work_us
-              (for which a fixed piece of work took)
+    machine   work_us (how long a fixed piece of work took)
     tick      late (ns)               (a 10 ms watchdog tick that came more than 50 ms late)
     mark      text; in a storm also waves (how many), wave and faults (at its start), recovered (bool, at its end)
     backup    store                   (it is about to be backed up: all acknowledged before must be in there)

@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import ABOUT_DATA, ABOUT_LEADERS, only_late, to_repeat
+from chaosblink.judgement.reruns import ABOUT_DATA, ABOUT_LEADERS, ignored, only_late, to_repeat
 from chaosblink.judgement.verdicts import Verdict, Word
 
 
@@ -63,6 +63,15 @@ def test_on_a_slow_machine_late_times_cause_no_rerun_and_no_failure(tmp_path: Pa
     assert to_repeat(run) == ("redis-master-kill",)
     assert to_repeat(run, slow_machine=True) == ()
     assert [verdict.promise for verdict in only_late(run)] == ["redis-writes-back"]
+    assert ignored(only_late(run)).endswith("--slow-machine ignores: redis-writes-back in redis-master-kill")
+
+
+@pytest.mark.parametrize(("time", "repeated"), [("fail", ()), ("not timed", ()), ("pass", ("vault-leader-kill",))])
+def test_no_second_run_makes_up_for_a_late_time_of_a_strict_run(
+    tmp_path: Path, time: Word, repeated: tuple[str, ...]
+) -> None:
+    (tmp_path / "run.json").write_text(json.dumps({"options": {"strict": True}}))
+    assert to_repeat(_judged(tmp_path, (*LATE[:2], time), ("vault-leader-kill", "fault-bites", "unknown"))) == repeated
 
 
 @pytest.mark.parametrize(

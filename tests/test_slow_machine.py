@@ -26,14 +26,16 @@ PROMISES = [each for each in promises.load() if each.id in JUDGED]
 BOUND_S = 6.0
 
 
-def signals(waited: float | None, work: float = 1.0) -> list[Event]:
-    """Samples of a machine on which tasks wait only after the fault, and `work` times as slow as the reference."""
-    found = []
-    for second in range(-10, 40):
-        us = None if waited is None else round(max(0, second) * waited * 1e6)
-        data = {"waited_us": us, "work_us": round(work * machine.REFERENCE_US)}
-        found.append(Event(T0 + second * SECOND, machine.MACHINE, data))
-    return found
+def signals(work: float = 1.0, others: float = 0.0) -> list[Event]:
+    """Samples of a machine that is `work` times as slow as the reference, of which others use this share."""
+    pace = {"work_us": round(work * machine.REFERENCE_US)}
+    used = {"instance": "others", "percent": 200 * others, "rss": 0, "cores": 2}
+    moments = [T0 + second * SECOND for second in range(-10, 60)]
+    return [*(Event(at, machine.MACHINE, dict(pace)) for at in moments), *(Event(at, "cpu", used) for at in moments)]
+
+
+def stall(ms: int, ends_s: float = 1.0) -> Event:
+    return Event(T0 + round(ends_s * SECOND), "tick", {"late": ms * MS})
 
 
 def writes(away_s: float) -> list[Operation]:
@@ -54,44 +56,70 @@ def judged(*rounds: Round, promise: str = "redis-writes-back") -> Verdict:
 
 
 def test_a_late_time_that_the_machine_explains_is_not_timed_and_shows_its_figure() -> None:
-    verdict = judged(back_after(8, signals(waited=0.9)))
+    verdict = judged(back_after(8, signals(work=1.5)))
     assert verdict.verdict == "not timed"
     assert verdict.measured["max"] == pytest.approx(8000, abs=20)
-    assert "tasks waited for a CPU 90% of the time" in verdict.why
+    assert "work took 1.5 times as long" in verdict.why
 
 
-@pytest.mark.parametrize("events", [[], signals(waited=0.0), signals(waited=None)])
+@pytest.mark.parametrize("events", [[], signals()])
 def test_without_a_signal_nothing_is_excused(events: list[Event]) -> None:
     assert judged(back_after(8, events)).verdict == "fail"
 
 
-def test_what_the_machine_does_not_explain_breaks_the_promise() -> None:
-    verdict = judged(back_after(2 * BOUND_S + 0.5, signals(waited=1.0)))
-    assert verdict.verdict == "fail"
-    assert "does not explain it" in verdict.why
+def test_tasks_that_waited_for_a_cpu_excuse_nothing() -> None:
+    """Earlier releases recorded this figure, which the platform's own load drives."""
+    events = signals()
+    for event in events[:70]:
+        event.data["waited_us"] = event.at // 1000
+    assert judged(back_after(6.5, events)).verdict == "fail"
 
 
 @pytest.mark.parametrize(("usual", "once", "verdict"), [(1.8, 1.0, "not timed"), (1.0, 3.0, "fail")])
 def test_one_sample_does_not_decide_the_pace(usual: float, once: float, verdict: str) -> None:
     """A shared core switches between two speeds within seconds."""
-    samples = [*signals(waited=0.0, work=once)[:1], *signals(waited=0.0, work=usual)[1:]]
-    assert judged(back_after(8, samples)).verdict == verdict
+    assert judged(back_after(8, [*signals(work=once)[:1], *signals(work=usual)[1:]])).verdict == verdict
 
 
 def test_a_slow_machine_gets_proportionally_more_time() -> None:
-    assert judged(back_after(8, signals(waited=0.0, work=1.5))).verdict == "not timed"
-    assert judged(back_after(9.5, signals(waited=0.0, work=1.5))).verdict == "fail"
-    assert machine.measured(back_after(5, signals(waited=0.0, work=0.5))).stretch == 1, "a fast one is promised no less"
+    assert judged(back_after(8.9, signals(work=1.5))).verdict == "not timed"
+    assert "does not explain it" in judged(back_after(9.1, signals(work=1.5))).why
+    assert machine.measured(back_after(5, signals(work=0.5))).stretch == 1, "a fast one is promised no less"
 
 
 def test_cpu_used_by_other_programs_extends_the_bound() -> None:
-    used = [
-        Event(T0 + second * SECOND, "cpu", {"instance": "others", "percent": 100.0, "rss": 0, "cores": 2})
-        for second in range(-10, 40)
-    ]
-    assert judged(back_after(11.5, [*signals(waited=0.0), *used])).verdict == "not timed"
-    assert judged(back_after(12.5, [*signals(waited=0.0), *used])).verdict == "fail"
-    assert judged(back_after(5.5, [*signals(waited=0.0), *used])).verdict == "pass", "they make nothing faster"
+    assert judged(back_after(11.5, signals(others=0.5))).verdict == "not timed"
+    assert judged(back_after(12.5, signals(others=0.5))).verdict == "fail"
+    assert judged(back_after(5.5, signals(others=0.5))).verdict == "pass", "they make nothing faster"
+
+
+MACHINES = {
+    "nothing recorded": [],
+    "quiet": signals(),
+    "slow": signals(work=50),
+    "taken by others": signals(others=1.0),
+    "slow and taken, with late clients": [*signals(work=50, others=1.0), stall(5000)],
+    "an early release with late clients": [stall(400)],
+    "an early release with other programs": signals(others=0.9)[70:],
+}
+
+
+@pytest.mark.parametrize("issued", [1, 2], ids=["every probe", "every second probe"])
+@pytest.mark.parametrize("name", MACHINES)
+def test_forty_seconds_for_a_promise_of_twelve_are_broken_on_any_machine_despite_a_good_repeat(
+    name: str, issued: int
+) -> None:
+    [promise] = [each for each in promises.load() if each.id == "postgresql-writes-back"]
+
+    def recorded(away_s: float, events: list[Event], step: int, **settings: Any) -> Round:
+        paths = ("postgresql/persistent", "postgresql/fresh")
+        operations = [op for path in paths for op in around([("fail", away_s), ("ok", 4)], path)[::step]]
+        return a_round(operations, events, **settings)
+
+    rounds = [recorded(40, MACHINES[name], issued), replace(recorded(5, signals(), 1, repeats=1), number=2)]
+    [verdict] = judge_experiment(Run(Path()), RunExperiment("postgresql-primary-kill", rounds), [promise])
+    assert (verdict.verdict, verdict.bound, verdict.not_counted) == ("fail", 12_000, {})
+    assert verdict.measured["rounds"] == pytest.approx([40_000, 5000], abs=30)
 
 
 @pytest.mark.parametrize(
@@ -103,7 +131,17 @@ def test_cpu_used_by_other_programs_extends_the_bound() -> None:
     ],
 )
 def test_a_missed_deadline_is_excused_where_all_were_slow(reason: str, beside_ms: int, verdict: str) -> None:
-    recorded = back_after(3, signals(waited=0.9))
+    assert bystanders(reason, beside_ms, signals(work=1.9)) == verdict
+
+
+@pytest.mark.parametrize(("stall_ms", "verdict"), [(1500, "not timed"), (300, "fail")])
+def test_a_missed_deadline_is_excused_where_the_clients_stood_still(stall_ms: int, verdict: str) -> None:
+    assert bystanders("deadline", 2, [stall(stall_ms, ends_s=3.8)]) == verdict
+
+
+def bystanders(reason: str, beside_ms: int, events: list[Event]) -> str:
+    """The verdict if one write to Vault failed after 2 s, while others took this long."""
+    recorded = back_after(3, events)
     beside = around([("ok", 2), ("unknown", 0.2), ("ok", 18)], "vault/persistent", 200)
     slow = [
         replace(op, end=op.start + beside_ms * MS) if T0 + SECOND < op.start < T0 + 4 * SECOND else op for op in beside
@@ -111,29 +149,20 @@ def test_a_missed_deadline_is_excused_where_all_were_slow(reason: str, beside_ms
     late = [replace(op, end=op.start + 2 * SECOND, reason=reason) if op.outcome != "ok" else op for op in slow]
     recorded.settings["paths"]["vault/persistent"] = {"interval_ms": 200, "deadline_ms": 2000, "focus": False}
     recorded.operations += late
-    assert judged(recorded, promise="bystanders-keep-writing").verdict == verdict
-
-
-def test_tasks_that_waited_before_the_fault_or_after_the_recovery_explain_nothing() -> None:
-    busy = [(-9, 0), (9, 30)]
-    waited = [sum(min(second, end) - begin for begin, end in busy if second > begin) for second in range(-10, 40)]
-    events = signals(waited=0.0)
-    for event, seconds in zip(events, waited, strict=True):
-        event.data["waited_us"] = seconds * 1_000_000
-    assert judged(back_after(8, events)).verdict == "fail"
+    return judged(recorded, promise="bystanders-keep-writing").verdict
 
 
 def test_a_path_that_never_recovers_fails_on_any_machine() -> None:
-    gone = back_after(8, signals(waited=1.0))
-    gone.operations = [op for op in writes(30) if op.outcome != "ok" or op.start < T0]
+    gone = back_after(8, signals(work=3))
+    gone.operations = [op for op in writes(10) if op.outcome != "ok" or op.start < T0]
     assert judged(gone).verdict == "fail"
 
 
 @pytest.mark.parametrize("allows_ms", [15_500, 6_001])
 def test_settings_that_allow_more_than_is_promised_are_never_excused(allows_ms: float) -> None:
     """Sentinel's `down-after-milliseconds` of 12 s makes it 15.5 s."""
-    late = back_after(8, signals(waited=1.0, work=2.0), bounds={"redis": {"ms": allows_ms}})
-    disturbed = back_after(8, [*signals(waited=1.0), Event(T0 + 1, "tick", {"late": 400 * MS})])
+    late = back_after(8, signals(work=2.0), bounds={"redis": {"ms": allows_ms}})
+    disturbed = back_after(8, [stall(400)])
     disturbed.settings["bounds"] = {"redis": {"ms": allows_ms}}
     for recorded in (late, disturbed):
         verdict = judged(recorded)
@@ -141,26 +170,36 @@ def test_settings_that_allow_more_than_is_promised_are_never_excused(allows_ms: 
         assert f"its live settings alone allow {allows_ms} ms" in verdict.why
 
 
-def test_a_repeat_in_time_counts_and_the_late_round_is_named() -> None:
-    late, again = back_after(8, signals(waited=0.9)), back_after(3, signals(waited=0.9), number=2, repeats=1)
-    verdict = judged(late, again)
-    assert (verdict.verdict, verdict.measured["n"]) == ("pass", 1)
-    assert verdict.measured["max"] == pytest.approx(3000, abs=20)
-    assert "allowed: 6000 ms" in verdict.not_counted["1"]
+@pytest.mark.parametrize("name", list(MACHINES)[2:])
+def test_a_good_repeat_does_not_replace_a_late_round(name: str) -> None:
+    verdict = judged(back_after(3 * BOUND_S - 0.1, MACHINES[name]), back_after(3, signals(), number=2, repeats=1))
+    assert (verdict.verdict, verdict.not_counted) == ("not timed", {})
+    assert verdict.measured["rounds"] == pytest.approx([17_900, 3000], abs=20)
 
 
-def test_a_repeat_that_is_later_than_the_machine_explains_breaks_the_promise() -> None:
-    late, again = back_after(8, signals(waited=0.9)), back_after(14, signals(waited=0.9), number=2, repeats=1)
-    assert judged(late, again).verdict == "fail"
+def test_a_late_repeat_counts_although_its_round_was_in_time() -> None:
+    assert judged(back_after(3, signals(others=0.5)), back_after(8, signals(), number=2, repeats=1)).verdict == "fail"
 
 
-def test_a_late_round_is_run_again_and_one_in_time_is_not(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_good_time_of_late_clients_counts_only_through_another_try() -> None:
+    late_clients, again = back_after(3, [stall(400)]), back_after(4, number=2, repeats=1)
+    assert judged(late_clients).verdict == "not timed"
+    verdict = judged(late_clients, again)
+    assert (verdict.verdict, verdict.measured["n"], list(verdict.not_counted)) == ("pass", 1, ["1"])
+    assert judged(back_after(3), back_after(4, [stall(400)], number=2, repeats=1)).verdict == "pass"
+
+
+@pytest.mark.parametrize("away_s", [3, 8, 40])
+def test_what_a_round_found_does_not_decide_whether_it_is_repeated(
+    away_s: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(promises, "of_run", lambda _: PROMISES)
-    late, good = back_after(8, signals(waited=0.9)), back_after(3, signals(waited=0.9), number=2)
-    recorded = Run(Path(), experiments=[RunExperiment(EXPERIMENT, [late, good])])
-    assert still_disturbed(recorded) == [1]
-    recorded.experiments[0].rounds.append(back_after(3, signals(waited=0.9), number=3, repeats=1))
-    assert still_disturbed(recorded) == []
+    machines = [signals(work=2), signals(others=0.24), signals(others=0.26), [stall(400)]]
+    rounds = [back_after(away_s, events, number) for number, events in enumerate(machines, 1)]
+    recorded = Run(Path(), experiments=[RunExperiment(EXPERIMENT, rounds)])
+    assert still_disturbed(recorded) == [3, 4]
+    rounds += [back_after(away_s, number=5, repeats=3), back_after(away_s, [stall(400)], number=6, repeats=4)]
+    assert still_disturbed(recorded) == [4]
 
 
 def test_a_run_can_count_every_late_time_or_none() -> None:

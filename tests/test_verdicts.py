@@ -252,7 +252,7 @@ def test_a_disturbed_round_has_no_timing_but_its_integrity_counts(tmp_path: Path
     _add(tmp_path, gold, 1, _disturb_and_lose)
     verdicts = judge(tmp_path)
     writes = _one(verdicts, "postgresql-writes-back")
-    assert (writes.verdict, writes.measured["n"]) == ("unknown", 0)
+    assert (writes.verdict, writes.measured["n"]) == ("not timed", 1)
     assert "400 ms late" in writes.why
     assert _one(verdicts, "nothing-acknowledged-is-lost").verdict == "fail"
     assert _one(verdicts, "one-failover").verdict == "pass"
@@ -279,14 +279,12 @@ def test_a_repeat_gives_a_disturbed_round_its_timing(tmp_path: Path, gold: Recor
     assert len(_one(verdicts, "nothing-acknowledged-is-lost").measured["rounds"]) == 2
 
 
-def test_a_third_repeat_is_one_too_many(tmp_path: Path, gold: Recording) -> None:
+def test_a_round_with_late_clients_in_every_try_is_not_timed(tmp_path: Path, gold: Recording) -> None:
     _plan(tmp_path, [1])
     for number in (1, 2, 3):
         _add(tmp_path, gold, number, _disturb, **({} if number == 1 else {"repeats": 1}))
-    _add(tmp_path, gold, 4, None, repeats=1)
     writes = _one(judge(tmp_path), "postgresql-writes-back")
-    assert writes.verdict == "unknown"
-    assert "repeats: 2" in writes.why
+    assert (writes.verdict, writes.measured["n"], list(writes.not_counted)) == ("not timed", 1, ["1", "2"])
 
 
 def test_every_round_must_keep_the_promise(tmp_path: Path, gold: Recording) -> None:

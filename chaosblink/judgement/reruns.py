@@ -6,6 +6,8 @@ from pathlib import Path
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.recorded_run import is_strict
 from chaosblink.judgement.verdicts import Verdict, read_verdicts
 
 ABOUT_DATA = frozenset(
@@ -28,6 +30,8 @@ ABOUT_DATA = frozenset(
 """Checkers of lost or wrong data and of two leaders. No slow machine excuses these, so one failure is final."""
 ABOUT_LEADERS = frozenset({"failover", "leader_stays"})
 """Checkers of leader changes: a leader that answers too late because of a busy machine is replaced too."""
+AGAIN = "-again"
+"""Ends the folder name of the second run that `--confirm` starts."""
 
 
 def to_repeat(run: Path, slow_machine: bool = False) -> tuple[str, ...]:
@@ -35,8 +39,12 @@ def to_repeat(run: Path, slow_machine: bool = False) -> tuple[str, ...]:
 
     Experiments that such a promise compares with run again too. Empty if the first verdict is final: everything was
     kept, data was lost, or the run itself cannot be judged. On a slow machine, late times are no reason either.
+    In a strict run, a time that is late or not timed is final too.
     """
     checkers = _checkers(run)
+    timed = [each.verdict for each in read_verdicts(run) if _timing(checkers.get(each.promise))]
+    if is_strict(run) and {"fail", "not timed"} & {*timed}:
+        return ()
     left = [verdict for verdict in _broken(run) if not (slow_machine and _late(verdict, checkers))]
     final = [
         verdict
@@ -44,14 +52,24 @@ def to_repeat(run: Path, slow_machine: bool = False) -> tuple[str, ...]:
         if verdict.promise not in checkers or (verdict.verdict == "fail" and checkers[verdict.promise] in ABOUT_DATA)
     ]
     compared = {promise.id: promise.arguments.get("crash") for promise in promises.of_run(run)}
-    names = [name for verdict in left for name in (verdict.experiment, compared.get(verdict.promise)) if name]
-    return () if final else tuple(dict.fromkeys(names))
+    again = [name for verdict in left for name in (verdict.experiment, compared.get(verdict.promise)) if name]
+    return () if final else tuple(dict.fromkeys(again))
 
 
 def only_late(run: Path) -> list[Verdict]:
     """Return the broken promises of a judged run if all are missed time limits; else none."""
     broken, checkers = _broken(run), _checkers(run)
     return broken if all(_late(verdict, checkers) for verdict in broken) else []
+
+
+def ignored(late: list[Verdict]) -> str:
+    """Return what `--slow-machine` tells about the broken promises that it keeps out of the exit code."""
+    told = names([f"{verdict.promise} in {verdict.experiment}" for verdict in late])
+    return f"The report stays BROKEN. The exit code is 0 only because --slow-machine ignores: {told}"
+
+
+def _timing(name: str | None) -> bool:
+    return name is not None and checker(name).TIMING
 
 
 def _broken(run: Path) -> list[Verdict]:
@@ -65,10 +83,10 @@ def _checkers(run: Path) -> dict[str, str]:
 def _late(verdict: Verdict, checkers: dict[str, str]) -> bool:
     """Return whether a verdict is about lateness and has a figure in every round, so that all recovered."""
     name, rounds = checkers.get(verdict.promise), verdict.measured["rounds"]
-    about_time = name is not None and (checker(name).TIMING or name in ABOUT_LEADERS)
+    about_time = _timing(name) or name in ABOUT_LEADERS
     return verdict.verdict == "fail" and about_time and bool(rounds) and None not in rounds
 
 
 def second(first: Path) -> Path:
     """Return the folder of the run that repeats this one."""
-    return first.with_name(f"{first.name}-again")
+    return first.with_name(f"{first.name}{AGAIN}")

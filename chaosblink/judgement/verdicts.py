@@ -17,17 +17,17 @@ from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.finding import Finding, Judgement, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
-from chaosblink.judgement.machine import measured, without_slow
+from chaosblink.judgement.machine import allowance, wants_repeat, without_slow
 from chaosblink.judgement.promises import FOR_USERS_EXPERIMENTS, Promise
 from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, outline, read_run
 
 Word = Judgement
 TIMING_REPEATS = 2
-"""A disturbed round's timing is repeated at most twice: measuring rule 11."""
+"""A disturbed round is repeated at most twice: measuring rule 11."""
 Allowed = Mapping[str, float]
 """The longest outage (ms) that a component's live settings may allow: nothing excuses settings beyond that."""
 COMPARES = "cheaper_than"
-"""Compares the medians of all rounds, which one more round hardly changes."""
+"""The checker that compares the medians of all rounds, so that its figure is no sample of one round."""
 CONFORMANCE = "conformance.json"
 """Verdicts of the conformance suites (chaosblink/conformance), beside the rounds of a run."""
 
@@ -37,8 +37,8 @@ class Verdict:
     """One promise in one experiment; `measured` has `rounds` (None = not measured), `median`, `max` and `n`.
 
     `bound` and `configured_bound` (from the live configuration, ms) are in `unit`; `evidence` are paths relative to the
-    run folder; `reproduce` is the command that repeats the worst round. `not_counted` has the numbers of rounds whose
-    time does not count although a repeat's does, each with the reason.
+    run folder; `reproduce` is the command that repeats the worst round. `not_counted` has the numbers of rounds that
+    were in time by the clock of late clients and were repeated, each with the reason. A late round always counts.
     """
 
     experiment: str
@@ -58,14 +58,13 @@ class Verdict:
     """How long a conformance test took; None for an experiment's promise, because each round serves all promises."""
 
 
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
 class _Checked:
     """What remains of a round once every checker has seen it."""
 
     outline: Round
-    findings: dict[str, tuple[Finding, str]]
-    """By promise: the finding, and why its time does not count (empty if it does)."""
-    repeats: list[_Checked] = field(default_factory=list)
+    findings: dict[str, Finding]
+    late_clients: str
 
 
 def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | None = None) -> list[Verdict]:
@@ -106,28 +105,19 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
     mine, allowed = _about(run, experiment, promises), _allowed(run, promises)
     if not mine:
         return [_nothing(experiment.name, "none", f"promises.yaml holds no promise for {experiment.name}")]
-    checked = _check(experiment, mine, allowed)
+    checked = [
+        _Checked(outline(each), {promise.id: _finding(each, promise, allowed) for promise in mine}, disturbance(each))
+        for each in experiment.rounds
+    ]
     return [_verdict(run, experiment, promise, checked) for promise in mine]
 
 
-def _check(experiment: RunExperiment, promises: Sequence[Promise], allowed: Allowed) -> list[_Checked]:
-    """Read each round once, apply all promises to it, and keep only the findings."""
-    checked = [
-        _Checked(outline(recorded), {promise.id: _finding(recorded, promise, allowed) for promise in promises})
-        for recorded in experiment.rounds
-    ]
-    by_number = {each.outline.number: each for each in checked}
-    for each in checked:
-        if each.outline.repeats in by_number:
-            by_number[each.outline.repeats].repeats.append(each)
-    return checked
-
-
-def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> tuple[Finding, str]:
-    about_time, early = checker(promise.checker).TIMING, recorded.settings.get("ended_early")
-    if early and not (about_time and recorded.repeats):
-        return unknown(f"ended early: {early}"), ""
-    return _timed(recorded, promise, allowed) if about_time else (_found(recorded, promise, promise.bound), "")
+def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
+    if early := recorded.settings.get("ended_early"):
+        return unknown(f"ended early: {early}")
+    finding = _found(recorded, promise, promise.bound)
+    late = finding.verdict == "fail" and checker(promise.checker).TIMING
+    return _excused(recorded, promise, finding, allowed) if late else finding
 
 
 def _about(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Promise]:
@@ -191,10 +181,8 @@ def paragraph(verdict: Verdict) -> str:
 
 
 def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[_Checked]) -> Verdict:
-    """Judge every round (for timing, one per planned round); a broken one decides, and a pass has the worst figure."""
-    about_time = checker(promise.checker).TIMING
-    tried = [_judge_round(each, promise) for each in checked if not about_time or each.outline.repeats is None]
-    judged = [(recorded, finding) for recorded, finding, _ in tried]
+    """Judge every round, repeats included; a broken one decides, and a pass has the worst figure."""
+    judged, not_counted = _counted(checked, promise)
     word = _together({finding.verdict for _, finding in judged})
     deciding = [each for each in judged if each[1].verdict == word]
     worst = sorted(deciding, key=lambda each: each[1].measured or 0, reverse=True)[:1]
@@ -220,7 +208,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
         why=not_run or "; ".join(reasons) or "the run holds no round of this experiment",
         evidence=[str(file.relative_to(run.folder)) for file in evidence if file.exists()],
         reproduce=run.command(worst[0][0]) if worst else "",
-        not_counted={number: why for _, _, passed_over in tried for number, why in passed_over.items()},
+        not_counted=not_counted,
     )
 
 
@@ -231,22 +219,25 @@ def _together(found: set[Word]) -> Word:
     return "not timed" if found == {"pass", "not timed"} else "unknown"
 
 
-def _judge_round(checked: _Checked, promise: Promise) -> tuple[Round, Finding, dict[str, str]]:
-    """Return what the checker finds, and on which round: a repeat replaces one whose time does not count.
+def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
+    """Return the findings that count, and why the other rounds do not, by number.
 
-    The last value has the numbers of the skipped rounds, and why.
+    Late clients may miss a part of an outage, so their good time proves nothing: a repeat takes its place. If no try of
+    a round counts, the last one is not timed. Nothing else is left out.
     """
-    recorded, repeats = checked.outline, checked.repeats[:TIMING_REPEATS]
-    passed_over: dict[str, str] = {}
-    figures = []
-    for candidate in (checked, *repeats):
-        finding, why = candidate.findings[promise.id]
-        if not why:
-            return candidate.outline, finding, passed_over
-        passed_over[str(candidate.outline.number)] = why
-        figures.append(finding.measured)
-    tried = passed_over[str(recorded.number)] + (f" (repeats: {len(repeats)})" if repeats else "")
-    return recorded, Finding("unknown" if None in figures else "not timed", figures[0], tried), {}
+    judged, not_counted, timed = [], {}, set()
+    last_try = {each.outline.repeats or each.outline.number: each for each in checked}
+    for each in checked:
+        recorded, finding = each.outline, each.findings[promise.id]
+        planned = recorded.repeats or recorded.number
+        if not (each.late_clients and finding.verdict == "pass" and checker(promise.checker).TIMING):
+            judged.append((recorded, finding))
+            timed.add(planned)
+        elif each is last_try[planned] and planned not in timed:
+            judged.append((recorded, Finding("not timed", finding.measured, each.late_clients)))
+        else:
+            not_counted[str(recorded.number)] = each.late_clients
+    return judged, not_counted
 
 
 def _found(recorded: Round, promise: Promise, bound: float | None) -> Finding:
@@ -257,47 +248,31 @@ def _found(recorded: Round, promise: Promise, bound: float | None) -> Finding:
         return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
 
 
-def _timed(recorded: Round, promise: Promise, allowed: Allowed) -> tuple[Finding, str]:
-    """Return what a round shows about a timed promise, and why that does not count here; empty if it does.
-
-    Rule 11: a late time is the machine's fault only as far as what was measured of the machine explains it.
-    """
-    disturbed, machine = disturbance(recorded), measured(recorded)
-    if machine is None:
-        return (unknown(disturbed) if disturbed else _found(recorded, promise, promise.bound)), disturbed
-    finding, configured = _found(recorded, promise, promise.bound), configured_ms(recorded)
-    late = finding.verdict == "fail"
-    if late and (configured or 0) > allowed.get(recorded.component, inf):
-        return replace(finding, why=f"{finding.why}; its live settings alone allow {configured:g} ms"), ""
-    if late and _found(recorded, promise, inf).verdict != "pass":
-        return finding, ""  # not only late: it never came back
-    bound = configured if promise.bound is None else promise.bound
-    if disturbed or not late or bound is None:
-        return finding, disturbed
-    stretched = bound * machine.stretch
+def _excused(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> Finding:
+    """Return a late finding as not timed if the machine explains it (rule 11), else as broken."""
+    configured = configured_ms(recorded)
+    if (configured or 0) > allowed.get(recorded.component, inf):
+        return replace(late, why=f"{late.why}; its live settings alone allow {configured:g} ms")
+    (factor, why), bound = allowance(recorded), configured if promise.bound is None else promise.bound
+    if not why or bound is None or late.measured is None:  # without a figure, it never came back
+        return late
     # Where no operation may fail, the only time to stretch is that of each operation.
-    given = recorded if bound else without_slow(recorded, machine.stretch)
-    if _found(given, promise, stretched).verdict == "pass":
-        explained = f"up to {stretched:.0f} {promise.unit}" if bound else "missed deadlines"
-        return finding, f"{finding.why}; {machine}, which explains {explained}"
-    return replace(finding, why=f"{finding.why}; {machine}, which does not explain it"), ""
+    if _found(recorded if bound else without_slow(recorded, factor), promise, bound * factor).verdict != "pass":
+        return replace(late, why=f"{late.why}; {why}, which does not explain it")
+    explained = f"up to {bound * factor:.0f} {promise.unit}" if bound else "missed deadlines"
+    return Finding("not timed", late.measured, f"{late.why}; {why}, which explains {explained}")
 
 
 def still_disturbed(run: Run) -> list[int]:
-    """Return the numbers of the planned rounds with a time that does not count, not even in a repeat.
+    """Return the numbers of the planned rounds whose last try was disturbed; no checker is asked.
 
     `run` holds one experiment. Empty if no promise is about timing, since a repeat would show nothing.
     """
-    known, [experiment] = promise_file.of_run(run.folder), run.experiments
-    about = [promise for promise in _about(run, experiment, known) if promise.checker != COMPARES]
-    timed = [promise for promise in about if checker(promise.checker).TIMING]
-    planned = [each for each in _check(experiment, timed, _allowed(run, known)) if each.outline.repeats is None]
-    return [each.outline.number for each in planned if _waits(each)]
-
-
-def _waits(checked: _Checked) -> bool:
-    """Return whether another repeat of a round may give one of its promises a valid time."""
-    return any(all(each.findings[promise][1] for each in (checked, *checked.repeats)) for promise in checked.findings)
+    [experiment] = run.experiments
+    if not any(checker(each.checker).TIMING for each in _about(run, experiment, promise_file.of_run(run.folder))):
+        return []
+    last_try = {recorded.repeats or recorded.number: wants_repeat(recorded) for recorded in experiment.rounds}
+    return [number for number, disturbed in last_try.items() if disturbed]
 
 
 def _measured(rounds: list[float | None]) -> dict[str, Any]:

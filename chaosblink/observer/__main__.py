@@ -21,7 +21,7 @@ from chaosblink.clients.spec import follow
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler
-from chaosblink.observer.processes import CpuSampler, OthersSampler, ProcessTable
+from chaosblink.observer.processes import CpuSampler, OthersSampler, ProcessTable, StealSampler
 from chaosblink.observer.spec import ObserverSpec, read_observer_spec
 from chaosblink.observer.watches import Watches
 
@@ -57,9 +57,9 @@ async def _sample(spec: ObserverSpec, recorder: Recorder) -> None:
             recorder.event(event)
         await asyncio.sleep(1 / spec.cpu_hz)
     if spec.agents:
-        agents = AgentSampler(spec.agents)
+        agents, stolen = AgentSampler(spec.agents), StealSampler()
         while True:
-            for event in await asyncio.to_thread(agents.sample):
+            for event in [machine.sample(), *stolen.sample(), *await asyncio.to_thread(agents.sample)]:
                 recorder.event(event)
             await asyncio.sleep(1 / spec.cpu_hz)
     await asyncio.Event().wait()

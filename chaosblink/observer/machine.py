@@ -17,11 +17,12 @@ times as long while another virtual machine uses the same physical core; compres
 
 
 def sample() -> Event:
-    """Return how long tasks have waited since boot (None if the kernel does not say) and how long the work took."""
-    began = time.perf_counter_ns()
+    """Return how long the work took, without any wait for a CPU: the platform's own load must not excuse it."""
+    began, used = time.perf_counter_ns(), time.thread_time_ns()
     json.loads(json.dumps(RECORDS))
     took = time.perf_counter_ns() - began
-    return Event(time.monotonic_ns(), MACHINE, {"waited_us": waited_us(), "work_us": round(took / 1e3)})
+    took = min(took, time.thread_time_ns() - used or took)  # some sandboxes count CPU time only in steps of 10 ms
+    return Event(time.monotonic_ns(), MACHINE, {"work_us": round(took / 1e3)})
 
 
 def waited_us(places: tuple[Path, ...] = PRESSURE) -> int | None:

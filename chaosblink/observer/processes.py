@@ -142,7 +142,8 @@ def _inode(path: str) -> int:
 
 
 STAT = Path("/proc/stat")
-COUNTED = (0, 1, 2, 7)
+STEAL = 7
+COUNTED = (0, 1, 2, STEAL)
 """Fields of /proc/stat: user, nice, system, steal. Interrupts may serve any process, and are left out."""
 
 
@@ -170,10 +171,10 @@ class OthersSampler:
         if not before:
             return []
         at, was_busy, had = before
-        # Counters of ended processes disappear, so a negative difference counts as zero.
-        known = sum(max(0.0, total - had.get(name, total)) for name, total in totals.items())
-        percent = round(max(0.0, busy - was_busy - known) / ((now - at) / 1e9) * 100, 1)
-        return [Event(now, "cpu", {"instance": OTHERS, "percent": percent, "rss": 0, "cores": os.cpu_count() or 1})]
+        used = {name: total - had.get(name, total) for name, total in totals.items()}
+        if any(used[name] < -TICK_S for name in members):
+            return []  # an instance's counters vanished with its processes, and its work would count as others'
+        return [_others(now, busy - was_busy - sum(max(0.0, each) for each in used.values()), now - at)]
 
     def _descends(self, process: Process, processes: Mapping[int, Process]) -> bool:
         found: Process | None = process
@@ -182,7 +183,28 @@ class OthersSampler:
         return found is not None
 
 
-def _busy_s(stat: str) -> float:
+class StealSampler:
+    """CPU that a hypervisor gave to other machines since the last sample.
+
+    A pod sees no processes but its own, so it cannot tell other programs on its node from the platform's.
+    """
+
+    def __init__(self) -> None:
+        self._before: tuple[int, float] | None = None
+
+    def sample(self) -> list[Event]:
+        """One `cpu` event of `others`, none the first time."""
+        now, stolen = time.monotonic_ns(), _busy_s(STAT.read_text(), (STEAL,))
+        before, self._before = self._before, (now, stolen)
+        return [_others(now, stolen - before[1], now - before[0])] if before else []
+
+
+def _others(now: int, used_s: float, within_ns: int) -> Event:
+    percent = round(max(0.0, used_s) / (within_ns / 1e9) * 100, 1)
+    return Event(now, "cpu", {"instance": OTHERS, "percent": percent, "rss": 0, "cores": os.cpu_count() or 1})
+
+
+def _busy_s(stat: str, counted: tuple[int, ...] = COUNTED) -> float:
     """Return the CPU seconds of all processors spent on processes since boot, from /proc/stat's first line."""
     fields = stat.partition("\n")[0].split()[1:]
-    return sum(int(fields[number]) for number in COUNTED) * TICK_S
+    return sum(int(fields[number]) for number in counted) * TICK_S

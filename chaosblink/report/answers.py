@@ -64,7 +64,7 @@ def _without_logins(verdict: dict[str, Any], promise: Promise, rounds: Measured)
         one = found.recorded
         named = {one.named(path) for path in paths if path != LOGIN}
         outages = [path.outage for path in found.paths if path.path in named and path.outage]
-        if str(one.number) not in passed_over and (one.repeats is None or str(one.repeats) in passed_over) and outages:
+        if str(one.number) not in passed_over and outages:
             away.append([[getattr(outage, name) for name in TIMES[promise.checker]] for outage in outages])
     if not away or any(None in path for each in away for path in each):
         return verdict

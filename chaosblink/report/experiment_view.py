@@ -36,7 +36,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
             *((stage.capitalize(), "") for stage in STAGES),
             ("All back", ""),
             "Failover",
-            ("Tasks waited", "% of the recovery"),
+            ("Other programs", "% of the CPU"),
             ("Work took", "% of the reference"),
         ],
         "rounds": [_round(one, list(paths)) for one in rounds],
@@ -112,7 +112,7 @@ def _round(one: RoundFigures, paths: list[str]) -> list[Any]:
     kind = one.blame.kind if one.blame else None
     whole = None if one.redundant_ms is None else round(one.redundant_ms)
     machine = one.machine
-    signals = (machine.waited, machine.pace) if machine else (None, None)
+    signals = (machine.others, machine.pace) if machine else (None, None)
     busy = [None if signal is None else round(100 * signal) for signal in signals]
     return [name, *(_outage(outages.get(path)) for path in paths), *stages, whole, kind, *busy]
 

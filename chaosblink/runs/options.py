@@ -28,7 +28,7 @@ class Options:
     slow_machine: bool = _option(
         False, "--slow-machine", "Report missed time limits without failing, for a machine that is too small."
     )
-    strict: bool = _option(False, "--strict", "Also fail if the machine was too busy or too slow to time a promise.")
+    strict: bool = _option(False, "--strict", "Fail if any round is late or not timed, also with --confirm.")
     storm: int | None = _option(None, "--storm", "Inject random faults, two at a time, for this time (30s to 30m).")
     variables: tuple[str, ...] = _option((), "--var", "Set a value of your experiment's configuration (repeatable).")
     var_files: tuple[str, ...] = _option((), "--var-file", "The same from a YAML, JSON or .env file (repeatable).")

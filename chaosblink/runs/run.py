@@ -45,8 +45,8 @@ def run(
     """Run the chosen experiments on a platform that is up, or is brought up for them, and return the exit code.
 
     0: every promise was kept; 1: one was broken or could not be judged; 130: interrupted. With `options.confirm`
-    experiments that broke a promise run twice, and 1 means broken both times (or data lost). A run that kept
-    its promises returns 1 if it is worse than the baseline in `earlier`.
+    experiments that broke a promise run twice, and 1 means broken both times (or data lost, or late in a
+    strict run). A run that kept its promises returns 1 if it is worse than the baseline in `earlier`.
     """
     options, earlier = options.settled(), earlier or Earlier()
     if earlier.baseline and options.slow_machine:
@@ -73,6 +73,9 @@ def run(
             progress(f"running again to confirm the failure: {', '.join(broken)}")
             again = [each for each in chosen if each.name in broken]
             code = _once(target, again, options, reruns.second(folder), earlier)
+            if not code:
+                click.echo(f"The first run failed, and its report stays so: {folder / 'index.html'}")
+                click.echo("The exit code follows the second run only because of --confirm.")
     return code or earlier.exit_code(folder)
 
 
@@ -91,8 +94,8 @@ def _once(
         if run_folder.begun(folder):
             (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
             run_folder.conclude(folder, earlier)
-    if options.slow_machine and (late := reruns.only_late(folder)):
-        click.echo(f"{len(late)} time limits were missed; --slow-machine ignores them")
+    if options.slow_machine and code != suites.INTERRUPTED and (late := reruns.only_late(folder)):
+        click.echo(reruns.ignored(late) + "; it also ignores that your own tests failed" * bool(code))
         return 0
     return code or (0 if kept(folder) else BROKEN)
 
@@ -148,6 +151,9 @@ class Session:
         self._plan = plan.make(possible, options, target.options)
         self._recordings: dict[str, Recording] = {}
         facts = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
+        facts |= {name: True for name in ("confirm", "slow_machine") if getattr(options, name)}
+        if folder and folder.name.endswith(reruns.AGAIN):
+            facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
         self.folder = run_folder.create(target, facts, versions(target), folder)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
@@ -172,7 +178,7 @@ class Session:
         return self._recordings[name]
 
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
-        """Run the rounds, then repeat at most twice those in which the machine was too busy to time anything."""
+        """Run the rounds, then repeat at most twice those with late clients or other load, whatever they found."""
         due, done = planned, 0
         for _ in range(1 + verdicts.TIMING_REPEATS):
             try:

@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.history import Event, Operation, Outcome
 from chaosblink.judgement.checkers import bystanders, logins, recording
-from chaosblink.judgement.checkers.coverage import disturbance, without_load
+from chaosblink.judgement.checkers.coverage import disturbance, others_share, without_load
 from chaosblink.judgement.checkers.rounds import Round
 from tests.synthetic_history import T0, a_round, around, history
 from tests.synthetic_scenarios import MS, SECOND
@@ -174,21 +174,24 @@ def used_by_others(percent: float, begins_s: float, ends_s: float, cores: int = 
     return events
 
 
-def test_a_machine_that_others_use_after_the_fault_disturbs() -> None:
-    assert "used 60% of the machine's CPU" in disturbance(a_round([], used_by_others(120, 1, 8)))
-    assert disturbance(a_round([], used_by_others(120, 1, 8, cores=8))) == ""
+def test_other_programs_are_measured_for_ten_seconds_after_the_fault() -> None:
+    assert others_share(a_round([], used_by_others(120, -10, 20))) == pytest.approx(0.6)
+    assert others_share(a_round([], used_by_others(120, -10, 20, cores=8))) == pytest.approx(0.15)
+    assert others_share(a_round([], used_by_others(120, 1, 6))) == pytest.approx(0.31)
 
 
-@pytest.mark.parametrize(("begins_s", "ends_s"), [(-9, 0), (3, 4.5)])
-def test_other_load_before_the_fault_or_for_a_moment_does_not_disturb(begins_s: float, ends_s: float) -> None:
-    assert disturbance(a_round([], used_by_others(120, begins_s, ends_s))) == ""
-
-
-def test_other_load_disturbs_only_above_the_bound() -> None:
-    assert disturbance(a_round([], used_by_others(48, -10, 20))) == ""
-    assert disturbance(a_round([], used_by_others(52, -10, 20))) != ""
+@pytest.mark.parametrize(("begins_s", "ends_s"), [(-9, 0), (10.25, 20)])
+def test_other_load_at_another_time_does_not_count(begins_s: float, ends_s: float) -> None:
+    assert others_share(a_round([], used_by_others(120, begins_s, ends_s))) == pytest.approx(0.02)
 
 
 def test_a_busy_instance_does_not_count_as_other_load() -> None:
     events = [Event(event.at, "cpu", {**event.data, "instance": "vault-0"}) for event in used_by_others(150, 0, 20)]
-    assert disturbance(a_round([], events)) == ""
+    assert others_share(a_round([], events)) == 0
+
+
+def test_a_longer_round_has_no_more_chances_to_be_disturbed() -> None:
+    operations = around([("ok", 30)])
+    late = [replace(op, start=op.due + 51 * MS) if op.due > T0 + 10 * SECOND else op for op in operations]
+    assert disturbance(a_round(late, [Event(T0 + 11 * SECOND, "tick", {"late": 900 * MS})])) == ""
+    assert disturbance(a_round(late, [Event(T0 + 11 * SECOND, "tick", {"late": 1100 * MS})])), "it began in time"

@@ -151,6 +151,12 @@ def test_the_figure_is_the_whole_time_even_if_the_outage_begins_late() -> None:
         assert judge(recorded, 12_000, paths=[PATH]).verdict == "fail"
 
 
+def test_a_slow_success_during_the_outage_does_not_prolong_it() -> None:
+    operations = history([("fail", 1), ("ok", 0.01), ("fail", 1), ("ok", 5)])
+    found = outage([replace(op, end=op.end + 3 * SECOND * (n == 100)) for n, op in enumerate(operations)], T0)
+    assert (found.whole_ms, found.interruptions) == (found.ms, 1)
+
+
 def test_a_path_that_is_down_again_at_the_end_keeps_no_promise() -> None:
     recorded = a_round(around([("fail", 2), ("ok", 4), ("fail", 2)]))
     found = [checker.check(recorded, bound, paths=[PATH]) for bound in (3000, 60_000)]

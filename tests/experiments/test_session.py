@@ -82,6 +82,22 @@ def test_a_report_written_during_the_run_is_replaced(
     assert (session.folder / "verdicts.json").read_text() != early
 
 
+def test_a_confirming_run_says_that_the_first_one_failed(
+    session: run.Session, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    target = session._target
+    target.hold = nullcontext
+    monkeypatch.setattr(run.cluster_life, "of", lambda _: None)
+    monkeypatch.setattr(run, "at_hand", lambda *_: nullcontext(target))
+    monkeypatch.setattr(run, "rollback", lambda _: [])
+    monkeypatch.setattr(run.run_folder, "place", lambda _: tmp_path / "first")
+    monkeypatch.setattr(run.run_folder, "conclude", lambda folder, _: verdicts.write_verdicts(folder))
+    monkeypatch.setattr(run, "kept", lambda folder: folder.name == "first-again")
+    assert run.run("x", Options(("edge-kill",), rounds=1, confirm=True), False, (), print) == 0
+    assert f"The first run failed, and its report stays so: {tmp_path}/first/index.html" in capsys.readouterr().out
+    assert read_run(tmp_path / "first-again").facts["options"]["second_try_after_failed_run"] == "first"
+
+
 def test_a_disturbed_round_is_run_again_at_most_twice(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:

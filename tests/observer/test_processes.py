@@ -68,10 +68,23 @@ def test_the_run_the_platform_and_the_kernel_do_not_count(machine: Machine, pid:
     assert machine.percent() == 0.0
 
 
-def test_a_killed_server_hides_no_other_load(machine: Machine) -> None:
+def test_in_a_pod_only_stolen_time_counts(machine: Machine) -> None:
+    sampler = processes.StealSampler()
+    assert sampler.sample() == []
+    machine.seconds += 2
+    machine.unseen += 1.5  # may be the platform's pods
+    machine.stolen += 0.5
+    machine.percent()
+    assert [event.data["percent"] for event in sampler.sample()] == [25.0]
+
+
+def test_the_last_work_of_a_killed_server_does_not_count_as_other_load(machine: Machine) -> None:
     machine.seconds += 2
     machine.unseen += 50 + 50 + 1  # the machine's total still includes the dead processes
     del machine.used[SERVER], machine.used[BACKEND]
+    assert machine.percent() is None
+    machine.seconds += 2
+    machine.used[STRANGER] += 1.0
     assert machine.percent() == 50.0
 
 

@@ -20,14 +20,11 @@ from tests.synthetic_scenarios import SECOND
 
 @pytest.fixture(scope="module")
 def late(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A published run in which a Redis set was down for 14 s, on a saturated machine at two thirds of the speed."""
+    """A published run in which a Redis set was down for 14 s, on a machine at a third of the speed."""
     run = build(tmp_path_factory.mktemp("late"), ["redis-master-kill"], rounds=1, broken="slow")
     timeline = run / "redis-master-kill" / "round-01" / "timeline.jsonl"
     first, *_, last = read_events(timeline)
-    samples = [
-        Event(at, MACHINE, {"waited_us": (at - first.at) // 1000, "work_us": 1.5 * REFERENCE_US})
-        for at in range(first.at, last.at, SECOND)
-    ]
+    samples = [Event(at, MACHINE, {"work_us": 2.9 * REFERENCE_US}) for at in range(first.at, last.at, SECOND)]
     write_lines(timeline, samples)
     history = timeline.with_name("history.jsonl")  # the synthetic run's servers hold the refused writes
     history.write_text(history.read_text().replace('"outcome":"fail"', '"outcome":"unknown"'))
@@ -45,7 +42,7 @@ def test_it_appears_on_the_first_page_and_is_not_counted_as_kept(
     [fault] = summary.faults
     assert (fault.verdict, fault.writes.verdict) == ("not timed", "not timed")
     assert fault.writes.measured.startswith("14")
-    assert "tasks waited for a CPU 100% of the time" in fault.broken[0].why
+    assert "work took 2.9 times as long" in fault.broken[0].why
     print_table(late)
     told = capsys.readouterr().out
     assert "NOT TIMED HERE: A Redis set accepts writes again within 6 s" in " ".join(told.split())

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections import deque
 from dataclasses import dataclass
 from itertools import pairwise
+from math import inf
 
-from chaosblink.history import MACHINE, OTHERS
+from chaosblink.history import OTHERS
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -102,55 +102,40 @@ LATE_TICK_MS = 250.0
 LATE_START_MS = 50.0
 LATE_STARTS_SHARE = 0.05
 """A watchdog tick over 250 ms late, or over 5 % of probes started over 50 ms late: measuring rule 11."""
-OTHERS_SHARE = 0.25
-OTHERS_NS = 5_000_000_000
-"""Other programs use over a quarter of the machine's CPU for 5 s after the fault: measuring rule 11."""
+WATCHED_NS = 10_000_000_000
+"""Clients and other programs are watched until 10 s after the fault. Every round lasts that long; watching it to its
+end would give a slow recovery more chances to be excused than a quick one."""
 
 
 def disturbance(recorded: Round) -> str:
-    """Return why the round is disturbed, `` if it is not; `disturbed_threshold` (ms) of round.json overrides 250 ms.
-
-    The CPU use of others counts only if nothing else was recorded of the machine (`chaosblink/judgement/machine.py`).
-    """
+    """Return how late the clients were, `` if on time; `disturbed_threshold` (ms) of round.json overrides 250 ms."""
     threshold = float(recorded.settings.get("disturbed_threshold") or LATE_TICK_MS)
-    latest = max((event.data.get("late", 0) for event in recorded.events if event.kind == "tick"), default=0)
+    ticks = [(event.at, event.data.get("late", 0)) for event in recorded.events if event.kind == "tick"]
+    latest = max((late for at, late in ticks if at - late <= _watched_until(recorded)), default=0)
     if milliseconds(latest) > threshold:
         return f"disturbed: a watchdog tick came {milliseconds(latest):g} ms late (allowed: {threshold:g} ms)"
     share = late_starts(recorded)
     if share > LATE_STARTS_SHARE:
         return f"disturbed: {share:.1%} of the probes started over {LATE_START_MS:g} ms late"
-    taken = others_share(recorded)
-    if taken > OTHERS_SHARE and not any(event.kind == MACHINE for event in recorded.events):
-        return (
-            f"disturbed: other programs used {taken:.0%} of the machine's CPU for {OTHERS_NS / 1e9:g} s "
-            f"after the fault (allowed: {OTHERS_SHARE:.0%})"
-        )
     return ""
 
 
 def late_starts(recorded: Round) -> float:
     """Return the share of operations that started over 50 ms after they were due."""
-    if not recorded.operations:
-        return 0.0
-    late = sum(1 for op in recorded.operations if op.start - op.due > LATE_START_MS * 1e6)
-    return late / len(recorded.operations)
+    until = _watched_until(recorded)
+    late = [op.start - op.due > LATE_START_MS * 1e6 for op in recorded.operations if op.due <= until]
+    return sum(late) / len(late) if late else 0.0
 
 
 def others_share(recorded: Round) -> float:
-    """Return the share of the machine's CPU that others used in the worst 5 s after t0, 0 to 1.
-
-    0 without samples: on a cluster, and in recordings of early releases.
-    """
+    """Return the share of the machine's CPU that others used in the 10 s after t0, 0 to 1; 0 without samples."""
     samples = [event for event in recorded.events if event.kind == "cpu" and event.data.get("instance") == OTHERS]
-    window: deque[tuple[int, float]] = deque()
-    length, used, worst = 0, 0.0, 0.0
-    for before, event in pairwise(event for event in samples if event.at >= (recorded.t0 or 0)):
-        took = event.at - before.at
-        window.append((took, took * event.data["percent"] / 100 / event.data["cores"]))
-        length, used = length + took, used + window[-1][1]
-        while length - window[0][0] >= OTHERS_NS:
-            gone, its = window.popleft()
-            length, used = length - gone, used - its
-        if length >= OTHERS_NS:
-            worst = max(worst, used / length)
-    return worst
+    t0, used = recorded.t0 or 0, 0.0
+    for before, event in pairwise(samples):
+        within = min(event.at, t0 + WATCHED_NS) - max(before.at, t0)
+        used += max(0, within) * event.data["percent"] / 100 / event.data["cores"]
+    return min(1.0, used / WATCHED_NS)
+
+
+def _watched_until(recorded: Round) -> float:
+    return inf if recorded.t0 is None else recorded.t0 + WATCHED_NS

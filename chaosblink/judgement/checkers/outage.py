@@ -103,7 +103,7 @@ def _judge(recorded: Round, found: Outage, bound: float, since: str = "") -> Fin
     if whole is None:
         why = f"{found.why} (unavailable for at least {found.whole_at_least_ms:g} ms){_errors(recorded, found.path)}"
         return Finding("fail" if found.whole_at_least_ms > bound else "unknown", None, why)
-    if thin := too_thin(recorded, found.path, found.recovered_at):
+    if whole <= bound and (thin := too_thin(recorded, found.path, found.recovered_at)):
         return unknown(thin)
     told = f"was back {found.ms:g} ms after {since}" if since else f"was back after {found.ms:g} ms"
     if whole != found.ms:
@@ -155,15 +155,15 @@ def _downtimes(after: list[Operation]) -> list[int]:
     """
     series = [list(group) for _, group in groupby(after, key=lambda op: op.outcome == "ok")]
     away: list[tuple[int, int]] = []
-    for position, group in enumerate(series):
+    back = None
+    for group in reversed(series):
         if group[0].outcome == "ok":
+            back = min(*(op.end for op in group), back or group[0].end)
             continue
-        behind = series[position + 1] if position + 1 < len(series) else None
-        back = min(op.end for op in behind) if behind else max(op.end for op in group)
-        if away and group[0].start <= away[-1][1]:
-            away[-1] = (away[-1][0], max(away[-1][1], back))
-        else:
-            away.append((group[0].start, max(back, group[0].start)))
+        end = back or max(op.end for op in group)
+        while away and away[-1][0] <= end:
+            end = max(end, away.pop()[1])
+        away.append((group[0].start, max(end, group[0].start)))
     return [end - start for start, end in away]
 
 

@@ -22,7 +22,9 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     run = recorded.folder.parent.parent
     if not (run / crash).is_dir():
         return Finding("not run", None, f"nothing to compare with: {crash} is not part of the run")
-    planned, crashed = (_median(run / name, tuple(paths)) for name in (recorded.folder.parent.name, crash))
+    planned, crashed = (
+        _median(run / name, tuple(paths), name == crash) for name in (recorded.folder.parent.name, crash)
+    )
     if planned is None or crashed is None:
         return unknown(f"no outage was measured in {recorded.experiment if planned is None else crash}")
     share = round(100 * planned / max(crashed, 1), 1)
@@ -32,19 +34,20 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     return Finding("pass", share, told)
 
 
-def _median(experiment: Path, paths: tuple[str, ...]) -> float | None:
-    found = [_longest(folder, paths) for folder in sorted(experiment.glob("round-*"))]
+def _median(experiment: Path, paths: tuple[str, ...], crash: bool) -> float | None:
+    found = [_longest(folder, paths, crash) for folder in sorted(experiment.glob("round-*"))]
     return median(known) if (known := [ms for ms in found if ms is not None]) else None
 
 
 @cache
-def _longest(folder: Path, paths: tuple[str, ...]) -> float | None:
-    """Return the longest outage (ms) of `paths` in a round; None if its times do not count.
+def _longest(folder: Path, paths: tuple[str, ...], crash: bool) -> float | None:
+    """Return the longest outage (ms) of `paths` in a round; None if it was not measured.
 
-    It begins with the first failed write, since a leader that must hand over keeps serving for a moment.
+    It begins with the first failed write, since a leader that must hand over keeps serving for a moment. A crash
+    with late clients is left out, because it would make the planned change look cheap.
     """
     recorded = load(folder)
-    if recorded.t0 is None or recorded.lacks(HISTORY, TIMELINE) or disturbance(recorded):
+    if recorded.t0 is None or recorded.lacks(HISTORY, TIMELINE) or (crash and disturbance(recorded)):
         return None
     found = [outage(recorded.on(path), recorded.t0, path) for path in map(recorded.named, paths)]
     return None if any(path.ms is None for path in found) else max(path.downtime_ms for path in found)

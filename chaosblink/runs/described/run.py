@@ -108,4 +108,6 @@ def _in_pod(target: described.DescribedTarget, reasons: dict[str, str], options:
                 write_round(folder, each, chosen[each.experiment], **this.about)
     finally:
         run_folder.conclude(folder)
-    return 0 if kept(folder) or (options.slow_machine and reruns.only_late(folder)) else 1
+    if late := options.slow_machine and reruns.only_late(folder):
+        click.echo(reruns.ignored(late))
+    return 0 if late or kept(folder) else 1
