@@ -24,16 +24,16 @@ def transfer(name: str, last: str, balance: int) -> Transfer:
     return Transfer(name, {"a": (last, -balance), "b": (last, balance)})
 
 
-def can_be_one_by_one(transfers: Sequence[Transfer], unsure: Sequence[str], last: str = "", b: int | None = 0) -> bool:
-    """Try every order, with any of the unsure ones in between, after which the balance of b is not known."""
+def can_be_one_by_one(transfers: Sequence[Transfer], unsure: Sequence[str], last: str = "", b: int = 0) -> bool:
+    """Try every order, with any of the unsure ones in between."""
     if not transfers:
         return True
     return any(
-        can_be_one_by_one([*transfers[:place], *transfers[place + 1 :]], unsure, each.id, each.found["b"][1] + 1)
+        can_be_one_by_one([*transfers[:place], *transfers[place + 1 :]], unsure, each.id, b + 1)
         for place, each in enumerate(transfers)
-        if each == transfer(each.id, last, each.found["b"][1] if b is None else b)
+        if each == transfer(each.id, last, b)
     ) or any(
-        can_be_one_by_one(transfers, [*unsure[:place], *unsure[place + 1 :]], each, None)
+        can_be_one_by_one(transfers, [*unsure[:place], *unsure[place + 1 :]], each, b + 1)
         for place, each in enumerate(unsure)
     )
 
@@ -72,6 +72,53 @@ def test_it_agrees_with_trying_every_order_and_names_only_what_is_needed() -> No
             assert can_be_one_by_one([each for each in part if each != gone], [*unsure, *others, gone.id])
         sizes.add(len(part))
     assert sizes == {0, 1, 2}
+
+
+def linearizable(left: list[Operation], found: dict[str, Transfer], last: str = "", b: int = 0) -> bool:
+    """Try every order that the clock allows; an operation without an answer may come at any later time, or never."""
+    due = [op.end for op in left if op.id in found]
+    return not due or any(
+        linearizable([each for each in left if each is not op], found, op.id, b + 1)
+        for op in left
+        if op.start <= min(due) and (op.id not in found or found[op.id] == transfer(op.id, last, b))
+    )
+
+
+def some_history(chance: random.Random) -> tuple[list[Operation], dict[str, Transfer]]:
+    """Up to six overlapping transfers on a server that sometimes falls back to any earlier state, or miscounts."""
+    operations, found, states = [], {}, [("", 0)]
+    for number in range(chance.randint(1, 6)):
+        last, b = chance.choice(states) if chance.random() < 0.2 else states[-1]
+        b += chance.random() < 0.08
+        start = number * 10 + chance.randint(-12, 12)
+        acknowledged = chance.random() < 0.6
+        op = operation(number, "ok" if acknowledged else "unknown")
+        operations.append(replace(op, start=start, end=start + chance.randint(0, 14)))
+        if acknowledged:
+            found[op.id] = transfer(op.id, last, b)
+        if acknowledged or chance.random() < 0.8:
+            states.append((op.id, b + 1))
+    return operations, found
+
+
+def test_both_checks_together_agree_with_trying_every_order_that_the_clock_allows() -> None:
+    chance, reasons = random.Random(36), []
+    for _ in range(3000):
+        operations, found = some_history(chance)
+        recorded = a_round(operations)
+        recorded.transfers = list(found.values())
+        findings = checker.check(recorded, 0), checker.reads_in_order(recorded, 0)
+        broken = [finding.why for finding in findings if finding.verdict == "fail"]
+        assert linearizable(operations, found) == (not broken), (operations, found)
+        reasons.append(" ".join(broken))
+    assert reasons.count("") > 1000
+    assert sum("by the balance" in why for why in reasons) > 5
+
+
+def test_a_loss_behind_a_transfer_without_an_answer_is_named() -> None:
+    """The second and third transfers are lost, and the next one times out."""
+    done = [transfer("x", "", 0), transfer("y", "x", 1), transfer("z", "y", 2), transfer("again", "unsure", 2)]
+    assert [each.id for each in not_one_by_one(done, ["unsure"])] == ["y", "again"]
 
 
 def operation(second: int, outcome: Outcome = "ok") -> Operation:
@@ -136,7 +183,7 @@ def test_a_transfer_that_found_only_half_of_another_is_named() -> None:
 @pytest.mark.parametrize(
     "part",
     [
-        pytest.param([transfer("x", "", 0), transfer("y", "x", 0)], id="nothing moved"),
+        pytest.param([transfer("x", "unsure", 1), transfer("y", "x", 1)], id="nothing moved"),
         pytest.param([transfer("x", "", 0), transfer("y", "x", 2)], id="moved twice"),
         pytest.param([transfer("x", "", 0), transfer("x", "unsure", 2)], id="done twice"),
         pytest.param([transfer("x", "", 7)], id="a balance before the first transfer"),

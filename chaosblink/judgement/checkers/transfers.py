@@ -8,7 +8,7 @@ from math import inf
 from chaosblink.history import TRANSFERS, Operation, Transfer
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.register import MOST, Access, Undecided, contradiction
-from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0)
@@ -17,8 +17,7 @@ def check(recorded: Round, bound: float) -> Finding:
     done = acknowledged(recorded)
     if len(done) > MOST:
         return unknown(f"there are more than {MOST} transfers")
-    unsure = {op.id for op in recorded.operations} - {op.id for op, _ in done}
-    wrong = not_one_by_one([transfer for _, transfer in done], unsure)
+    wrong = not_one_by_one([transfer for _, transfer in done], _unsure(recorded, done))
     if len(wrong) > bound:
         told = [f"{transfer.id} read {_balances(transfer) or 'no account'}" for transfer in wrong]
         return Finding("fail", len(wrong), f"transfers were not atomic and serializable: {names(told)}")
@@ -36,7 +35,15 @@ def reads_in_order(recorded: Round, bound: float) -> Finding:
     if len(wrong) > bound:
         told = [_told(access, recorded.hit_at) for access in wrong]
         return Finding("fail", len(wrong), f"not linearizable (times in ms after the fault): {names(told)}")
+    if bound < 1 and (why := _out_of_turn(done, _unsure(recorded, done))):
+        return Finding("fail", 1, f"not linearizable: {why}")
     return _proven(recorded, done, "no stale reads")
+
+
+def _unsure(recorded: Round, done: list[tuple[Operation, Transfer]]) -> dict[str, int]:
+    """Return when each write to PostgreSQL began (ns) that may have been a transfer, but recorded no balances."""
+    sure = {op.id for op, _ in done}
+    return {op.id: op.start for op in recorded.operations if op.id not in sure and store_of(op.path) == "postgresql"}
 
 
 def acknowledged(recorded: Round) -> list[tuple[Operation, Transfer]]:
@@ -66,8 +73,9 @@ def accesses(operations: Iterable[Operation], done: Iterable[tuple[Operation, Tr
 def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) -> list[Transfer]:
     """Return a minimal set of transfers that no serial order explains; empty if there is an order.
 
-    Those in `unsure` were not acknowledged: they may have been done or not, and left any
-    balance. Each transfer raises b by 1, so comparing it with the one before also rules out a cycle.
+    Those in `unsure` were not acknowledged: each may have been done once, or not at all. Every transfer raises b by 1,
+    so a balance shows the place of a transfer in the order, and that of the one before it. There is an order if no
+    place has two transfers, no transfer has two places, and there are enough unsure ones for the places in between.
     """
     transfers = list(transfers)
     by_id = {transfer.id: transfer for transfer in transfers}
@@ -75,20 +83,47 @@ def not_one_by_one(transfers: Iterable[Transfer], unsure: Collection[str] = ()) 
         if transfer.found.keys() != {"a", "b"}:
             return [transfer]
         (last, a), (last_of_b, b) = transfer.found["a"], transfer.found["b"]
-        possible = (last in by_id or last in unsure) if last else b == 0
+        possible = (last in by_id or last in unsure) and 0 < b < len(transfers) + len(unsure) if last else b == 0
         if last != last_of_b or a + b or last == transfer.id or not possible:
             return [transfer]
-    after: dict[str, Transfer] = {}
+    holders: dict[int, tuple[str, Transfer]] = {}
+    places: dict[str, tuple[int, Transfer]] = {}
     for transfer in transfers:
-        last, b = transfer.found["b"]
         if by_id[transfer.id] is not transfer:
             return [transfer, by_id[transfer.id]]
-        if last in after:
-            return [after[last], transfer]
-        if last in by_id and b != by_id[last].found["b"][1] + 1:
-            return [by_id[last], transfer]
-        after[last] = transfer
+        for place, name in _places(transfer):
+            for claimed, (known, by) in (
+                (name, holders.setdefault(place, (name, transfer))),
+                (place, places.setdefault(name, (place, transfer))),
+            ):
+                if claimed != known:
+                    return [by, transfer]
     return []
+
+
+def _places(transfer: Transfer) -> list[tuple[int, str]]:
+    """Return the places of the transfer before this one and of itself, counted from 1, with their ids."""
+    last, b = transfer.found["b"]
+    return [(b, last), (b + 1, transfer.id)]
+
+
+def _out_of_turn(done: list[tuple[Operation, Transfer]], unsure: dict[str, int]) -> str:
+    """Return how the order that the balances show contradicts the clock; empty if it does not, or if there is none.
+
+    No transfer may begin after a later one has ended. The unsure ones that began first fill the places in between.
+    """
+    if not_one_by_one([transfer for _, transfer in done], unsure):
+        return ""
+    holders = dict(pair for _, transfer in done for pair in _places(transfer))
+    named, sure = set(holders.values()), {op.id: op for op, _ in done}
+    spare = iter(sorted((name for name in unsure if name not in named), key=unsure.__getitem__))
+    began, latest = -inf, ""
+    for place in range(1, max(holders, default=0) + 1):
+        name = holders.get(place) or next(spare)
+        began, latest = max((began, latest), (sure[name].start if name in sure else unsure[name], name))
+        if name in sure and sure[name].end < began:
+            return f"by the balance that {name} read, {latest} came before it, but began only after {name} had ended"
+    return ""
 
 
 def _balances(transfer: Transfer) -> str:
