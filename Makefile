@@ -5,7 +5,7 @@ TOX    := $(VENV)/bin/tox
 KIND_TESTS := node-kill
 KIND_ENV   := kind-whole
 
-.PHONY: help chaos defects track-record test test-long kind test-kind test-your-platform load packages packages-kind packages-remove browser clean
+.PHONY: help chaos defects track-record check test test-long kind test-kind test-your-platform load packages packages-kind packages-remove browser clean
 .NOTPARALLEL: # tox needs the packages
 
 help: ## List the targets
@@ -16,6 +16,9 @@ chaos: packages $(TOX) ## Platform up, leaders killed under login load, report, 
 
 defects: packages $(TOX) ## Broken platforms, each of which the suite must notice
 	$(TOX) run -q -e defects -- $(OPTIONS)
+
+check: $(TOX) ## Lint, types and the tests that start no other program; needs neither root nor Debian's packages
+	$(TOX) run -q -e check -- $(OPTIONS)
 
 test: browser $(TOX) ## Lint, types, unit tests, then one round of the three leaders on a real platform
 	$(TOX) run -q -e tests

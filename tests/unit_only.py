@@ -1,0 +1,36 @@
+"""The pytest plugin of `make check`: a unit test starts no other program, so a test that does is skipped.
+
+Servers, browsers and everything else that Debian provides are programs. The rule therefore needs no list of tests.
+"""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+STARTS = {"subprocess.Popen", "os.exec", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
+"""Python's audit events for a new process."""
+ASKED_IN_PASSING = {"git", "ldconfig", "uname"}
+"""Quick programs that libraries and `environment.commit` ask, and can do without."""
+LINTERS = "test_lint.py"
+running = []
+
+
+def skip_at_a_program(event, arguments):
+    if running and event in STARTS and not (arguments and Path(str(arguments[0])).name in ASKED_IN_PASSING):
+        pytest.skip("starts a program: `make test` runs it")
+
+
+sys.addaudithook(skip_at_a_program)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_setup(item):
+    running[:] = [item] if item.path.name != LINTERS else []
+    return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown():
+    running.clear()
+    return (yield)
