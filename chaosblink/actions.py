@@ -10,7 +10,9 @@ from typing import Any
 
 from chaoslib.exceptions import ActivityFailed
 
+from chaosblink.arguments import convert_calls
 from chaosblink.faults import FaultError
+from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
 from chaosblink.injection.timed_faults import consumer_mid_batch, redundant_again, successor
@@ -92,8 +94,9 @@ def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any
     soon as the component is redundant again; the effect is the last one's.
     """
     for number in range(1, times + 1):
-        effect = _inject("switchover", victim, ttl)
         try:
+            check_successor(open_target(), victim)
+            effect = _inject("switchover", victim, ttl)
             successor(open_target(), victim, effect["victims"][0])
             if number < times:
                 rollback(open_target())
@@ -253,3 +256,6 @@ def _inject(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[str, 
         raise ActivityFailed(str(error)) from None
     logger.info(f"{fault}: {', '.join(effect['victims'])} ({victim}), undone at the latest in {ttl:g} s")
     return effect
+
+
+convert_calls(globals())

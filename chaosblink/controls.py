@@ -14,9 +14,9 @@ from typing import Any
 from chaoslib import substitute
 from chaoslib.control import get_controls
 from chaoslib.exceptions import InterruptExecution
-from chaoslib.types import Activity, Experiment, Hypothesis, Run, Secrets
+from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run, Secrets
 
-from chaosblink import components
+from chaosblink import arguments, components
 from chaosblink.faults import FaultError
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, awaited, mark
@@ -74,7 +74,9 @@ def configure_control(experiment: Experiment, secrets: Secrets | None = None, **
             theirs["arguments"] = substitute(theirs["arguments"], None, {GIVEN: (secrets or {})[GIVEN]})
 
 
-def before_experiment_control(context: Experiment, **_: Any) -> None:
+def before_experiment_control(
+    context: Experiment, configuration: Configuration | None = None, secrets: Secrets | None = None, **_: Any
+) -> None:
     """Interrupt unless the platform is up, allows chaos and is held by no other run; undo faults of an earlier run.
 
     `open_target` refuses a platform that is not up, and a cluster whose namespaces do not carry the label.
@@ -83,6 +85,8 @@ def before_experiment_control(context: Experiment, **_: Any) -> None:
         each.clear()
     _remember_sigterm()
     try:
+        hidden = [name for group in (secrets or {}).values() if isinstance(group, dict) for name in group]
+        arguments.prepare(context, configuration or {}, hidden)
         target = open_target()
         if in_cluster(target):
             os.environ["KUBERNETES_CONTEXT"] = target.api.cluster  # chaosk8s would use the current context instead

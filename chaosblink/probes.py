@@ -12,6 +12,7 @@ import aiohttp
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import components
+from chaosblink.arguments import convert_calls
 from chaosblink.clients import credentials
 from chaosblink.clients.final_reads import read_restored, stores
 from chaosblink.clients.login import LoginFailed
@@ -266,3 +267,6 @@ def _target() -> Target:
         return open_target()
     except PlatformError as error:
         raise ActivityFailed(str(error)) from None
+
+
+convert_calls(globals())

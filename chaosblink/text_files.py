@@ -261,6 +261,16 @@ def keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:
         yield from keys(inner, schema, f"{before}{name}.")
 
 
+def below(node: Schema, key: str | None, schema: Schema) -> Schema:
+    """Return the part of a schema for a key of a mapping, or with None for an item of a list; empty if it has none."""
+    if key is None:
+        found = node.get("items")
+    else:
+        patterns = (inner for pattern, inner in node.get("patternProperties", {}).items() if re.search(pattern, key))
+        found = node.get("properties", {}).get(key) or next(patterns, node.get("additionalProperties"))
+    return _resolved(found, schema) if isinstance(found, dict) else {}
+
+
 def did_you_mean(key: str, known: Collection[str]) -> str:
     """Return `, did you mean ...?` where a known key is like this one, beside it or with the same end; else nothing."""
     parent, _, name = key.rpartition(".")

@@ -6,10 +6,11 @@ import datetime
 import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 
+from chaosblink import scalars, text_files
 from chaosblink.environment import ROOT
 from chaosblink.instances import PlatformError
 
@@ -65,12 +66,24 @@ def load(names: Sequence[str] = (), folder: Path = FOLDER) -> dict[str, Defect]:
     for name in names or files:
         if name not in files:
             raise PlatformError(f"no defect {name!r}: --list shows all")
+        content = text_files.read_yaml(files[name], written=True)
         try:
-            found[name] = msgspec.yaml.decode(files[name].read_bytes(), type=Defect)
+            found[name] = msgspec.convert(_typed(scalars.as_written(content)), Defect)
             patched(found[name].patches)
         except (msgspec.MsgspecError, OSError, ValueError, re.error) as error:
             raise PlatformError(f"{files[name]}: {' '.join(str(error).split())}; see docs/defects.md") from None
     return found
+
+
+def _typed(content: Any) -> Any:
+    """Return a defect's keys with their types; all others are text."""
+    readers = {"rounds": scalars.whole, "wait_s": scalars.whole_duration, "configuration": scalars.switch}
+    for key in readers.keys() & content.keys() if isinstance(content, dict) else ():
+        try:
+            content[key] = None if content[key] is None else readers[key](content[key])
+        except ValueError as wanted:
+            raise ValueError(f"{key} takes {wanted}") from None
+    return content
 
 
 def patched(patches: Iterable[Patch]) -> dict[str, str]:

@@ -6,8 +6,27 @@ import signal
 import time
 
 from chaosblink.faults.effect import Effect, FaultError, Victim
-from chaosblink.platforms import processes
+from chaosblink.platforms import Target, processes
 from chaosblink.platforms.interface import Breakable
+
+
+def check_successor(target: Target, selector: str) -> None:
+    """Raise PlatformError if no server could take over from the selected leader."""
+    from chaosblink import components  # an agent needs neither
+    from chaosblink.platforms.selectors import resolve
+
+    for leader in resolve(target, selector):
+        component = components.of(target, leader.component)
+        peers = [each for each in component.instances() if not component.has_sets or each.ordinal == leader.ordinal]
+        others = [each for each in peers if each.name != leader.name]
+        if not any(map(component.healthy, others)):
+            why = f"no healthy server among {', '.join(each.name for each in others)}" if others else "it is alone"
+            raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
+        if leader.component == "redis":
+            sentinel = components.of(target, "sentinel")
+            if 2 * sum(map(sentinel.healthy, sentinel.instances())) <= len(sentinel.instances()):
+                why = "a majority of the Sentinels must be up to promote a replica"
+                raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
 
 
 class Switchover:

@@ -10,6 +10,7 @@ import psycopg
 from redis.exceptions import RedisError
 
 from chaosblink import components
+from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.injection.journal import mark
@@ -37,6 +38,7 @@ def leader_of(component: str) -> str:
 def switch_over(target: Target, selector: str) -> tuple[str, str, float]:
     """Have a leader hand over; return the old and the new leader and the seconds between them."""
     with holding(target):
+        check_successor(target, selector)
         effect = inject(target, "switchover", selector)
         old = effect.victims[0]
         new = successor(target, selector, old.instance)

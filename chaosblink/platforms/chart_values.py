@@ -14,11 +14,21 @@ from socket import gethostname
 from typing import Any
 from urllib.parse import urlsplit
 
-from chaosblink import text_files
+from chaosblink import scalars, text_files
 from chaosblink.environment import CHART
 from chaosblink.instances import PlatformError
 
 Values = dict[str, Any]
+ALONE = ("local", "off", "false", "no", "0")
+"""PostgreSQL's words for a commit that waits for no standby."""
+CHOICES = {
+    "PG_SYNCHRONOUS_COMMIT": ("on", "remote_apply", "remote_write", "true", "yes", "1", *ALONE),
+    "REDIS_APPENDFSYNC": ("always", "everysec", "no"),
+    "SENTINEL_HOSTNAMES": ("yes", "no"),
+}
+"""Variables with which a server does not start unless they have one of these values."""
+SWITCHES = ("VAULT_AUTO_UNSEAL",)
+"""Variables that a start script compares with `true`, although the schema takes any text for them below `servers`."""
 
 
 def given(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]) -> Values:
@@ -28,9 +38,11 @@ def given(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]
     chosen: Values = {}
     for file in files:
         text = text_files.read_text(Path("/dev/stdin") if file == Path("-") else file)
-        if not isinstance(text_files.parsed(text, file) or {}, dict):  # Helm names no line, and accepts duplicate keys
+        written = text_files.parsed(text, file, written=True)  # Helm names no line, and accepts duplicate keys
+        if not isinstance(scalars.meant(written) or {}, dict):
             raise PlatformError(f"{file}: not a file of values; write `edge: {{replicaCount: 3}}`")
-        found = _read(helm.values_from_yaml, text, str(file))
+        _refuse_empty_sections(written, text_files.read_yaml(CHART / "values.yaml"), file)
+        found = _as_typed(_read(helm.values_from_yaml, text, str(file)), written, schema())
         _check(found, f"{file}: ", partial=True)
         chosen = laid_over(chosen, found)
     for expression in sets:
@@ -38,6 +50,40 @@ def given(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]
     for expression in texts:
         chosen = _set(chosen, "--set-string", expression, helm.parse_set_string_values)
     return chosen
+
+
+def _refuse_empty_sections(written: Any, usual: Any, file: Path, before: str = "") -> None:
+    """Raise PlatformError for a section with only comments, which would remove all of the chart's values in it."""
+    for key, inner in written.items() if isinstance(written, dict) and isinstance(usual, dict) else ():
+        if isinstance(inner, scalars.Written) and not inner and isinstance(usual.get(key), dict):
+            raise PlatformError(
+                f"{file}, line {inner.line}: {before}{key} has no values, so Helm would remove the chart's; "
+                f"delete the line, or write `{key}: {{}}`"
+            )
+        _refuse_empty_sections(inner, usual.get(key), file, f"{before}{key}.")
+
+
+def _as_typed(value: Any, written: Any, node: text_files.Schema, name: str = "") -> Any:
+    """Return Helm's values with what was written where the schema takes text (no, 1.10), and with 010 as ten."""
+    if isinstance(value, dict):
+        texts = written if isinstance(written, dict) else {}
+        return {
+            key: _as_typed(inner, texts.get(key), text_files.below(node, key, schema()), key)
+            for key, inner in value.items()
+        }
+    if isinstance(value, list):
+        items = written if isinstance(written, list) else []
+        inside = text_files.below(node, None, schema())
+        return [_as_typed(inner, item, inside) for inner, item in zip_longest(value, items[: len(value)])]
+    kinds, text = node.get("type", ()), str(written if isinstance(written, str) else value)
+    if "integer" in kinds and re.fullmatch("0[0-9]{1,18}", text):
+        return int(text)  # YAML and a start script's arithmetic would both read it as octal
+    if value is None or not isinstance(written, str) or "string" not in kinds or "integer" in kinds:
+        return value
+    if isinstance(value, int) and scalars.THOUSANDS.fullmatch(text):
+        return value
+    is_switch = isinstance(value, bool) and (text.lower() in ("true", "false") or name in SWITCHES)
+    return value if is_switch and "boolean" in kinds else text
 
 
 def overridden(chosen: Values, overrides: tuple[str, ...]) -> Values:
@@ -126,7 +172,7 @@ def defaults() -> dict[str, str]:
 
 def _set(chosen: Values, option: str, expression: str, parse: Callable[[str], Values]) -> Values:
     hint = r"; write it as key=value, and \, for a comma in a value"
-    found = _read(parse, expression, f"{option} {expression}", hint)
+    found = _as_typed(_read(parse, expression, f"{option} {expression}", hint), None, schema())
     if expression and not found:
         raise PlatformError(f"{option} {expression}: there is no key{hint}")
     chosen = laid_over(chosen, found, by_element=bool(re.search(r"\[\d+\]", expression)))
@@ -175,11 +221,11 @@ def _refuse_impossible(values: Values) -> None:
     if vault.get("product") == "vault" and not vault.get("enabled", True):
         raise PlatformError("vault.product=vault is for this chart's own servers: omit it with vault.enabled=false")
     database, redis = values["postgresql-ha"]["postgresql"], values["redis"]
-    if database["replicaCount"] == 1 and database["env"].get("PG_SYNCHRONOUS_COMMIT", "on") not in (
-        "off",
-        "local",
-        "false",
-    ):
+    for variables in (database["env"], redis["env"], redis["sentinel"]["env"]):
+        for name in CHOICES.keys() & variables.keys():
+            if variables[name].lower() not in ("", *CHOICES[name]):
+                raise PlatformError(f"{name}={variables[name]}: the server takes {', '.join(CHOICES[name])}")
+    if database["replicaCount"] == 1 and database["env"].get("PG_SYNCHRONOUS_COMMIT", "on").lower() not in ALONE:
         raise PlatformError(
             "postgresql-ha.postgresql.replicaCount=1: every write would wait for a standby, and there is none; use 2 "
             "or more, or postgresql-ha.postgresql.env.PG_SYNCHRONOUS_COMMIT=local"

@@ -17,7 +17,7 @@ from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink import components, text_files
+from chaosblink import arguments, components, scalars, text_files
 from chaosblink.clients.spec import usable_paths
 from chaosblink.environment import EXPERIMENTS, ROOT
 from chaosblink.faults import BY_CLUSTER, NAMES, OF_NODES, refusal
@@ -28,6 +28,7 @@ from chaosblink.platforms import PlatformError, Target, selectors
 from chaosblink.runs.given import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
+from chaosblink.runs.variables import check_used
 from chaosblink.text_files import did_you_mean
 
 DEFAULT = "default"
@@ -114,8 +115,11 @@ class Experiment:
 def read(file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = ()) -> Experiment:
     """Return the experiment of a file; where it cannot be used, `broken` names the file and what is wrong."""
     try:
-        content = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file)
-        content = {key: value for key, value in content.items() if value is not None}
+        content = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file, written=True)
+        if not isinstance(content, dict) or not content:
+            what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
+            raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
+        content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
         return _described(file, with_variables(content, variables, var_files))
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))
@@ -138,10 +142,14 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
     later = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
     settings = {name: entry for name, entry in entries.items() if name not in later}
     victims = [each["arguments"]["victim"] for each in ours if "victim" in each.get("arguments", ())]
-    victims = substitute(victims, load_configuration(settings), None)
+    victims = substitute(victims, configuration := load_configuration(settings), None)
     for victim in victims:
         if why := _misnamed(victim, later):
             raise PlatformError(f"{file}: {why}")
+    try:
+        arguments.prepare(content, configuration, later)
+    except PlatformError as error:
+        raise PlatformError(f"{file}: {error}") from None
     named = [*tags, *(victim.partition("/")[0] for victim in victims)]
     component = next((name for name in named if name in components.ALL), "")
     if not component:
@@ -154,7 +162,8 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         raise PlatformError(f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(usable_paths())}")
     if not isinstance(redis_wait := extensions.get("redis_wait", False), bool):
         raise PlatformError(f"{file}: redis_wait takes true or false, not {redis_wait!r}")
-    storms = [each["arguments"]["seconds"] for each in providers if each.get("module") == STORM]
+    steps = [step["provider"] for step in _method(file, content)]
+    storms = [each["arguments"]["seconds"] for each in steps if each.get("module") == STORM]
     return Experiment(
         file.stem,
         file,
@@ -164,12 +173,25 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         component=component,
         faults=frozenset(fault if fault in (*NAMES, *BY_CLUSTER) else fault.partition("-")[0] for fault in faults),
         redis_set=int(found[1]) if victims and (found := re.search(r"@(\d+)", victims[0])) else 0,
-        seconds=int(extensions.get("round_takes_s", 0)),
-        rounds=int(extensions.get("rounds", ROUNDS)),
+        seconds=_setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
+        rounds=_setting(file, extensions, "rounds", scalars.whole, ROUNDS, least=1),
         also_used=also_used,
         storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
         redis_wait=redis_wait,
     )
+
+
+def _setting(
+    file: Path, extensions: dict[str, Any], name: str, convert: Callable[[Any], int], default: int, least: int = 0
+) -> int:
+    """Return a number among an experiment's `extensions`; PlatformError for a doubtful one."""
+    value = extensions.get(name, default)
+    try:
+        if (found := convert(value)) < least:
+            raise ValueError(f"{least} or more")
+    except ValueError as wanted:
+        raise PlatformError(f"{file}: {name} takes {wanted}, not {value!r}") from None
+    return found
 
 
 def _misnamed(victim: str, later: set[str]) -> str:
@@ -263,6 +285,7 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
     names = [each.name for each in found.values()]
     if twice := {name for name in names if names.count(name) > 1}:
         raise PlatformError(f"two files are called {twice.pop()}: rename one, because results are stored by name")
+    check_used(options.variables, list(found), complain)
     return list(found.values())
 
 

@@ -9,13 +9,13 @@ import shlex
 from pathlib import Path
 from typing import Any
 
-from chaoslib import convert_vars
 from chaoslib.configuration import load_configuration
 from chaoslib.secret import load_secrets
 
-from chaosblink import text_files
+from chaosblink import scalars
 from chaosblink.controls import GIVEN, SECRETS
 from chaosblink.environment import CALLERS, as_called
+from chaosblink.runs import variables
 from chaosblink.text_files import FileError
 
 OURS = "CHAOSBLINK_"
@@ -40,35 +40,22 @@ def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple
     """Return the experiment with the values of `--var-file` and `--var`, as `chaos run` takes them; later ones win."""
     configuration, secrets = dict(content.get("configuration", {})), dict(content.get("secrets", {}))
     for file in map(Path, files):
-        found = _var_file(file)
-        configuration |= found.get("configuration", {})
-        secrets |= found.get("secrets", {})
+        found = variables.of_file(file, configuration)
+        configuration |= found["configuration"]
+        for group, entries in found.get("secrets", {}).items():
+            before = secrets.get(group)
+            mergeable = all(isinstance(each, dict) and "type" not in each for each in (before, entries))
+            secrets[group] = {**secrets[group], **entries} if mergeable else entries
     for pair in pairs:
         name, equals, _ = pair.partition("=")
         if equals and (SECRET.search(name) or INSIDE.search(pair)):
             raise FileError(f"--var {name}: the process list and the report would show a secret; use --var-file")
-        try:
-            configuration |= convert_vars([pair])
-        except ValueError:
-            raise FileError(f"--var {name}: write it as NAME=TEXT, or as NAME:int=5") from None
-    return content | {name: block for name, block in (("configuration", configuration), ("secrets", secrets)) if block}
-
-
-def _var_file(file: Path) -> dict[str, Any]:
-    """Return the blocks of a YAML or JSON file; the lines of any other file count as the caller's environment."""
-    if file.suffix in (".yaml", ".yml", ".json"):
-        found = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file) or {}
-        blocks = isinstance(found, dict) and set(found) <= {"configuration", "secrets"}
-        if not blocks or not all(isinstance(block, dict) for block in found.values()):
-            raise FileError(f"{file}: write it as `configuration: {{NAME: VALUE}}`, and `secrets` likewise")
-        return dict(found)
-    for number, line in enumerate(map(str.strip, text_files.read_text(file).splitlines()), 1):
-        if line and not line.startswith("#"):
-            name, equals, value = line.partition("=")
-            if not (equals and name.isidentifier()):
-                raise FileError(f"{file}, line {number}: write it as NAME=VALUE")
-            CALLERS[name] = value
-    return {}
+        configuration |= variables.of_pair(pair, configuration)
+    for name, value in configuration.items():
+        if SECRET.search(name) and not isinstance(scalars.meant(value), bool | dict):
+            configuration[name] = scalars.as_written(value)  # the password 010 is no number
+    blocks = {name: block for name, block in (("configuration", configuration), ("secrets", secrets)) if block}
+    return variables.settled(content | blocks)
 
 
 def for_commands() -> dict[str, str]:
@@ -180,6 +167,13 @@ class _Given:
         if not isinstance(entry, dict) or entry.get("type") != "env" or str(entry["key"]).startswith(OURS):
             return entry
         value = CALLERS.get(entry["key"], os.environ.get(entry["key"]))
+        if entry.get("env_var_type") == "bool" and isinstance(
+            text := entry.get("default") if value is None else value, str
+        ):
+            try:
+                value = str(scalars.switch(text))  # the toolkit takes `off` and every typo for true
+            except ValueError as wanted:
+                raise FileError(f"{self._file} reads {entry['key']}, which takes {wanted}") from None
         if value is not None:
             return entry | self._put(value, secret)
         if "default" in entry:

@@ -145,3 +145,47 @@ def test_the_schema_names_the_variables_that_the_start_scripts_read(place):
     read |= set(re.findall(r'read\.\w+\("([A-Z_]+)"', text))
     known = {key.rpartition(".")[2] for key in defaults() if key.rpartition(".")[0] == place}
     assert known == read - set(GIVEN_BY_THE_PLATFORM.split()) - OF_THE_SCRIPT_ITSELF
+
+
+def from_file(folder, text):
+    (folder / "mine.yaml").write_text(text)
+    return complete(given((folder / "mine.yaml",), (), ()))
+
+
+@pytest.mark.parametrize("text", ["no", "off", "Yes", "y", "1.10", "010", "1e3", "12:30", "0x1F", "2024-01-02", "true"])
+def test_a_variable_without_quotes_reaches_the_server_as_it_was_written(tmp_path, text):
+    values = from_file(tmp_path, f"redis:\n  env:\n    MINE: {text} # why\nimages: {{edge: {{tag: {text}}}}}")
+    assert values["redis"]["env"]["MINE"] == values["images"]["edge"]["tag"] == text
+
+
+def test_a_switch_and_a_number_stay_what_they_are(tmp_path):
+    text = """
+mail: {enabled: no}
+vault: {env: {VAULT_AUTO_UNSEAL: yes}}
+servers: {backup: {env: {VAULT_AUTO_UNSEAL: on, SIZE: 1_000_000}}}
+zitadel: {replicaCount: 010, env: {SEED_USERS: 050}}
+"""
+    values = from_file(tmp_path, text)
+    assert values["mail"]["enabled"] is False
+    assert values["vault"]["env"]["VAULT_AUTO_UNSEAL"] == "true"
+    assert values["servers"]["backup"]["env"].items() >= {"VAULT_AUTO_UNSEAL": "true", "SIZE": "1000000"}.items()
+    assert (values["zitadel"]["replicaCount"], values["zitadel"]["env"]["SEED_USERS"]) == (10, "50")
+    assert complete(given((), ("zitadel.env.SEED_USERS=050",), ()))["zitadel"]["env"]["SEED_USERS"] == "50"
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("redis:\n  # env: {}\n", r"mine\.yaml, line 1: redis has no values"),
+        ("mail: {}\nredis:\n  env:\n    # A: b\n", r"mine\.yaml, line 3: redis\.env has no values"),
+        ("redis: {env: {REDIS_APPENDFSYNC: off}}", "REDIS_APPENDFSYNC=off: the server takes always, everysec, no"),
+    ],
+)
+def test_a_file_that_cannot_work_is_refused(tmp_path, text, said):
+    with pytest.raises(PlatformError, match=said):
+        from_file(tmp_path, text)
+
+
+@pytest.mark.parametrize("text", ["", "# nothing yet\n", "---\n"])
+def test_an_empty_file_changes_nothing(tmp_path, text):
+    assert from_file(tmp_path, text) == complete({})

@@ -1,0 +1,173 @@
+"""Reads `--var`, `--var-file` and .env files, and decides where an experiment's `no` or `1.10` is text."""
+
+from __future__ import annotations
+
+import io
+import re
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from difflib import get_close_matches
+from pathlib import Path
+from typing import Any
+
+from chaoslib import convert_vars
+from dotenv.parser import parse_stream
+from dotenv.variables import Variable, parse_variables
+
+from chaosblink import arguments, scalars, text_files
+from chaosblink.environment import CALLERS
+from chaosblink.scalars import Written
+from chaosblink.text_files import FileError
+
+TEXTS = ("title", "description", "name", "ref", "tags", "secrets", "pauses", "timeout", "path", "url", "headers", "key")
+"""Keys of an experiment whose values are taken as written."""
+TYPO = 0.65
+"""The minimum similarity (difflib's ratio, 0 to 1) of a misspelt name: one wrong letter of three."""
+OPTIONAL = ("arguments", "controls", "headers", "pauses", "secrets")
+"""Keys of a step that count as absent if there is nothing below them."""
+
+
+def of_pair(pair: str, configuration: dict[str, Any]) -> dict[str, Any]:
+    """Return the setting of `--var NAME=VALUE` or `--var NAME:TYPE=VALUE`; FileError for a doubtful one."""
+    left, equals, text = pair.partition("=")
+    name, _, kind = left.strip().partition(":")
+    if equals and name and kind in ("", "bool"):
+        return {name: _like(True if kind else configuration.get(name), text, f"--var {name}")}
+    with suppress(ValueError):
+        if name:
+            return dict(convert_vars([f"{left.strip()}{equals}{text}"]))
+    raise FileError(f"--var {left}: write it as NAME=TEXT, or as NAME:int=5")
+
+
+def check_used(pairs: tuple[str, ...], files: list[Path], complain: Callable[[str], None]) -> None:
+    """Complain of a `--var` that none of the experiments' files names; FileError if it looks like a typo."""
+    text = "\n".join(map(text_files.read_text, files if pairs else ()))
+    used, keys = set(re.findall(r"\$\{?(\w+)", text)), set(re.findall(r"""([\w-]+)["']?\s*:""", text))
+    for name in (re.split("[:=]", pair)[0].strip() for pair in pairs):
+        if name in used:
+            continue
+        if name not in keys and (near := get_close_matches(name.lower(), used, 1, TYPO)):
+            raise FileError(f"--var {name}: no experiment uses ${{{name}}}, did you mean {near[0]}?")
+        complain(f"--var {name} may have no effect: no experiment uses ${{{name}}}")
+
+
+def _like(usual: Any, text: str, source: str) -> Any:
+    """Return a text from outside with the meaning of a switch or a number, if the file's own value is one."""
+    usual = scalars.meant(usual.get("default") if isinstance(usual, dict) else usual)
+    if isinstance(usual, bool):
+        try:
+            return Written.of(text, scalars.switch(text))
+        except ValueError as wanted:
+            raise FileError(f"{source} takes {wanted}, not {text!r}") from None
+    with suppress(ValueError):  # it may be a duration, or meant as text
+        if isinstance(usual, int | float):
+            return Written.of(text, scalars.number(text))
+    return text
+
+
+def of_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
+    """Return the blocks of a YAML or JSON file. The lines of any other file count as the caller's environment.
+
+    Such a line also sets the value of that name in the `configuration`, unless the experiment reads it elsewhere.
+    """
+    if (suffix := file.suffix.lower()) in (".yaml", ".yml", ".json"):
+        found = text_files.read_json(file) if suffix == ".json" else text_files.read_yaml(file, written=True)
+        found = found if scalars.meant(found) is not None else {}
+        if isinstance(found, dict) and set(found) <= {"configuration", "secrets"}:
+            found = {name: block for name, block in found.items() if scalars.meant(block) is not None}
+            if all(isinstance(block, dict) for block in found.values()):
+                return {**found, "configuration": _settings(found.get("configuration", {}), configuration, file)}
+        raise FileError(f"{file}: write it as `configuration: {{NAME: VALUE}}`, and `secrets` likewise")
+    own = {}
+    for name, text in _lines(file):
+        CALLERS[name] = text
+        if name in configuration and not isinstance(configuration[name], dict | list):
+            own[name] = text
+    return {"configuration": _settings(own, configuration, file)}
+
+
+def _settings(given: dict[str, Any], configuration: dict[str, Any], file: Path) -> dict[str, Any]:
+    return {
+        name: _like(configuration.get(name), value, f"{file}: {name}") if type(value) is str else value
+        for name, value in given.items()
+    }
+
+
+def _lines(file: Path) -> Iterator[tuple[str, str]]:
+    """Yield the names and values of a .env file; a message names the line and never its value."""
+    for binding in parse_stream(io.StringIO(text_files.read_text(file))):
+        whole, name, value = binding.original.string, binding.key, binding.value
+        number = binding.original.line + whole[: len(whole) - len(whole.lstrip())].count("\n")
+        place, after = f"{file}, line {number}", whole.partition("=")[2].lstrip()
+        if name is None and not binding.error:
+            continue
+        if name is None or value is None or not name.isidentifier() or "\0" in value:
+            raise FileError(f"{place}: write it as NAME=VALUE, and close every quote")
+        if re.match(
+            "[\N{LEFT DOUBLE QUOTATION MARK}\N{LEFT SINGLE QUOTATION MARK}\N{DOUBLE LOW-9 QUOTATION MARK}]", after
+        ):
+            raise FileError(f"{place}: the value begins with a typographic quote; use plain ones")
+        yield name, value if after.startswith("'") else _expanded(value, place)
+
+
+def _expanded(value: str, place: str) -> str:
+    parts = list(parse_variables(value))
+    if any(isinstance(part, Variable) and part.default is None and part.name not in CALLERS for part in parts):
+        raise FileError(f"{place}: a ${{NAME}} in the value is not set; put the value in single quotes if it is text")
+    return "".join(part.resolve(CALLERS) for part in parts)
+
+
+def settled(content: dict[str, Any]) -> dict[str, Any]:
+    """Return an experiment without `Written` values: each is text where text is wanted, else what YAML makes of it.
+
+    Commands, URLs, headers, secrets and this product's functions get the text, also through `${name}`.
+    """
+    settings = content.get("configuration", {})
+    texts = {
+        name: str(value) for name, value in settings.items() if isinstance(value, Written) and value.meaning is not None
+    }
+
+    def walk(node: Any, text: bool, data: bool) -> Any:
+        """`text`: values are wanted as written. `data`: the keys are the user's, not the toolkit's."""
+        if isinstance(node, list):
+            return [walk(each, text, data) for each in node]
+        if isinstance(node, dict) and (text or data):
+            return {str(key): walk(inner, text, data) for key, inner in node.items()}
+        if isinstance(node, dict):
+            takes_text = node.get("type") == "process" or str(node.get("module")).startswith(arguments.OURS)
+            return {
+                str(key): walk(inner, key in TEXTS or (key == "arguments" and takes_text), key == "arguments")
+                for key, inner in node.items()
+                if key not in OPTIONAL or scalars.meant(inner) is not None
+            }
+        if isinstance(node, Written):
+            return scalars.as_written(node) if text else node.meaning if data else _decimal(node)
+        if isinstance(node, str) and (text or not re.fullmatch(r"\$\{\w+\}", node)):
+            return re.sub(r"\$\$|\$\{(\w+)\}", lambda found: texts.get(found[1], found[0]), node)
+        return node
+
+    told = walk({key: value for key, value in content.items() if key not in ("configuration", "secrets")}, False, False)
+    if "configuration" in content:
+        told["configuration"] = {
+            str(name): walk(_with_text_default(value), False, False)
+            if isinstance(value, dict) and "type" in value
+            else scalars.meant(value)
+            for name, value in settings.items()
+        }
+    return dict(told) | ({"secrets": scalars.as_written(content["secrets"])} if "secrets" in content else {})
+
+
+def _with_text_default(entry: dict[str, Any]) -> dict[str, Any]:
+    """Return a setting from the environment whose default is text if it would lose a digit as a number."""
+    default = entry.get("default")
+    loses = isinstance(default, Written) and type(default.meaning) in (int, float) and str(default.meaning) != default
+    return entry | {"default": str(default)} if loses else entry
+
+
+def _decimal(value: Written) -> Any:
+    """Return YAML's meaning, but ten for 010 and the text of 12:30."""
+    if isinstance(value.meaning, bool) or not isinstance(value.meaning, int | float):
+        return value.meaning
+    with suppress(ValueError):
+        return scalars.number(value)
+    return str(value) if ":" in value else value.meaning
