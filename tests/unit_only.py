@@ -3,6 +3,7 @@
 Servers, browsers and everything else that Debian provides are programs. The rule therefore needs no list of tests.
 """
 
+import multiprocessing.util
 import sys
 from pathlib import Path
 
@@ -21,7 +22,14 @@ def skip_at_a_program(event, arguments):
         pytest.skip("starts a program: `make test` runs it")
 
 
+def spawn(path, *others, spawn=multiprocessing.util.spawnv_passfds):
+    """Stand in for the one way to start a process that has no audit event."""
+    skip_at_a_program("subprocess.Popen", [path])
+    return spawn(path, *others)
+
+
 sys.addaudithook(skip_at_a_program)
+multiprocessing.util.spawnv_passfds = spawn
 
 
 @pytest.hookimpl(wrapper=True)
