@@ -116,7 +116,9 @@ def _one(verdicts: list[Verdict], promise: str) -> Verdict:
 @pytest.mark.parametrize("scenario", [VAULT, POSTGRESQL, REDIS, IDENTITY], ids=lambda scenario: scenario.name)
 def test_a_good_round_keeps_every_promise(scenario: Scenario) -> None:
     recording = _lean(synthetic_run.record(scenario, 1, 7, 1_000 * SECOND))
-    for promise in [promise for promise in PROMISES.values() if scenario.name in promise.experiments]:
+    promised = [promise for promise in PROMISES.values() if scenario.name in promise.experiments]
+    assert promised
+    for promise in promised:
         finding = _finding(recording, promise)
         assert finding.verdict == "pass", f"{promise.id}: {finding.why}"
         assert finding.why

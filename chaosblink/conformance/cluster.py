@@ -72,8 +72,9 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
 
 def pods(target: Target) -> list[Json]:
     """Return the platform's pods, including those of Jobs, but without the suite's own stranger pod."""
-    found = listed(target, "api/v1:pods")
-    return [pod for pod in found if pod["metadata"]["name"] != names.STRANGER]
+    found = [pod for pod in listed(target, "api/v1:pods") if pod["metadata"]["name"] != names.STRANGER]
+    assert found, "the platform has no pod"
+    return found
 
 
 def serving(target: Target) -> list[Json]:

@@ -20,6 +20,14 @@ from chaosblink.platforms.kubernetes.target import KubernetesTarget
 WITHIN_S = 20.0
 
 
+def deployed(target: Target, component: str) -> list[Instance]:
+    """Return a component's instances; skip the test if there is none, because a loop over nothing checks nothing."""
+    found = target.instances(component)
+    if not found:
+        pytest.skip(f"{component} is not deployed")
+    return found
+
+
 def inside(target: Target, instance: Instance, command: list[str]) -> str:
     """Run a command in an instance and return its standard output; PlatformError if it fails.
 

@@ -8,6 +8,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
+from chaosblink.components.eventrelay import Eventrelay
 from chaosblink.components.redis import Redis
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
@@ -95,6 +96,23 @@ def held(target: Target) -> Iterator[Queues]:
         finally:
             lists.client.eval(_LET_GO, len(keys), *keys, "conformance")
             until(lambda: _empty(lists), DRAINED_WITHIN_S, "the consumer empties the lists")
+
+
+@contextlib.contextmanager
+def without_relay(target: Target, lists: Queues) -> Iterator[None]:
+    """Take the relays' lease, so that all of them stand by; at the end, wait until one is active again."""
+    relays = Eventrelay(target)
+
+    def one_is_active() -> bool:
+        return any(relays.role(instance) == "active" for instance in relays.instances())
+
+    lists.client.eval(_HOLD, 1, LEASE, "conformance", HELD_MS)
+    try:
+        until(lambda: not one_is_active(), DRAINED_WITHIN_S, "every relay stands by")
+        yield
+    finally:
+        lists.client.eval(_LET_GO, 1, LEASE, "conformance")
+        until(one_is_active, HELD_MS / 1000 + DRAINED_WITHIN_S, "a relay is active again")
 
 
 def _empty(lists: Queues) -> bool:

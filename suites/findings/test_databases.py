@@ -20,12 +20,14 @@ from chaosblink.components.postgresql import Postgresql
 from chaosblink.components.redis import Redis, connection
 from chaosblink.components.sentinel import Sentinel
 from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.conformance.exposure import deployed
 from chaosblink.conformance.scratch import Process, address
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.local.layout import pg_bin
 from chaosblink.platforms.local.secret_files import write_private
 from chaosblink.runs import specs
 from chaosblink.waiting import until
+from suites.eventrelay.queues import EVERY_KEY, held, without_relay
 
 NOT_ZITADELS = ("user.profile_viewed", "analytics.page_viewed")
 
@@ -79,7 +81,7 @@ def _pings(place: str, port: int) -> bool:
 
 def test_9_three_masters_are_three_sets_with_a_third_of_the_data_each(target: Target) -> None:
     sets = Redis(target).sets()
-    for instance in target.instances("sentinel"):
+    for instance in deployed(target, "sentinel"):
         assert len(Sentinel(target).masters(instance)) == len(sets) >= 3, instance.name
     key = f"conformance:{secrets.token_hex(4)}"
     held = {}
@@ -113,18 +115,17 @@ def test_10_one_address_follows_the_master(target: Target) -> None:
     assert identities[0]["run_id"] == identities[1]["run_id"]
 
 
+@pytest.mark.disturbs
 def test_10_identity_writes_its_events_into_the_database_alone(target: Target) -> None:
-    """A login's events are rows in `eventstore.events2`. Without an event relay, none of them is in Redis."""
-    before = events_of(target)
-    login_once(specs.login_route(target))
-    until(lambda: events_of(target) > before, 5, "the login's events are in the database")
-    if target.instances("eventrelay"):
-        return
-    (master,) = Redis(target).masters()[1]
-    with Redis(target).client(master) as client:
-        for database in (0, 1):
-            client.select(database)
-            assert list(client.scan_iter("zitadel:events:*", count=1000)) == [], f"database {database}"
+    """A login's events are rows in `eventstore.events2`. They reach Redis only when an event relay is active again."""
+    with held(target) as lists, Redis(target).client() as cache:
+        with without_relay(target, lists):
+            in_database, in_lists = events_of(target), lists.events()
+            login_once(specs.login_route(target))
+            until(lambda: events_of(target) > in_database, 5, "the login's events are in the database")
+            assert lists.events() == in_lists
+            assert list(cache.scan_iter(EVERY_KEY, count=1000)) == []
+        until(lambda: lists.events() != in_lists, 10, "the relay has copied the login's events")
 
 
 def events_of(target: Target) -> int:
@@ -251,7 +252,7 @@ def test_17_what_is_read_is_what_was_written(target: Target) -> None:
 
 def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> None:
     real = primary_of(target).address
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
             assert client.execute("PGPOOL SHOW load_balance_mode").fetchone() == ("off",), instance.name
             answered = {client.execute("SELECT host(inet_server_addr())").fetchone() for _ in range(10)}
@@ -260,7 +261,7 @@ def test_17_connections_are_balanced_and_statements_are_not(target: Target) -> N
 
 def test_20_redis_says_nothing_to_whoever_shows_no_password(target: Target) -> None:
     """The document's `redis-cli ping` has no password; only Sentinels, which hold no data, answer it."""
-    for instance in target.instances("redis"):
+    for instance in deployed(target, "redis"):
         with pytest.raises(AuthenticationError), connection(instance.address, instance.port, password=None) as asked:
             asked.ping()
         with Redis(target).client(instance) as knows:

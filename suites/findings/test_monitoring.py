@@ -15,6 +15,7 @@ from chaosblink.components import https
 from chaosblink.components.prometheus import Prometheus
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.components.vault import HOST, Vault
+from chaosblink.conformance.exposure import deployed
 from chaosblink.conformance.scratch import Process, ScratchVault, address, vaults
 from chaosblink.conformance.wire import fires, names, samples
 from chaosblink.platforms import Instance, Target
@@ -85,7 +86,7 @@ def test_5_the_alert_called_vault_unsealed_fires_when_vault_is_sealed(sealed: Sc
 
 
 def test_5_every_node_of_the_platform_says_that_it_is_unsealed(target: Target) -> None:
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         assert highest(scraped(target, instance)) == 1.0, instance.name
 
 
@@ -98,7 +99,7 @@ def test_5_the_platform_has_the_alert_under_both_names(prometheus: Prometheus) -
 
 def test_6_vault_does_not_emit_all_the_names_of_the_document(target: Target) -> None:
     emitted: set[str] = set()
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         emitted |= names(scraped(target, instance))
     assert {"vault_core_ha_mode", "vault_raft_storage_is_leader"} & emitted == set()
     assert {"vault_core_active", "vault_core_unsealed"} <= emitted

@@ -12,7 +12,7 @@ import pytest
 
 from chaosblink.components import https
 from chaosblink.components.vault import HOST, Vault
-from chaosblink.conformance.exposure import inside
+from chaosblink.conformance.exposure import deployed, inside
 from chaosblink.conformance.fresh_vault import vault_as
 from chaosblink.conformance.scratch import NOBODY, ScratchVault, Vaults, vaults
 from chaosblink.conformance.wire import wire
@@ -125,7 +125,7 @@ def test_2_a_template_picks_the_key(lone: ScratchVault, tmp_path: Path) -> None:
 
 
 def test_2_the_platform_picks_the_key_in_a_template(target: Target) -> None:
-    for instance in target.instances("identity"):
+    for instance in deployed(target, "identity"):
         try:
             agent = inside(target, instance, ["sh", "-c", 'cat "$DATA/agent.hcl"'])
         except PlatformError as error:
@@ -161,7 +161,7 @@ def joined(server: ScratchVault) -> bool:
 
 
 def test_3_every_node_of_the_platform_knows_every_other(target: Target) -> None:
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         configuration = inside(target, instance, ["sh", "-c", 'cat "$DATA/instance.hcl"'])
         told = [line.split('"')[1] for line in configuration.splitlines() if "leader_api_addr" in line]
         assert len(told) == len(target.instances("vault")) - 1, f"{instance.name} knows {told}"
@@ -261,9 +261,9 @@ def test_12_on_the_platform_a_listener_reads_neither_secret_nor_token(target: Ta
     value, path = secrets.token_hex(16), f"chaos/wire-{secrets.token_hex(4)}"
     with vault_as(target, "chaos") as vault:
         token = vault.token
-        for instance in target.instances("vault"):
-            if Vault(target).role(instance) != "leader":
-                continue
+        leaders = [instance for instance in deployed(target, "vault") if Vault(target).role(instance) == "leader"]
+        assert leaders, "no Vault leads"
+        for instance in leaders:
             with (
                 wire(instance.address, instance.port) as listened,
                 https.client(target, "127.0.0.1", listened.port, host=HOST) as client,

@@ -8,7 +8,7 @@ import socket
 import pytest
 
 from chaosblink.conformance import cluster
-from chaosblink.conformance.exposure import inside
+from chaosblink.conformance.exposure import deployed, inside
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of
@@ -109,7 +109,7 @@ def test_a_stranger_reaches_the_edges_tls_alone(target: Target) -> None:
 
 @pytest.mark.usefixtures("enforced")
 def test_the_suite_reaches_no_port_that_is_not_meant_for_it(target: Target) -> None:
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         assert reached(instance.address, instance.port), f"{instance.name} cannot be reached"
         assert not reached(instance.address, 8201), f"{instance.name}: the Raft port is open to more than its peers"
 

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from chaosblink.conformance import cluster
+from chaosblink.conformance.exposure import deployed
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.listing import COMPONENT, PORTS
@@ -99,7 +100,7 @@ def test_no_two_of_up_to_three_pods_share_a_node(target: Target) -> None:
 
 def test_a_redis_master_and_its_replica_never_share_a_node(target: Target) -> None:
     places = defaultdict(list)
-    for instance in target.instances("redis"):
+    for instance in deployed(target, "redis"):
         places[instance.ordinal].append(instance.node)
     assert places
     assert {number: nodes for number, nodes in places.items() if len(set(nodes)) < len(nodes)} == {}

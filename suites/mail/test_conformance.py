@@ -17,6 +17,7 @@ import pytest
 from chaosblink.clients.mail import CLIENT, compose, name, recognise, trust
 from chaosblink.components import https, libpq
 from chaosblink.components.mailfront import HOST, IMAP, POP3, STARTTLS, SUBMISSION
+from chaosblink.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target
 from chaosblink.waiting import until
 from suites.mail.webmail import Webmail
@@ -241,7 +242,7 @@ def connected(target: Target, instance: Instance) -> Iterator[str]:
 
 @pytest.mark.only_on("local", "its configuration is on another machine")
 def test_postfix_has_nothing_to_send_mail_away_with(mailfront: Mail) -> None:
-    for instance in mailfront.target.instances("postfix"):
+    for instance in deployed(mailfront.target, "postfix"):
         services = mailfront.target.state / "instances" / instance.name / "data" / "etc" / "master.cf"
         commands = [line.split()[-1] for line in services.read_text().splitlines() if not line.startswith("#")]
         assert "lmtp" in commands

@@ -12,6 +12,7 @@ from psycopg.rows import dict_row
 
 from chaosblink.components.pgpool import UP, Pgpool
 from chaosblink.components.postgresql import Postgresql
+from chaosblink.conformance.exposure import deployed
 from chaosblink.platforms import Target, name_at
 
 NOTICED_WITHIN_S = 1.0
@@ -44,7 +45,7 @@ def test_every_pgpool_has_a_follower_that_looks_for_the_primary(target: Target) 
 def test_every_pgpool_sees_every_server(target: Target) -> None:
     """This includes the standbys: PgPool does not use them, but finds the next primary among them."""
     servers = target.instances("postgresql")
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as asked:
             nodes = asked.cursor(row_factory=dict_row).execute("SHOW pool_nodes").fetchall()
         seen = {name_at(servers, node["hostname"]) for node in nodes if node["pg_status"] == "up"}
@@ -53,7 +54,7 @@ def test_every_pgpool_sees_every_server(target: Target) -> None:
 
 def test_every_pgpool_uses_the_primary_alone(target: Target) -> None:
     """PgPool 4.3 ends all sessions whenever a server that it uses is lost or returns."""
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         used = [node["hostname"] for node in Pgpool(target).nodes(instance) if node["status"] in UP]
         assert [name_at(target.instances("postgresql"), host) for host in used] == [
             name_at(target.instances("postgresql"), primary_address(target))
@@ -62,7 +63,7 @@ def test_every_pgpool_uses_the_primary_alone(target: Target) -> None:
 
 def test_every_pgpool_takes_the_real_primary_for_the_primary(target: Target) -> None:
     real = primary_address(target)
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         nodes = Pgpool(target).nodes(instance)
         taken = [
             name_at(target.instances("postgresql"), node["hostname"]) for node in nodes if node["role"] == "primary"
@@ -72,7 +73,7 @@ def test_every_pgpool_takes_the_real_primary_for_the_primary(target: Target) -> 
 
 def test_writes_through_every_pgpool_reach_the_primary(target: Target) -> None:
     real = primary_address(target)
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         table = f"conformance_{secrets.token_hex(4)}"
         with Pgpool(target).client(instance) as client:
             client.execute(f"CREATE TABLE {table} AS SELECT host(inet_server_addr()) AS wrote".encode())
@@ -84,7 +85,7 @@ def test_writes_through_every_pgpool_reach_the_primary(target: Target) -> None:
 
 def test_reads_through_every_pgpool_are_answered_by_the_primary(target: Target) -> None:
     real = primary_address(target)
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
             assert {served_by(client) for _ in range(20)} == {real}, instance.name
 
@@ -95,7 +96,7 @@ def test_the_entrance_leads_to_the_primary(target: Target) -> None:
 
 
 def test_no_pgpool_lets_anybody_in_without_the_right_password(target: Target) -> None:
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         with pytest.raises(psycopg.OperationalError, match="password"):
             psycopg.connect(
                 host=instance.address,
@@ -109,7 +110,7 @@ def test_no_pgpool_lets_anybody_in_without_the_right_password(target: Target) ->
 
 def test_no_pgpool_decides_on_a_failover(target: Target) -> None:
     """repmgr promotes standbys; a failover command in PgPool could promote a second one."""
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as client:
             assert client.execute("PGPOOL SHOW failover_command").fetchone() == ("",), instance.name
 
@@ -118,7 +119,7 @@ def test_a_session_an_administrator_ends_disturbs_no_other(target: Target) -> No
     """Such an end (57P01, also after DROP DATABASE with FORCE) does not mean that the primary is down."""
     postgresql = Postgresql(target)
     (primary,) = [server for server in postgresql.instances() if server.address == primary_address(target)]
-    for instance in target.instances("pgpool"):
+    for instance in deployed(target, "pgpool"):
         with Pgpool(target).client(instance) as other:
             with Pgpool(target).client(instance) as ended, postgresql.client(primary) as administrator:
                 row = ended.execute("SELECT pg_backend_pid()").fetchone()

@@ -10,8 +10,8 @@ import pytest
 from psycopg import errors
 
 from chaosblink.components.postgresql import Postgresql
+from chaosblink.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target
-from chaosblink.waiting import until
 
 ROLES = {
     # superuser, createdb, createrole, replication
@@ -93,27 +93,15 @@ def test_a_commit_waits_for_a_standby(target: Target) -> None:
             assert client.execute("SHOW synchronous_commit").fetchone() == ("on",), user
             table = _scratch(client)
             try:
-                client.execute(f"INSERT INTO {table} VALUES (1)".encode())
-                flushed = rows(
-                    target,
-                    primary,
-                    "SELECT max(flush_lsn) >= (SELECT pg_current_wal_flush_lsn()) FROM pg_stat_replication " + NAMED,
-                )
+                insert = f"INSERT INTO {table} VALUES (1) RETURNING pg_current_wal_insert_lsn()::text"
+                [(written,)] = client.execute(insert.encode()).fetchall()
+                ahead = f"SELECT max(flush_lsn) > '{written}'::pg_lsn FROM pg_stat_replication {NAMED}"
+                flushed = rows(target, primary, ahead)
                 committed = client.execute(f"SELECT count(*) FROM {table}".encode()).fetchone()
             finally:
                 client.execute(f"DROP TABLE {table}".encode())
             assert committed == (1,)
-            # others may have written since, so give the standby time to pass our commit
-            if flushed != [(True,)]:
-                until(lambda: _caught_up(target, primary), 5, "a standby has flushed as much as the primary", 0.05)
-
-
-def _caught_up(target: Target, primary: Instance) -> bool:
-    return rows(
-        target,
-        primary,
-        "SELECT max(flush_lsn) >= (SELECT pg_current_wal_flush_lsn()) FROM pg_stat_replication " + NAMED,
-    ) == [(True,)]
+            assert flushed == [(True,)], f"no standby had flushed the commit of {user} when it was acknowledged"
 
 
 def _scratch(client: psycopg.Connection[Any]) -> str:
@@ -136,7 +124,10 @@ def test_every_standby_holds_its_slot_and_no_slot_is_left_over(target: Target) -
 
 
 def test_a_standby_refuses_to_write(target: Target) -> None:
-    for instance in standbys_of(target):
+    standbys = standbys_of(target)
+    if not standbys:
+        pytest.skip("this platform has no standby")
+    for instance in standbys:
         with Postgresql(target).client(instance) as client, pytest.raises(errors.ReadOnlySqlTransaction):
             client.execute("CREATE TABLE conformance_on_a_standby (id int)")
 
@@ -200,7 +191,7 @@ def test_pgpool_sees_replication_and_no_data(target: Target) -> None:
     ("user", "password"), [("chaos", "wrong"), ("chaos", None), ("postgres", None), ("nobody", "wrong")]
 )
 def test_no_server_lets_anybody_in_without_the_right_password(target: Target, user: str, password: str | None) -> None:
-    for instance in target.instances("postgresql"):
+    for instance in deployed(target, "postgresql"):
         with pytest.raises(psycopg.OperationalError, match=r"password authentication failed|no password supplied"):
             psycopg.connect(
                 host=instance.address,
@@ -225,7 +216,7 @@ def test_passwords_are_stored_as_hashes(target: Target) -> None:
 
 def test_no_data_is_thrown_away_by_a_crash(target: Target) -> None:
     """Durable commits depend on fsync, full_page_writes and synchronous_commit."""
-    for instance in target.instances("postgresql"):
+    for instance in deployed(target, "postgresql"):
         settings = dict(
             rows(
                 target,

@@ -9,6 +9,7 @@ import pytest
 from redis.exceptions import AuthenticationError, ReadOnlyError, ResponseError
 
 from chaosblink.components.redis import Redis, connection
+from chaosblink.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target, name_at
 from chaosblink.waiting import until
 
@@ -84,7 +85,7 @@ def test_a_replica_refuses_to_write(target: Target) -> None:
 
 
 def test_persistence_is_on_and_works_on_every_server(target: Target) -> None:
-    for instance in target.instances("redis"):
+    for instance in deployed(target, "redis"):
         state = information(target, instance, "persistence")
         assert state["aof_enabled"] == 1, instance.name
         assert (state["aof_last_write_status"], state["aof_last_bgrewrite_status"]) == ("ok", "ok"), instance.name
@@ -92,14 +93,14 @@ def test_persistence_is_on_and_works_on_every_server(target: Target) -> None:
 
 
 def test_a_full_memory_is_an_error_and_never_an_eviction(target: Target) -> None:
-    for instance in target.instances("redis"):
+    for instance in deployed(target, "redis"):
         assert configured(target, instance, "maxmemory-policy") == "noeviction", instance.name
         assert int(configured(target, instance, "maxmemory")) > 0, instance.name
 
 
 def test_a_master_needs_a_replica_to_write(target: Target) -> None:
     """Check the live setting; another test stops a set and checks the refusal itself."""
-    for instance in target.instances("redis"):
+    for instance in deployed(target, "redis"):
         assert int(configured(target, instance, "min-replicas-to-write")) >= 1, instance.name
         assert 1 <= int(configured(target, instance, "min-replicas-max-lag")) <= 5, instance.name
 
@@ -121,6 +122,8 @@ def test_a_logical_database_sees_nothing_of_another(target: Target) -> None:
 def test_a_set_sees_nothing_of_another(target: Target) -> None:
     key = f"conformance:{secrets.token_hex(4)}"
     first, *others = sets(target)
+    if not others:
+        pytest.skip("this platform has only one set")
     with Redis(target).client(master_of(target, first)) as client:
         client.set(key, "first", ex=60)
     for number in others:
@@ -129,7 +132,7 @@ def test_a_set_sees_nothing_of_another(target: Target) -> None:
 
 
 def test_no_server_answers_without_the_right_password(target: Target) -> None:
-    for instance in target.instances("redis"):
+    for instance in deployed(target, "redis"):
         for password in (None, "wrong"):
             with (
                 pytest.raises(AuthenticationError),

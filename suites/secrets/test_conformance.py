@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.conformance import exposure
-from chaosblink.conformance.exposure import each, inside, inspect
+from chaosblink.conformance.exposure import deployed, each, inside, inspect
 from chaosblink.conformance.fresh_vault import vault_as
 from chaosblink.platforms import Target
 
@@ -96,7 +96,7 @@ def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
 
 
 def test_identitys_nodes_have_each_secret_in_a_private_file(target: Target) -> None:
-    for instance in target.instances("identity"):
+    for instance in deployed(target, "identity"):
         listing = inside(target, instance, ["sh", "-c", 'stat -c "%n %a" "${VAULT_SECRETS_DIR:-$DATA/secrets}"/*'])
         modes = {line.rsplit("/", 1)[-1].split()[0]: line.split()[-1] for line in listing.splitlines()}
         assert set(FROM_VAULT) <= set(modes), instance.name
@@ -112,7 +112,7 @@ def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
     script = (
         f'cd "${{VAULT_SECRETS_DIR:-$DATA/secrets}}"; for f in {" ".join(FROM_VAULT)}; do cat "$f"; printf "\\0"; done'
     )
-    for instance in target.instances("identity"):
+    for instance in deployed(target, "identity"):
         given = inside(target, instance, ["sh", "-c", script]).split("\0")
         assert dict(zip(FROM_VAULT, map(digest, given), strict=False)) == held, instance.name
 
@@ -129,5 +129,5 @@ def test_every_secret_file_of_an_instance_is_its_own_users_alone(target: Target)
 @pytest.mark.parametrize("component", each(NEEDS))
 def test_each_server_holds_the_secret_it_needs_and_no_other(target: Target, component: str) -> None:
     """Least privilege among the platform's own servers, checked by the names of their secret files."""
-    for instance in target.instances(component):
+    for instance in deployed(target, component):
         assert inspect(target, instance).handed == {NEEDS[component]}, instance.name

@@ -7,6 +7,7 @@ from typing import Any
 
 from chaosblink.components.redis import Redis
 from chaosblink.components.sentinel import Sentinel
+from chaosblink.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target, name_at
 from chaosblink.waiting import Timeout, until
 
@@ -39,14 +40,14 @@ def test_there_are_at_least_three(target: Target) -> None:
 
 
 def test_every_sentinel_watches_every_set(target: Target) -> None:
-    for instance in target.instances("sentinel"):
+    for instance in deployed(target, "sentinel"):
         assert set(Sentinel(target).masters(instance)) == set(sets(target)), instance.name
 
 
 def test_sentinels_know_each_other(target: Target) -> None:
     known = {instance.name: runid(target, instance) for instance in target.instances("sentinel")}
     assert len(set(known.values())) == len(known), "two Sentinels have the same identity"
-    for instance in target.instances("sentinel"):
+    for instance in deployed(target, "sentinel"):
         others = {identity for name, identity in known.items() if name != instance.name}
         for name in sets(target):
             seen = {other["runid"] for other in asked(target, instance, "SENTINELS", name)}
@@ -55,7 +56,7 @@ def test_sentinels_know_each_other(target: Target) -> None:
 
 def test_sentinels_agree_with_each_other_and_with_the_master_itself(target: Target) -> None:
     real = {f"set-{n}": [i.name for i in masters] for n, masters in Redis(target).masters().items()}
-    for instance in target.instances("sentinel"):
+    for instance in deployed(target, "sentinel"):
         masters = Sentinel(target).masters(instance)
         seen = {name: [name_at(target.instances("redis"), master["ip"])] for name, master in masters.items()}
         assert seen == real, instance.name
@@ -85,7 +86,7 @@ def test_sentinels_call_nothing_down(target: Target) -> None:
 
 def test_sentinels_know_the_replicas_of_every_set(target: Target) -> None:
     redis = Redis(target)
-    for instance in target.instances("sentinel"):
+    for instance in deployed(target, "sentinel"):
         for number in redis.sets():
             masters = redis.masters()[number]
             replicas = {i.name for i in redis.members(number) if i not in masters}
@@ -98,8 +99,10 @@ def test_sentinels_know_the_replicas_of_every_set(target: Target) -> None:
 
 def test_a_majority_is_needed_and_there_is_one(target: Target) -> None:
     majority = len(target.instances("sentinel")) // 2 + 1
-    for instance in target.instances("sentinel"):
-        for name, master in Sentinel(target).masters(instance).items():
+    for instance in deployed(target, "sentinel"):
+        masters = Sentinel(target).masters(instance)
+        assert masters, f"{instance.name} watches no set"
+        for name, master in masters.items():
             assert int(master["quorum"]) == majority, f"{instance.name}, {name}: quorum {master['quorum']}"
             with Sentinel(target).client(instance) as client:
                 assert str(client.execute_command("SENTINEL", "CKQUORUM", name)).startswith(("OK", "True")), name

@@ -11,7 +11,7 @@ import pytest
 
 from chaosblink.components import https
 from chaosblink.components.vault import HOST, Vault, is_hashicorp
-from chaosblink.conformance.exposure import held, inside
+from chaosblink.conformance.exposure import deployed, held, inside
 from chaosblink.conformance.fresh_vault import vault_as
 from chaosblink.conformance.wire import can_speak, version
 from chaosblink.platforms import Instance, Target
@@ -83,7 +83,7 @@ def test_there_are_at_least_three_nodes(target: Target) -> None:
 
 
 def test_every_node_is_initialised_and_unsealed(target: Target) -> None:
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         state = asked(target, instance, "sys/seal-status").json()
         assert (state["initialized"], state["sealed"]) == (True, False), instance.name
 
@@ -233,17 +233,17 @@ def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> No
 
 
 def test_the_audit_log_is_private(target: Target) -> None:
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         assert inside(target, instance, ["sh", "-c", 'stat -c %a "$DATA/audit.log"']).strip() == "600", instance.name
 
 
 def test_every_node_shows_a_certificate_of_the_platforms_ca(target: Target) -> None:
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         assert asked(target, instance, "sys/health?standbyok=true").status_code == 200, instance.name
 
 
 def test_plain_http_is_refused_by_every_node(target: Target) -> None:
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         with https.plain(instance.address, instance.port) as client:
             answer = client.get("/v1/sys/health")
         assert answer.status_code == 400, f"{instance.name} answered {answer.status_code}"
@@ -251,6 +251,6 @@ def test_plain_http_is_refused_by_every_node(target: Target) -> None:
 
 def test_old_tls_is_refused_by_every_node(target: Target) -> None:
     assert can_speak(ssl.TLSVersion.TLSv1_1), "this client does not support TLS 1.1, so its failure would prove nothing"
-    for instance in target.instances("vault"):
+    for instance in deployed(target, "vault"):
         assert version(instance.address, instance.port, ssl.TLSVersion.TLSv1_1) == "", instance.name
         assert version(instance.address, instance.port, ssl.TLSVersion.TLSv1_2) == "TLSv1.2", instance.name

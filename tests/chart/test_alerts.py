@@ -195,6 +195,8 @@ def test_every_alert_is_tested_and_says_what_to_do() -> None:
 
 
 def test_runbooks_name_only_commands_that_work() -> None:
-    for command, word in re.findall(r"chaosblink ([\w-]+) ?(\w*)", RULES.read_text()):
+    named = re.findall(r"chaosblink ([\w-]+) ?(\w*)", RULES.read_text())
+    assert named
+    for command, word in named:
         assert command in main.commands
         assert command != "status" or word not in components.ALL, "status takes no component"

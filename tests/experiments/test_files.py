@@ -45,7 +45,7 @@ def test_its_victims_are_named_by_role(one: Experiment) -> None:
     arguments = [step["provider"].get("arguments", {}) for step in one.content["method"]]
     victims = [each["victim"] for each in arguments if "victim" in each]
     if victims == [CONTROL_PLANE] or one.storm_s:
-        return
+        pytest.skip("a storm draws its victims, and the control plane has no role")
     named = [part for victim in victims for part in victim.replace(WITHOUT, ", ").split(", ")]
     assert all(PATTERN.fullmatch(part.replace("${set}", "2")) for part in named)
     parts = [PATTERN.fullmatch(victim.partition(WITHOUT)[0].replace("${set}", "2")) for victim in victims]
