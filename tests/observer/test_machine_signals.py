@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
+from types import SimpleNamespace
 
+import pytest
+
+from chaosblink.history import MACHINE, OTHERS, Event
+from chaosblink.observer import __main__ as observer
 from chaosblink.observer import machine
+from chaosblink.observer.spec import AgentCpu, ObserverSpec
 
 TOLD = "some avg10=76.21 avg60=82.94 avg300=52.25 total=255246659\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n"
 
@@ -24,3 +31,18 @@ def test_a_kernel_without_pressure_stall_information_gives_no_signal(tmp_path: P
 
 def test_a_sample_costs_a_few_milliseconds() -> None:
     assert 0 < min(machine.sample().data["work_us"] for _ in range(5)) < 20_000
+
+
+def test_in_a_cluster_the_observer_records_the_pace_and_stolen_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(observer, "AgentSampler", lambda _: SimpleNamespace(sample=list))
+    spec = ObserverSpec("", [], [], cpu_hz=1000, agents=AgentCpu("", "", {}, {}, {}))
+
+    async def first_three() -> list[Event]:
+        events: asyncio.Queue[Event] = asyncio.Queue()
+        sampling = asyncio.create_task(observer._sample(spec, SimpleNamespace(event=events.put_nowait)))
+        found = [await asyncio.wait_for(events.get(), 30) for _ in range(3)]
+        sampling.cancel()
+        return found
+
+    found = [(event.kind, event.data.get("instance")) for event in asyncio.run(first_three())]
+    assert found == [(MACHINE, None), (MACHINE, None), ("cpu", OTHERS)]
