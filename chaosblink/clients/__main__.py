@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path as File
 
@@ -26,6 +27,7 @@ from chaosblink.clients.postgresql import PostgresqlPath
 from chaosblink.clients.prober import Prober, Recorder, watchdog
 from chaosblink.clients.redis import RedisPath, RedisReadPath
 from chaosblink.clients.spec import PathSpec, Spec, follow, read_spec, update_instances
+from chaosblink.clients.sweeper import Sweeper
 from chaosblink.clients.vault import VaultPath
 from chaosblink.clients.videoapp import VideoappPath
 
@@ -45,13 +47,15 @@ PATHS: dict[str, type[Path]] = {
 """The client of each path, by the prefix of its name."""
 
 
-def path_of(spec: Spec, path: PathSpec) -> Path:
+def path_of(spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
     """Return the client of a path; ValueError when its name is unknown or its route is missing."""
     component = path.path.split("/", maxsplit=1)[0].split("-", maxsplit=1)[0]
     if component not in PATHS:
         raise ValueError(f"unknown path {path.path!r}")
     if path.patient:
-        return patient_client(spec, path)
+        return patient_client(spec, path, sweeper)
+    if component == "postgresql":
+        return PostgresqlPath(spec, path, sweeper)
     if component == "redis" and path.path.endswith("/read"):
         return RedisReadPath(spec, path)
     if component == "login" and spec.openid:
@@ -59,7 +63,7 @@ def path_of(spec: Spec, path: PathSpec) -> Path:
     return PATHS[component](spec, path)  # type: ignore[call-arg]
 
 
-async def run(spec: Spec) -> None:
+async def run(spec: Spec, sweeper: Sweeper | None = None) -> None:
     """Run all paths concurrently until the process is told to stop."""
     stopping = asyncio.Event()
     quieten(asyncio.get_running_loop())
@@ -67,7 +71,8 @@ async def run(spec: Spec) -> None:
     follows = follow(spec.book, partial(update_instances, spec.instances))
     prefix = f"{time.monotonic_ns() // 1_000_000:x}"
     probers = [
-        (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix) for path in spec.paths
+        (PatientProber if path.patient else Prober)(path, path_of(spec, path, sweeper), recorder, prefix)
+        for path in spec.paths
     ]
     chores = [
         asyncio.create_task(job)
@@ -116,8 +121,10 @@ def main() -> int:
     except (OSError, ValueError, TypeError, KeyError) as error:
         print(f"spec {sys.argv[1]}: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
-    take_precedence()
-    uvloop.run(run(spec))
+    sweeper, writes_rows = Sweeper(), any(path.path.startswith("postgresql/") for path in spec.paths)
+    with sweeper.running(spec) if writes_rows else nullcontext():
+        take_precedence()
+        uvloop.run(run(spec, sweeper))
     return 0
 
 

@@ -25,9 +25,11 @@ import sqlalchemy
 from redis.sentinel import Sentinel
 
 from chaosblink.clients.companion import watch
+from chaosblink.clients.connections import Refused
 from chaosblink.clients.postgresql import TABLE
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import Spec, read_spec, secret
+from chaosblink.clients.sweeper import HAS_ROOM, Sweeper
 from chaosblink.components.https import Named
 from chaosblink.components.tls import for_libpq, for_redis
 from chaosblink.history import APPLICATIONS, Operation, Outcome
@@ -36,7 +38,9 @@ Write = Callable[[], object]
 """One write; any exception means that it failed."""
 EVERY_S = 0.25
 LONGEST_PAUSE_S = 1.0
-INSERT = "INSERT INTO chaos_ops (run, id) VALUES ('applications', 'written')"
+INSERT = f"INSERT INTO chaos_ops (run, id) SELECT 'applications', 'written' WHERE {HAS_ROOM}"
+SWEEPER = Sweeper()
+"""Knows this process's sessions by their `application_name`, because a stock client's COMMIT cannot be marked."""
 REDIS_KEY = "chaos:applications"
 
 
@@ -47,7 +51,7 @@ def psycopg_pool_client(spec: Spec) -> Write:
 
     def write() -> None:
         with pool.connection() as connection:
-            connection.execute(INSERT)
+            _written(connection.execute(INSERT).rowcount)
 
     return write
 
@@ -58,7 +62,7 @@ def sqlalchemy_client(spec: Spec) -> Write:
 
     def write() -> None:
         with engine.begin() as connection:
-            connection.execute(sqlalchemy.text(INSERT))
+            _written(connection.execute(sqlalchemy.text(INSERT)).rowcount)
 
     return write
 
@@ -104,10 +108,15 @@ CLIENTS: dict[str, Callable[[Spec], Write]] = {
 """Every application by the store it writes to and the client it uses."""
 
 
+def _written(rows: int) -> None:
+    if not rows:
+        raise Refused("too-many-waiting")
+
+
 def _database(spec: Spec) -> dict[str, object]:
     route = spec.postgresql
     assert route is not None
-    place = {"host": route.address, "port": route.port, "dbname": route.database}
+    place = {"host": route.address, "port": route.port, "dbname": route.database, "application_name": SWEEPER.name}
     return {**place, "user": route.user, "password": secret(route.password_file), **for_libpq()}
 
 
@@ -162,8 +171,9 @@ def make_table(spec: Spec) -> None:
 def main() -> None:
     """Run the applications of a spec; a write that hangs does not keep the process alive."""
     spec = read_spec(Path(sys.argv[1]))
-    make_table(spec)
-    asyncio.run(run(spec))
+    with SWEEPER.running(spec):
+        make_table(spec)
+        asyncio.run(run(spec))
     os._exit(0)
 
 

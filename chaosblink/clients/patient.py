@@ -19,6 +19,7 @@ from chaosblink.clients.postgresql import PostgresqlPath
 from chaosblink.clients.prober import Prober
 from chaosblink.clients.redis import RedisPath
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.sweeper import Sweeper
 from chaosblink.clients.vault import VaultPath, url
 from chaosblink.components.asking import command
 from chaosblink.components.libpq import Connection, connect_async
@@ -82,8 +83,8 @@ class PatientProber(Prober):
 class PatientPostgresql(PostgresqlPath):
     """Inserts through the edge, or at whichever server libpq finds to be the primary."""
 
-    def __init__(self, spec: Spec, path: PathSpec) -> None:
-        super().__init__(spec, path)
+    def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
+        super().__init__(spec, path, sweeper)
         self._kept = Kept(self._connect, path.connections, RETRY_AFTER_S, full=True)
         self._direct = kind_of(path.path) == DIRECT
         self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}
@@ -159,10 +160,10 @@ class DirectVault(VaultPath):
         raise Refused("no-leader")
 
 
-def patient_client(spec: Spec, path: PathSpec) -> Path:
+def patient_client(spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
     """Return the client of a patient path; ValueError if its store has none, or its route is missing."""
     if path.path.startswith("postgresql/"):
-        return PatientPostgresql(spec, path)
+        return PatientPostgresql(spec, path, sweeper)
     if path.path.startswith("redis-"):
         return PatientRedis(spec, path)
     if path.path.startswith("vault/"):

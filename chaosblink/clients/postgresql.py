@@ -7,14 +7,15 @@ import os
 import re
 import socket
 import time
-from math import inf
+from math import ceil, inf
 from pathlib import Path
 from typing import Any
 
 import psycopg
 
-from chaosblink.clients.connections import Attempt, Kept, judge, turns
+from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec, secret
+from chaosblink.clients.sweeper import HAS_ROOM, Sweeper
 from chaosblink.components.libpq import Connection, connect_async, cut, parameters
 from chaosblink.history import TRANSFERS, Outcome, Transfer, write_lines
 
@@ -74,7 +75,11 @@ RECONNECT_APART_S = 0.1
 
 # No key and no unique constraint: a write done twice must show as a duplicate.
 TABLE = "CREATE TABLE IF NOT EXISTS chaos_ops (run text NOT NULL, id text NOT NULL)"
-INSERT = "INSERT INTO chaos_ops (run, id) VALUES (%(run)s, %(id)s) RETURNING host(inet_server_addr()), NULL"
+ALWAYS = "true"
+"""The condition of a write until one was left unanswered; from then on it is `HAS_ROOM`."""
+INSERT = (
+    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {ALWAYS} RETURNING host(inet_server_addr()), NULL"
+)
 
 ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS chaos_accounts (
@@ -84,16 +89,16 @@ CREATE TABLE IF NOT EXISTS chaos_accounts (
 OPEN_ACCOUNTS = "INSERT INTO chaos_accounts VALUES (%(run)s, 'a', '', 0), (%(run)s, 'b', '', 0) ON CONFLICT DO NOTHING"
 TRANSFER_EVERY_S = 1.0
 """At this interval, an INSERT's transaction also moves 1 from account a to b, which needs no extra commit."""
-TRANSFER = """
+TRANSFER = f"""
 WITH held AS (
-  SELECT account, last, balance FROM chaos_accounts WHERE run = %(run)s FOR UPDATE SKIP LOCKED
+  SELECT account, last, balance FROM chaos_accounts WHERE run = %(run)s AND {ALWAYS} FOR UPDATE SKIP LOCKED
 ), moved AS (
   UPDATE chaos_accounts AS now
   SET last = %(id)s, balance = held.balance + CASE held.account WHEN 'a' THEN -1 ELSE 1 END
   FROM held WHERE now.run = %(run)s AND now.account = held.account AND (SELECT count(*) FROM held) = 2
   RETURNING held.*
 )
-INSERT INTO chaos_ops (run, id) VALUES (%(run)s, %(id)s)
+INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {ALWAYS}
 RETURNING host(inet_server_addr()), (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved)
 """
 """Skips the transfer if another one has locked an account, because a measured write must not wait for a lock."""
@@ -106,8 +111,7 @@ def options(address: str, port: int, user: str, database: str, password_file: st
 
 def options_of(route: PostgresqlRoute, address: str, port: int) -> dict[str, Any]:
     """Return a route's connection parameters for one server."""
-    given = options(address, port, route.user, route.database, route.password_file)
-    return given | {"sslmode": route.sslmode} if route.sslmode else given
+    return route.options(address, port)
 
 
 def cut_off(connection: Connection) -> bool:
@@ -130,13 +134,13 @@ class PostgresqlPath:
 
     op = "insert"
 
-    def __init__(self, spec: Spec, path: PathSpec) -> None:
+    def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         """ValueError when the spec has no route to PostgreSQL."""
         if spec.postgresql is None:
             raise ValueError(f"{path.path} needs a postgresql route")
         self._spec, route = spec, spec.postgresql
         self._options = options_of(route, route.address, route.port)
-        self._sql = route.sql
+        self._sql, self._sweeper, self._patient = route.sql, sweeper or Sweeper(), path.patient
         self._hosts = turns(route.address)
         self._fresh = path.path.endswith("/fresh")
         self._kept: Kept[Connection] = Kept(self._connect, path.connections, RECONNECT_APART_S)
@@ -147,9 +151,8 @@ class PostgresqlPath:
         while True:
             try:
                 async with await self._connect() as connection:
-                    await connection.execute(self._sql(TABLE))
-                    await connection.execute(self._sql(ACCOUNTS))
-                    await connection.execute(self._sql(OPEN_ACCOUNTS), {"run": self._spec.run})
+                    for statement in (TABLE, ACCOUNTS, OPEN_ACCOUNTS):
+                        await connection.execute(self._sweeper.marked(self._sql(statement)), {"run": self._spec.run})
                 self._transfer_at = time.monotonic()
                 return
             except psycopg.Error:
@@ -160,11 +163,16 @@ class PostgresqlPath:
         connection = await (self._connect() if self._fresh else self._take())
         sound = False
         try:
-            await self._insert(connection, attempt)
+            written = await self._insert(connection, attempt)
             sound = not connection.closed
+        except psycopg.OperationalError:
+            self._sweeper.unanswered = True
+            raise
         finally:
             attempt.abort = None
             await self._release(connection, sound)
+        if not written:
+            raise Refused("too-many-waiting")
 
     async def close(self) -> None:
         """Close the idle connections (operations close their own)."""
@@ -185,30 +193,39 @@ class PostgresqlPath:
         options = self._options | {"host": ",".join(next(self._hosts))}
         return await connect_async(**options)
 
-    async def _insert(self, connection: Connection, attempt: Attempt) -> None:
+    async def _insert(self, connection: Connection, attempt: Attempt) -> bool:
+        """Return whether the row was written; False if too many writes already wait on the server."""
+
+        def abandon() -> None:
+            cut(connection)
+            self._sweeper.wake()
+
         def warned(notice: psycopg.errors.Diagnostic) -> None:
             # "canceling wait for synchronous replication": committed here, but perhaps on no standby.
             if notice.severity_nonlocalized == "WARNING":
                 attempt.warning = f"warning: {notice.message_primary}"
 
         connection.add_notice_handler(warned)
-        attempt.abort = lambda: cut(connection)
+        attempt.abort = abandon
         attempt.sent = True
         try:
-            cursor = await connection.execute(self._sql(self._statement()), {"run": self._spec.run, "id": attempt.id})
+            cursor = await connection.execute(self._statement(attempt), {"run": self._spec.run, "id": attempt.id})
             row = await cursor.fetchone()
         finally:
             connection.remove_notice_handler(warned)
         if row and row[1]:
             write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, row[1])])
         attempt.server = self._spec.name_of("postgresql", row[0]) if row and row[0] else ""
+        return row is not None
 
-    def _statement(self) -> str:
-        now = time.monotonic()
-        if now < self._transfer_at:
-            return INSERT
-        self._transfer_at = now + TRANSFER_EVERY_S
-        return TRANSFER
+    def _statement(self, attempt: Attempt) -> str:
+        now, statement = time.monotonic(), INSERT
+        if now >= self._transfer_at:
+            self._transfer_at, statement = now + TRANSFER_EVERY_S, TRANSFER
+        if self._sweeper.unanswered:
+            statement = statement.replace(ALWAYS, HAS_ROOM)
+        left_ms = max(0, ceil(1000 * (attempt.start / 1e9 + attempt.deadline_s - now)))
+        return self._sweeper.marked(self._sql(statement), None if self._patient else left_ms)
 
     async def _release(self, connection: Connection, sound: bool) -> None:
         if self._fresh:

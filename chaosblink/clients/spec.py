@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
-from chaosblink.components import tls
+from chaosblink.components import libpq, tls
 from chaosblink.components.server import Known
 from chaosblink.history import BEHIND, DIRECT, EDGE_REDIS, PATIENT_KINDS, PLAIN, THROUGH_EDGE, kind_of, store_of
 from chaosblink.instances import Instance, name_at
@@ -101,6 +101,11 @@ class PostgresqlRoute:
     def sql(self, statement: str) -> str:
         """Return a statement with this route's tables."""
         return statement.replace("chaos_", self.tables)
+
+    def options(self, address: str, port: int) -> dict[str, Any]:
+        """Return the connection parameters for one server; OSError when the password cannot be read."""
+        given = libpq.parameters(address, port, self.user, self.database, secret(self.password_file))
+        return given | {"sslmode": self.sslmode} if self.sslmode else given
 
 
 @dataclass(frozen=True, slots=True)
