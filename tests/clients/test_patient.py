@@ -79,7 +79,7 @@ def test_a_late_acknowledgement_is_recorded(database, administrator, name):
 
 def test_all_connections_are_open_before_a_fault_although_one_would_do(database, administrator):
     def three_are_open(_counts):
-        query = "SELECT count(*) FROM pg_stat_activity WHERE application_name LIKE 'chaosblink%' AND query ~ '^INSERT'"
+        query = "SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND query ~ 'INSERT'"
         until(lambda: administrator.execute(query).fetchone()[0] == 3, 20, "three sessions", every=0.02)
 
     assert {op.outcome for op in write(database, "postgresql/patient-direct", three_are_open, every_ms=600)} == {"ok"}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -18,8 +19,11 @@ import psycopg
 import pytest
 from psycopg.rows import dict_row
 
+from chaosblink.clients.companion import Companion
+from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
 from chaosblink.components.libpq import connect, cut, parameters
 from chaosblink.environment import CHART
+from chaosblink.platforms import Instance
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD, Server, free_port
 
@@ -155,3 +159,18 @@ def test_it_reports_which_backends_are_up(pgpool: Server) -> None:
         (checked,) = client.cursor(row_factory=dict_row).execute("SHOW pool_health_check_stats").fetchall()
     assert (node["status"], node["pg_status"], node["role"], node["pg_role"]) == ("up", "up", "primary", "primary")
     assert (checked["status"], checked["role"]) == ("up", "primary")
+
+
+def test_killed_writers_leave_no_waiting_session_behind_pgpool(pgpool, postgresql, password_file, tmp_path):
+    server = Instance("postgresql-0", "postgresql", 0, HERE, postgresql.port, "")
+    paths = [PathSpec("postgresql/persistent", 100, 500, connections=2)]
+    spec = Spec("pgpool", str(tmp_path), paths, [server], PostgresqlRoute(HERE, pgpool.port, str(password_file)))
+    command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(tmp_path / "spec.json"))]
+    waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+    with Companion("writers", command, tmp_path / "log") as writers, direct(postgresql) as administrator:
+        until(lambda: writers.succeeded(paths[0].path), within=90, what="the writers work")
+        with no_standby(postgresql):
+            until(lambda: administrator.execute(waiting).fetchone()[0], within=20, what="commits wait", every=0.05)
+            writers.stop(within=0)
+            until(lambda: not administrator.execute(waiting).fetchone()[0], within=20, what="no commit waits")
+            until(lambda: not processes(), within=20, what="PgPool's processes are free")
