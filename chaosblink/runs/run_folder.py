@@ -8,6 +8,8 @@ import itertools
 import json
 import os
 import platform
+import re
+import shlex
 import shutil
 import sys
 import time
@@ -39,6 +41,9 @@ OPTIONAL_STAND_INS = {
     "volume": {"Longhorn": "a volume mirrored by QEMU"},
 }
 """By the component that shows whether they are deployed."""
+
+SECRET = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
+"""An argument that sets a value whose name, or whose address with a user, suggests a secret."""
 
 REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
@@ -120,6 +125,7 @@ def create(target: Target, options: dict[str, Any], versions: dict[str, str], fo
         "wall": stamp.isoformat(timespec="seconds"),
         "monotonic_ns": time.monotonic_ns(),
         "commit": commit(),
+        "command": _command(sys.argv),
         "records": ADDED,
         "options": options,
         "seed": options["seed"],
@@ -141,6 +147,16 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
         page = publish(folder, earlier)
         print_table(folder)
     click.echo(f"report: {page}")
+
+
+def _command(arguments: list[str]) -> str:
+    """Return the command that started this process, without the values that may be secrets."""
+    program = Path(arguments[0])
+    words = [program.parent.name if program.name == "__main__.py" else program.name]
+    for before, word in itertools.pairwise(arguments):
+        secret = before == "--var" or word.startswith("--var=") or SECRET.search(word)
+        words.append(re.sub(r"(?s)^((?:--[\w-]+=)?[^=]*=).*", r"\1...", word) if secret else word)
+    return shlex.join(words)
 
 
 def _stand_ins(target: Target) -> dict[str, str]:

@@ -78,6 +78,22 @@ def test_every_deployed_stand_in_is_named(deployed: tuple[str, ...], named: set[
     assert set(run_folder._stand_ins(target)) == {"Vault", "ZITADEL", "KMS", "Kubernetes", *named}
 
 
+@pytest.mark.parametrize(
+    ("typed", "recorded"),
+    [
+        ("/venv/bin/chaosblink run --set mail.enabled=false", "chaosblink run --set mail.enabled=false"),
+        (
+            "/src/chaosblink/__main__.py run --var pin=12=34 --var=pin=1234",
+            "chaosblink run --var pin=... --var=pin=...",
+        ),
+        ("chaosblink run --set=a.adminPassword=x", "chaosblink run --set=a.adminPassword=..."),
+        ("chaosblink run --set a.url=https://me:x@host", "chaosblink run --set a.url=..."),
+    ],
+)
+def test_the_command_is_recorded_without_secrets(typed: str, recorded: str) -> None:
+    assert run_folder._command(typed.split()) == recorded
+
+
 def test_a_folder_that_child_processes_would_misread_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
