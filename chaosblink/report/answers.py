@@ -4,29 +4,29 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from statistics import median
 from typing import Any
 
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.promises import Promise
+from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
 from chaosblink.report.figures import RoundFigures
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, word_of
+from chaosblink.report.staged import in_rounds
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, word_of
 
 Measured = Sequence[RoundFigures]
 Numbers = dict[str, float | None]
-Judged = tuple[dict[str, Any], Promise]
-"""A verdict and the promise it is about."""
 
-OUTAGES = {"outage": "", "each_outage": " at a time", "after_heal": " after it ended"}
-"""Checkers that time the outages of a path, and the words after their figure in a sentence."""
-TIMES = {"outage": ("ms", "downtime_ms"), "each_outage": ("longest_downtime_ms",)}
-"""The time that such a checker compares with its bound: the first that it reports."""
+AFTER = {EACH: " at a time", AFTER_HEAL: " after the fault's end", "storm_logins": " after a wave"}
+"""The words after a time that is not the whole time without service, by checker."""
 STEADY = ("steady", "bystanders")
 """Checkers that count failures where users should notice nothing."""
 LOGINS = ("logins", "storm_logins")
 LOSSES = ("durability", "bounded_loss", "events_delivered")
-NOT_MEASURED, NOTHING = "not measured", "no limit"
+REDIS_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
+NOT_MEASURED, NOTHING, NO_FAILURE = "not measured", "nothing", "no write fails"
+STALL_MS = 1000
+"""A pause of this length between successful writes is reported, although no write failed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,120 +37,140 @@ class Answer:
     promised: str
     verdict: str
     figures: Numbers = field(default_factory=dict)
+    details: list[str] = field(default_factory=list)
+    """Short lines below the measured figure."""
 
 
 def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
-    """Return the time until writes succeed again: on the store under fault or, if there is none, on all stores."""
-    about = [pair for pair in judged if pair[1].checker in (*OUTAGES, *STEADY) and _of_writes(pair[1])]
-    about = [(_without_logins(verdict, promise, rounds), promise) for verdict, promise in about]
-    if not about:
-        return Answer(NOT_MEASURED, NOTHING, NOT_RUN)
-    first = min(about, key=_importance)
-    worst, timed = _until_written(*first), [pair for pair in about if pair[1].checker in OUTAGES]
-    if first[1].checker in OUTAGES or not timed:
-        return worst
-    hit = _until_written(*min(timed, key=_importance))
-    return replace(hit, measured=f"{hit.measured}; elsewhere {worst.measured}", verdict=worst.verdict)
+    """Return the whole time without writes in the worst round, however often they failed again."""
+    first, *others = downtimes(judged, rounds)
+    steady = [pair for pair in judged if pair[1].checker in STEADY and about_writes(pair[1])]
+    steady = sorted((pair for pair in steady if word_of(pair[0]) != NOT_RUN), key=_importance)
+    worst = first.worst
+    times = [each.ms for each in first.rounds]
+    numbers: Numbers = {"median": median(times) if times else None, "worst": worst.ms if worst else None}
+    details = _about_rounds(first)
+    longer = max((each.worst.ms for each in others if each.worst), default=0)
+    if longer > (numbers["worst"] or 0):
+        details.append(f"another store: {seconds(longer)}")
+    words = [first.verdict, *(word_of(verdict) for verdict, _ in steady)]
+    promised = NOTHING
+    if first.checker:
+        promised = seconds(first.bound) + AFTER.get(first.checker, "") if first.bound else NO_FAILURE
+        numbers |= {"promised": first.bound, "judged": first.judged_ms}
+    elif steady:
+        only_others = any(times) and all(word_of(verdict) == PASS for verdict, _ in steady)
+        promised = "other stores keep writing" if only_others else NO_FAILURE
+    if steady:
+        numbers["failed"] = failed = _figure(steady[0][0], "max")
+        where = " to other stores" * bool(first.checker or steady[0][1].checker == "bystanders")
+        details += [f"{failed:,.0f} write{'s' * (failed != 1)}{where} failed"] if failed else []
+    return Answer(_headline(first), promised, min(words, key=ORDER.index), numbers, details)
 
 
-def _without_logins(verdict: dict[str, Any], promise: Promise, rounds: Measured) -> dict[str, Any]:
-    """Return a verdict on writes and logins as one on the writes alone, which recover first."""
-    paths, bound = promise.arguments.get("paths", []), verdict.get("bound")
-    if promise.checker not in TIMES or LOGIN not in paths or not bound:
-        return verdict
-    passed_over = verdict.get("not_counted") or {}
-    away = []
-    for found in rounds:
-        one = found.recorded
-        named = {one.named(path) for path in paths if path != LOGIN}
-        outages = [path.outage for path in found.paths if path.path in named and path.outage]
-        if str(one.number) not in passed_over and outages:
-            away.append([[getattr(outage, name) for name in TIMES[promise.checker]] for outage in outages])
-    if not away or any(None in path for each in away for path in each):
-        return verdict
-    times = [max(path[0] for path in each) for each in away]
-    late = any(ms > bound for each in away for path in each for ms in path)
-    measured = {"rounds": times, "median": median(times), "max": max(times)}
-    word = word_of(verdict)
-    return verdict | {"measured": measured, "verdict": PASS if word in (FAIL, NOT_TIMED) and not late else word}
+def _headline(downtime: Downtime) -> str:
+    worst = downtime.worst
+    if worst is None:
+        return NOT_MEASURED
+    if not worst.ms:
+        return "none" if worst.complete and downtime.verdict != UNKNOWN else NOT_MEASURED
+    if not worst.complete:
+        return f"over {seconds(worst.ms)}"
+    return f"up to {seconds(worst.ms)}" if len(downtime.rounds) > 1 else seconds(worst.ms)
 
 
-def _until_written(verdict: dict[str, Any], promise: Promise) -> Answer:
-    median, worst, bound = _figure(verdict, "median"), _figure(verdict, "max"), verdict.get("bound")
-    if promise.checker in STEADY:
-        said = NOT_MEASURED if worst is None else f"{worst:,.0f} failed" if worst else "at once"
-        return Answer(said, "at once", word_of(verdict), {"failed": worst})
-    after = OUTAGES[promise.checker]
-    if word_of(verdict) == FAIL and None in (verdict["measured"].get("rounds") or [None]):
-        said = "not back" if median is None else f"{seconds(median)}, once not back"
-    elif median is None or worst is None:
-        said = NOT_MEASURED
-    else:
-        middle = seconds(min(round(median, -2), worst))
-        said = seconds(worst) if middle == seconds(worst) else f"{middle}, worst {seconds(worst)}"
-        said += after * (worst > 0)
-    return Answer(said, seconds(bound) + after, word_of(verdict), {"median": median, "worst": worst, "promised": bound})
+def _about_rounds(downtime: Downtime) -> list[str]:
+    """Return what the worst round's figure alone would hide."""
+    worst, rounds = downtime.worst, downtime.rounds
+    if worst is None:
+        return []
+    said = []
+    alike = len({each.round.only_restarted for each in rounds}) == 1  # a median of both kinds describes neither
+    if never := sum(each.outage.down_at_end for each in rounds):
+        said.append(f"down until the end {in_rounds(never, len(rounds))}")
+    elif alike and (middle := seconds(median(each.ms for each in rounds))) != seconds(worst.ms):
+        said.append(f"median {middle}")
+    if downtime.checker == EACH and worst.outage.interruptions > 1:
+        said.append(f"{worst.outage.interruptions} interruptions of up to {seconds(downtime.judged_ms)}")
+    elif worst.ms > (worst.outage.ms if worst.outage.ms is not None else math.inf) and worst.outage.ms:
+        said.append(f"back after {seconds(worst.outage.ms)}, then failed again")
+    elif worst.ms and worst.outage.ms == 0:
+        said.append(f"starting {seconds(worst.outage.spans[0][0])} after the fault")
+    if downtime.checker == AFTER_HEAL and downtime.judged_ms is not None:
+        late = downtime.judged_ms
+        said.append(f"back {seconds(late)} after the fault ended" if late else "back before the fault ended")
+    if not worst.ms and (stall := max(each.outage.longest_gap_ms for each in rounds)) >= STALL_MS:
+        said.append(f"writes waited up to {seconds(stall)}")
+    if (aside := max((each.ms for each in downtime.aside), default=0)) > worst.ms:
+        said.append(f"{seconds(aside)} in a round that did not count")
+    return said
 
 
 def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    """Return how many logins failed in the rounds whose times count, and when all succeeded again."""
+    """Return how many logins failed in all rounds, and for how long."""
     about = [pair for pair in judged if pair[1].checker in LOGINS or LOGIN in pair[1].arguments.get("paths", [])]
-    counted = [one.logins for one in rounds if one.logins and not one.disturbed]
-    tried, cut_off = sum(one.attempted for one in counted), sum(len(one.in_flight) for one in counted)
-    failed = cut_off + sum(len(one.failed) for one in counted)
-    numbers: Numbers = {"tried": tried, "failed": failed, "under_way": cut_off}
+    counted = [one.logins for one in rounds if one.logins]
+    tried, under_way = sum(one.attempted for one in counted), sum(len(one.in_flight) for one in counted)
+    failed = under_way + sum(len(one.failed) for one in counted)
+    numbers: Numbers = {"tried": tried, "failed": failed, "under_way": under_way}
     said = f"{failed:,} of {tried:,}" if failed else "none" if tried else NOT_MEASURED
     if not about:
         return Answer(said, NOTHING, NOT_RUN, numbers)
     verdict, promise = min(about, key=_importance)
     if promise.checker == "logins":
-        said += ", cut off" * (failed == cut_off > 0)
-        return Answer(said, "none later", word_of(verdict), numbers)
-    worst, bound = _figure(verdict, "max"), verdict.get("bound")
-    after = " after a wave" * (promise.checker == "storm_logins")
-    said += f", for {seconds(worst)}{after}" if worst else ""
+        details = [f"{under_way:,} began before the fault"] if under_way else []
+        return Answer(said, "no new login fails", word_of(verdict), numbers, details)
+    worst, bound, after = _figure(verdict, "max"), verdict.get("bound"), AFTER.get(promise.checker, "")
+    details = [f"down for {seconds(worst)}{after}"] if worst and (failed or not tried) else []
     numbers |= {"worst": worst, "promised": bound}
-    return Answer(said, f"within {seconds(bound)}{after}", word_of(verdict), numbers)
+    return Answer(said, seconds(bound) + after, word_of(verdict), numbers, details)
 
 
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    """Return how many acknowledged writes (or events) are gone, over all rounds."""
+    """Return how many acknowledged writes (or events) are gone over all rounds, also those that no promise covers."""
     about = [pair for pair in judged if pair[1].checker in LOSSES]
-    if not about:
-        return Answer(NOT_MEASURED, NOTHING, NOT_RUN)
-    verdict, promise = min(about, key=_importance)
     stores = [store for one in rounds for store in one.stores]
     numbers: Numbers = {
         word: sum(getattr(store, word) or 0 for store in stores) for word in ("lost", "phantom", "duplicate")
     }
-    if promise.checker == "events_delivered":
+    if not about and not any(numbers.values()):
+        return Answer(NOT_MEASURED, NOTHING, NOT_RUN)
+    verdict, promise = min(about, key=_importance) if about else ({"verdict": NOT_RUN}, None)
+    if promise and promise.checker == "events_delivered":
         numbers["lost"] = _figure(verdict, "max")
     named = zip(("lost", "refused but stored", "stored twice"), numbers.values(), strict=True)
     said = ", ".join(f"{count:,.0f} {what}" for what, count in named if count)
+    kinds = {kind for one in rounds for kind in one.redis_writes}
+    with_wait = " with WAIT" * ("confirmed" in kinds)
+    nothing = "none" + with_wait * ("plain" not in kinds)
     return Answer(
-        said or (NOT_MEASURED if word_of(verdict) == UNKNOWN else "none"),
-        _allowed(verdict),
+        said or (NOT_MEASURED if word_of(verdict) in (UNKNOWN, FAIL, NOT_RUN) else nothing),
+        _allowed(verdict) + with_wait if about else NOTHING,
         word_of(verdict),
         numbers,
+        [f"{name}: {_redis_losses(rounds, kind)}" for kind, name in REDIS_WRITES.items() if kinds],
     )
 
 
+def _redis_losses(rounds: Measured, kind: str) -> str:
+    tallies = [one.redis_writes[kind] for one in rounds if kind in one.redis_writes]
+    read = [tally for tally in tallies if tally.lost is not None]
+    if not read:
+        return "not read" if tallies else "not tested"
+    return f"{sum(tally.lost or 0 for tally in read):,} of {sum(tally.acknowledged for tally in read):,}"
+
+
 def seconds(ms: Any) -> str:
-    """Write a time as `4.3 s`, rounded up so that it never looks equal to a bound it exceeds; 0 as `at once`."""
+    """Write a time as `4.3 s`, rounded up so that it never looks equal to a bound it exceeds."""
     if isinstance(ms, bool) or not isinstance(ms, int | float):
-        return NOTHING
-    return f"{math.ceil(ms / 100 - 1e-6) / 10:g} s" if ms else "at once"
+        return "no limit"
+    return f"{math.ceil(ms / 100 - 1e-6) / 10:g} s"
 
 
 def _allowed(verdict: dict[str, Any]) -> str:
     """Return what may be lost: nothing, or what was written shortly before or after the fault."""
     bound, side = verdict.get("bound"), str(verdict.get("unit")).partition(" ")[2]
     return f"only within {seconds(bound)} {side}" if bound else "none"
-
-
-def _of_writes(promise: Promise) -> bool:
-    paths = promise.arguments.get("paths", [])
-    return not paths or any(path != "login" and not path.endswith("/read") for path in paths)
 
 
 def _importance(judged: Judged) -> tuple[int, bool, float]:

@@ -6,18 +6,22 @@ from statistics import median
 
 import altair as alt
 
-from chaosblink.report.figures import MEANINGS, STAGES, Blame
+from chaosblink.report.recovery import MEANINGS, STAGES, Blame
+from chaosblink.report.staged import Hit
 from chaosblink.report.svg import TOKENS, WIDE, Drawing, Figure, Rows, figure
 
 
-def blame_bars(rounds: dict[str, Blame]) -> Figure | None:
-    """Draw a bar per round with a segment per stage: the time since the stage before; None without any."""
+def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = None) -> Figure | None:
+    """Draw a bar per round with a segment per step of the recovery, and mark its staged `hits`; None without any."""
     rows = [row for name, blame in rounds.items() for row in _segments(name, blame)]
     if not rows:
         return None
-    longest = max(row["end"] for row in rows) * 1.02
+    staged = {name: [hit for hit in (hits or {}).get(name, []) if hit.ms is not None] for name in rounds}
+    marks: Rows = [{"row": name, "start": hit.ms} for name, found in staged.items() for hit in found]
+    longest = max([*(row["end"] for row in rows), *(mark["start"] for mark in marks)]) * 1.02
     short = {name: f"{name}, {blame.kind}" for name, blame in rounds.items()}
     long = {name: f"{short[name]}: {_words(blame)}" for name, blame in rounds.items()}
+    moments = " or ".join(dict.fromkeys(f"{hit.action} {hit.moment}" for found in staged.values() for hit in found))
 
     def draw(width: int) -> Drawing:
         scale = alt.Scale(domain=[0, longest], nice=False)
@@ -31,10 +35,14 @@ def blame_bars(rounds: dict[str, Blame]) -> Figure | None:
         texts = numbers.encode(alt.X("middle:Q"), y, alt.Text("text:N"))
         fits = [row for row in rows if (row["end"] - row["start"]) / longest * width > 11 + 6.5 * len(row["text"])]
         data = {"segments": rows, "numbers": fits, "labels": _labels(long if width == WIDE else short)}
-        return alt.layer(bars, texts, _names(y), height=alt.Step(36)), data
+        looks = {"shape": "triangle-up", "size": 70, "filled": True, "opacity": 1, "color": TOKENS["ink"]}
+        triangles = alt.Chart(alt.NamedData("marks")).mark_point(yOffset=19, **looks).encode(x, y)
+        chart = alt.layer(bars, texts, triangles, _names(y), height=alt.Step(46 if marks else 36))
+        return chart, data | {"marks": marks}
 
     meanings = ". ".join(f"{stage.capitalize()}: {MEANINGS[stage]}" for stage in STAGES)
-    note = f"A stage reached before the one drawn last has no segment. {meanings}."
+    note = f"A step reached before the one drawn last has no segment. {meanings}."
+    note += f" Triangle: {moments}." * bool(marks)
     return figure("Where the time went", "; ".join(long.values()), draw, note)
 
 
@@ -66,7 +74,7 @@ def outage_strip(outages: dict[str, list[float | None]], bounds: dict[str, float
 
     named = " and ".join(f"{name} {ms:,.0f} ms" for name, ms in sorted(bounds.items(), key=lambda bound: bound[1]))
     note = f"Each mark is a round; a dashed line is a bound ({named}), and a cross is a round beyond it."
-    title = "Outage of every path, every round that counts"
+    title = "Outage of every path, in every round"
     return figure(title, "; ".join([*labels.values(), named]), draw, note if bounds else "Each mark is a round.")
 
 

@@ -18,6 +18,15 @@ _TITLES = {
     "values": "Values the platform was brought up with",
 }
 """Titles of the tables by their keys in run.json."""
+FAILOVER_SCRIPTS = "Failover scripts"
+_OUR_SCRIPTS = "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"
+
+
+def stand_ins(run: Run) -> Pairs:
+    """Return each replaced part with its stand-in. Every platform that BlinkChaos deploys runs its failover scripts."""
+    recorded = pairs(run.facts.get("stand_ins"))
+    ours = recorded and not run.facts.get("described") and FAILOVER_SCRIPTS not in dict(recorded)
+    return [*recorded, (FAILOVER_SCRIPTS, _OUR_SCRIPTS)] if ours else recorded
 
 
 def tables(run: Run) -> dict[str, Pairs]:

@@ -7,22 +7,25 @@ from typing import Any
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load
 from chaosblink.report import chart_round, chart_rounds
-from chaosblink.report.figures import STAGES, ExperimentFigures, PathFigures, RoundFigures, figures, victims_of
+from chaosblink.report.figures import ExperimentFigures, PathFigures, RoundFigures, figures
+from chaosblink.report.recovery import STAGES, victims_of
 from chaosblink.report.verdict_view import Row, amount, anchor, counts
 
 View = dict[str, Any]
+EVIDENCE = 300
+"""Characters of a log line that the page shows; the timeline has all of it."""
 
 
 def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
     """Return everything the template shows of one experiment; `verdicts` are those of the run."""
     rounds = experiment.rounds
-    counted = [one for one in rounds if not one.disturbed] or rounds
-    longest = max(counted, key=RoundFigures.worst_ms, default=None)
+    longest = max(rounds, key=RoundFigures.worst_ms, default=None)
     paths = dict.fromkeys(_label(one, path.path) for one in rounds for path in one.paths if path.focus)
-    blames = {one.name: one.blame for one in counted if one.blame}
-    outages = {path: [_outage_ms(one, path) for one in counted] for path in paths}
+    blames = {one.name: one.blame for one in rounds if one.blame}
+    hits = {one.name: one.hits for one in rounds}
+    outages = {path: [_outage_ms(one, path) for one in rounds] for path in paths}
     mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
-    charts = [chart_rounds.blame_bars(blames), chart_rounds.outage_strip(outages, _bounds(rounds, mine))]
+    charts = [chart_rounds.blame_bars(blames, hits), chart_rounds.outage_strip(outages, _bounds(rounds, mine))]
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
@@ -47,6 +50,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
             for path in one.paths
             if path.path == name
         ],
+        "stages": _stages(rounds),
         "stores": _stores(rounds),
         "folder": f"{experiment.name}/",
         "longest": _in_full(longest) if longest and longest.paths else None,
@@ -67,7 +71,7 @@ def _problems(one: RoundFigures) -> list[str]:
         "{}. What it would tell is unknown.": ", ".join(one.missing),
         "started again, because the machine was saturated: {}.": "; ".join(one.false_starts),
         "ended early: {}.": one.recorded.settings.get("ended_early") or _why_stopped(one.journal),
-        "{}. Its times do not count, what it says about lost data does.": one.disturbed,
+        "{}. A good time in it proves nothing; a late time and lost data count.": one.disturbed,
         "left behind by the fault: {}.": "; ".join(one.residue),
     }
     problems = [text.format(what) for text, what in told.items() if what]
@@ -108,13 +112,25 @@ def _round(one: RoundFigures, paths: list[str]) -> list[Any]:
     """Return a row: outage of each path, stages of the recovery, full redundancy, leadership, and the machine."""
     outages = {_label(one, path.path): path for path in one.paths}
     stages = [one.blame.text(stage) for stage in one.blame.stages] if one.blame else [None] * len(STAGES)
-    name = one.name + ", does not count" * bool(one.disturbed)
+    name = one.name + ", late clients" * bool(one.disturbed)
     kind = one.blame.kind if one.blame else None
     whole = None if one.redundant_ms is None else round(one.redundant_ms)
     machine = one.machine
     signals = (machine.others, machine.pace) if machine else (None, None)
     busy = [None if signal is None else round(100 * signal) for signal in signals]
     return [name, *(_outage(outages.get(path)) for path in paths), *stages, whole, kind, *busy]
+
+
+def _stages(rounds: list[RoundFigures]) -> list[list[Any]]:
+    """Return a row for each stage that a round hit, and one for a round that hit none; nothing if no round did."""
+    rows: list[list[Any]] = []
+    for one in rounds:
+        for hit in one.hits:
+            then = hit.action + f" ({', '.join(hit.victims)})" * bool(hit.victims)
+            rows.append([one.name, hit.moment, hit.ms, then, hit.reaction_ms, hit.instance, hit.evidence[:EVIDENCE]])
+        if not one.hits:
+            rows.append([one.name, "no stage was reached", *[None] * 5])
+    return rows if any(one.hits for one in rounds) else []
 
 
 def _path(one: RoundFigures, path: PathFigures) -> list[Any]:
@@ -169,13 +185,14 @@ def _label(one: RoundFigures, path: str) -> str:
 
 
 def _outage_ms(one: RoundFigures, label: str) -> float | None:
-    return next((path.outage.ms for path in one.paths if path.outage and _label(one, path.path) == label), None)
+    outages = (path.outage for path in one.paths if path.outage and _label(one, path.path) == label)
+    return next((outage.whole_ms for outage in outages), None)
 
 
 def _outage(path: PathFigures | None) -> int | str | None:
     """Return the milliseconds; `over 12,000` where the path was not back when the recording ended."""
     if path is None or path.outage is None:
         return None
-    if path.outage.ms is None and path.outage.failed:
-        return f"over {amount(round(path.outage.at_least_ms))}"
-    return round(path.outage.ms or 0)
+    if path.outage.whole_ms is None and path.outage.failed:
+        return f"over {amount(round(path.outage.whole_at_least_ms))}"
+    return round(path.outage.whole_ms or 0)

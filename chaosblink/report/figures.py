@@ -1,164 +1,24 @@
-"""The figures of an experiment and its rounds, and the blame timeline of a round: from the fault to the next login."""
+"""The figures of an experiment and its rounds, as the page shows them."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
-from chaosblink.components import LEADING
-from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.coverage import disturbance
-from chaosblink.judgement.checkers.durability import LEADERS, durability
-from chaosblink.judgement.checkers.failover import failover, roles_under_fault
+from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, redis_writes
+from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, outline, read_object
+from chaosblink.report.recovery import MEANINGS, NO_LEADER, STAGES, Blame, Stage, blame, has_leader, victims_of
+from chaosblink.report.staged import Hit, hits
 from chaosblink.report.verdict_view import title
 
-STAGES = ("noticed", "new leader", "proxy follows", "login succeeds")
-NO_LEADER = "no leader"
-MEANINGS = {
-    "noticed": "a peer, Sentinel or proxy first stops treating the victim as leader",
-    "new leader": "an instance first says that it leads",
-    "proxy follows": "the first fresh connection after that succeeds",
-    "login succeeds": "the first login invoked after the fault from which logins stay up",
-}
-
-
-@dataclass(frozen=True, slots=True)
-class Stage:
-    """One step of a recovery: milliseconds after t0 (None = not seen), who did it, and the bracket's width in ms."""
-
-    name: str
-    ms: float | None
-    who: str = ""
-    bracket_ms: float = 0.0
-
-
-@dataclass(frozen=True, slots=True)
-class Blame:
-    """The four stages of one round, and the leadership's outcome: a word of checkers/failover.py, or NO_LEADER."""
-
-    stages: tuple[Stage, ...]
-    kind: str = ""
-
-    def stage(self, name: str) -> Stage:
-        """Return the stage by name."""
-        return next(stage for stage in self.stages if stage.name == name)
-
-    def expects(self, stage: Stage) -> bool:
-        """Whether the stage can happen: without leadership there is only the login."""
-        return self.kind != NO_LEADER or stage.name == STAGES[-1]
-
-    def text(self, stage: Stage) -> str:
-        """Return its milliseconds after t0, or why it has none."""
-        if stage.ms is not None:
-            return f"{stage.ms:,.0f}"
-        return "not seen" if self.expects(stage) else NO_LEADER
-
-
-def blame(recorded: Round, login_ms: float | None) -> Blame | None:
-    """Return a round's stages; None without a t0. `login_ms` is the time from t0 until logins stay up.
-
-    Stages follow docs/measuring.md rule 6; a bracketed answer counts from its earlier bound (rule 1).
-    """
-    t0 = recorded.t0
-    if t0 is None:
-        return None
-    leader = _new_leader(recorded, t0)
-    noticed = _noticed(recorded, t0)
-    if leader and (noticed is None or _when(leader) < _when(noticed)):
-        noticed = leader
-    follows = _first_fresh_success(recorded, _when(leader)) if leader else None
-    return Blame(
-        (
-            _from_event("noticed", noticed, t0),
-            _from_event("new leader", leader, t0),
-            Stage("proxy follows", _ms(follows.end, t0), follows.server) if follows else Stage("proxy follows", None),
-            Stage("login succeeds", login_ms),
-        ),
-        _kind(recorded, t0),
-    )
-
-
-def _kind(recorded: Round, t0: int) -> str:
-    """Return the failover checker's word for it; empty if the component has no leader."""
-    roles = list(_roles(recorded))
-    return failover(roles, t0).kind if any(_leads(event) for event in roles) else NO_LEADER
-
-
-def _new_leader(recorded: Round, t0: int) -> Event | None:
-    """Return the first "I lead" after t0 from another instance, or from a victim that had stepped down."""
-    led_before = {_instance(event) for event in _roles(recorded) if _when(event) < t0 and _leads(event)}
-    stepped_down: set[str] = set()
-    for event in _roles(recorded):
-        if _when(event) < t0:
-            continue
-        name = _instance(event)
-        if not _leads(event):
-            stepped_down.add(name)
-        elif name not in led_before or name in stepped_down:
-            return event
-    return None
-
-
-def _noticed(recorded: Round, t0: int) -> Event | None:
-    """Return the first view after t0 in which an instance no longer sees a victim as leader."""
-    victims = set(victims_of(recorded))
-    believers: set[tuple[str, str, str]] = set()
-    for event in recorded.events:
-        if event.kind != "view" or _instance(event) in victims:
-            continue
-        viewer = (str(event.data.get("component")), _instance(event), str(event.data.get("of")))
-        sees_victim = event.data.get("sees") in victims
-        if event.at < t0 and sees_victim:
-            believers.add(viewer)
-        elif event.at < t0:
-            believers.discard(viewer)
-        elif viewer in believers and not sees_victim:
-            return event
-    return None
-
-
-def _first_fresh_success(recorded: Round, after: int) -> Operation | None:
-    successes = (
-        operation for operation in recorded.operations if operation.outcome == "ok" and operation.start >= after
-    )
-    fresh = [operation for operation in successes if operation.path == f"{recorded.store}/fresh"]
-    return min(fresh, key=lambda operation: operation.end, default=None)
-
-
-def _roles(recorded: Round) -> Iterator[Event]:
-    """Yield role events of the group under fault (for Redis: the set) by earlier bound."""
-    return iter(sorted(roles_under_fault(recorded), key=_when))
-
-
-def _instance(event: Event) -> str:
-    return str(event.data.get("instance", ""))
-
-
-def _leads(event: Event) -> bool:
-    return event.data.get("role") in LEADING
-
-
-def _when(event: Event) -> int:
-    """Return the earlier bound: when the question was sent, if known."""
-    asked = event.data.get("asked")
-    return int(asked) if isinstance(asked, int) and asked <= event.at else event.at
-
-
-def _from_event(name: str, event: Event | None, t0: int) -> Stage:
-    if event is None:
-        return Stage(name, None)
-    return Stage(name, _ms(max(_when(event), t0), t0), _instance(event), (event.at - _when(event)) / 1e6)
-
-
-def _ms(at: int, t0: int) -> float:
-    return (at - t0) / 1e6
+__all__ = ["MEANINGS", "NO_LEADER", "STAGES", "Stage", "victims_of"]  # earlier releases had these here
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +33,7 @@ class PathFigures:
     failed: int
     unknown: int
     outage: Outage | None
+    writes: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,6 +68,9 @@ class RoundFigures:
     disturbed: str
     residue: list[str]
     machine: Machine | None = None
+    only_restarted: bool = False
+    hits: list[Hit] = field(default_factory=list)
+    redis_writes: dict[str, Tally] = field(default_factory=dict)
 
     @property
     def name(self) -> str:
@@ -222,7 +86,7 @@ class RoundFigures:
     def worst_ms(self) -> float:
         """Return the longest outage of the paths in focus, ms; a path that never came back is longest of all."""
         outages = [one.outage for one in self.paths if one.focus and one.outage]
-        return max((float("inf") if found.ms is None else found.ms for found in outages), default=-1.0)
+        return max((float("inf") if found.whole_ms is None else found.whole_ms for found in outages), default=-1.0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -288,6 +152,9 @@ def figures(recorded: Round) -> RoundFigures:
         disturbance(recorded).removeprefix("disturbed: "),
         [str(one) for one in recorded.settings.get("residue") or []],
         measured(recorded),
+        t0 is not None and has_leader(recorded) and only_restarted(recorded),
+        hits(recorded),
+        redis_writes(recorded),
     )
 
 
@@ -298,13 +165,6 @@ def _since_first_success(recorded: Round) -> Round:
         if one.outcome == "ok" and one.start < (recorded.t0 or 0):
             first[one.path] = min(one.start, first.get(one.path, one.start))
     return replace(recorded, operations=[one for one in recorded.operations if one.start >= first.get(one.path, 0)])
-
-
-def victims_of(recorded: Round) -> list[str]:
-    """Return the fault's victims, from round.json or else from the timeline."""
-    bitten = recorded.faults("bitten")
-    named = recorded.settings.get("victims") or (bitten[0].data.get("victims") if bitten else None)
-    return [str(victim) for victim in named or []]
 
 
 def _path(recorded: Round, path: str) -> PathFigures:
@@ -320,6 +180,7 @@ def _path(recorded: Round, path: str) -> PathFigures:
         counts["fail"],
         counts["unknown"],
         None if recorded.t0 is None else outage(operations, recorded.t0, path),
+        any(operation.writes for operation in operations),
     )
 
 
@@ -337,7 +198,9 @@ def _store(recorded: Round, store: str) -> StoreFigures:
     if not any(copy.role in LEADERS for copy in copies):
         reasons = [read.why or "incomplete" for read in reads if not read.complete]
         return StoreFigures(store, acknowledged, None, None, None, "; ".join(reasons) or "no final read of a leader")
-    counts = [(len(copy.lost), len(copy.phantoms + copy.unwritten), len(copy.duplicates)) for copy in copies]
+    counts = [
+        (len(copy.lost + copy.lost_plain), len(copy.phantoms + copy.unwritten), len(copy.duplicates)) for copy in copies
+    ]
     lost, phantom, duplicate = (max(column) for column in zip(*counts, strict=True))
     wrong = [f"{read.instance}: {read.why or 'incomplete'}" for read in reads if not read.complete]
     return StoreFigures(store, acknowledged, lost, phantom, duplicate, "; ".join(wrong))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import textwrap
 from collections import Counter
 from itertools import accumulate
 
@@ -11,33 +13,70 @@ from chaosblink.signoff.comparison import WORSE, Comparison
 from chaosblink.signoff.signature import Decision, Waiver
 from chaosblink.signoff.snapshot import Snapshot
 
-LINES, COLUMNS = 84, 90
+LINES, COLUMNS = 100, 90
 """Printed lines of this many characters that are left for faults, remarks and waivers."""
+TITLE, CELLS, STRIP = 16, (16, 15, 23), 3
+"""Characters in a printed line of a fault's title and of its three answers, and the lines that its strip takes."""
 REASONS = 3
 """The most reasons that are listed below a fault."""
 
 
 def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None) -> Row:
-    """Return the faults that fit, those that move to the details, and the waivers; broken and worse faults lead."""
+    """Return the faults that fit, those that move to the details, and the waivers; the most worrying faults lead."""
     worse = Counter(change.new.experiment for change in (compared.of(WORSE) if compared else []) if change.new)
     waivers = [(waiver, _waived(waiver, own)) for waiver in (decision.waivers if decision else [])]
+    more = len(summary.timed_again) - REASONS
+    timed_again = "; ".join(summary.timed_again[:REASONS]) + f"; and {more} more, listed with their promises" * (
+        more > 0
+    )
     below = [
         *(f"{waiver.promise} {sentence} {waiver.reason}" for waiver, sentence in waivers),
         *(broken.sentence for broken, _ in reasons(summary.broken)),
         *("; ".join([why, *what]) for why, what in summary.not_run.items()),
-        "; ".join(summary.timed_again),
+        timed_again,
+        decision.note if decision else "",
     ]
     room = LINES - sum(map(_lines, below))
-    faults = sorted(summary.faults, key=lambda fault: (ORDER.index(fault.verdict), -worse[fault.experiment]))
-    fit = max(1, sum(used <= room for used in accumulate(map(_height, faults))))
+    faults = sorted(summary.faults, key=lambda fault: _worry(fault, worse[fault.experiment]))
+    fit = max(1, sum(used <= room for used in accumulate(_height(fault, bool(compared)) for fault in faults)))
     return {
         "faults": faults[:fit],
         "others": faults[fit:],
         "others_not_kept": sum(fault.verdict not in (PASS, NOT_RUN) for fault in faults[fit:]),
+        "about_others": _about(faults[fit:]),
+        "timed_again": timed_again,
         "reasons": REASONS,
         "worse": worse,
         "waivers": waivers,
     }
+
+
+def _worry(fault: Fault, worse: int) -> tuple[float, ...]:
+    """Order faults by verdict, regressions, lost data, an untested failover, and how close they came to the bound."""
+    return ORDER.index(fault.verdict), -worse, not _lost(fault), not fault.caveat, -_share(fault)
+
+
+def _lost(fault: Fault) -> bool:
+    return bool(fault.data.figures.get("lost"))
+
+
+def _share(fault: Fault) -> float:
+    """Return how much of its promised time without writes a fault used."""
+    judged, bound = (fault.writes.figures.get(name) for name in ("judged", "promised"))
+    return judged / bound if judged and bound else 0
+
+
+def _about(others: list[Fault]) -> str:
+    """Say what the faults that did not fit could hide."""
+    counts = {
+        "did not keep every promise": sum(fault.verdict not in (PASS, NOT_RUN) for fault in others),
+        "lost data": sum(map(_lost, others)),
+        "only restarted a leader in some round": sum(bool(fault.caveat) for fault in others),
+    }
+    said = ", ".join(f"{count} {what}" for what, count in counts.items() if count)
+    closest = max(map(_share, others), default=0)
+    used = f" The closest used {math.ceil(100 * closest)} % of its allowed time without writes." * (0 < closest <= 1)
+    return (f"Of these, {said}." if said else "None of them broke a promise or lost data.") + used
 
 
 def _waived(waiver: Waiver, own: Snapshot) -> str:
@@ -46,11 +85,21 @@ def _waived(waiver: Waiver, own: Snapshot) -> str:
     return min(covered, key=lambda figure: ORDER.index(figure.verdict)).sentence if covered else ""
 
 
-def _height(fault: Fault) -> int:
-    """Estimate a fault's printed lines: figure, earlier figure and promise, then its reasons."""
+def _height(fault: Fault, compared: bool) -> int:
+    """Estimate a fault's printed lines: its highest cell, then its notes and reasons."""
+    cells = [
+        sum(_wrapped(line, width) for line in (one.measured, *one.details, f"promised: {one.promised}"))
+        + compared * _wrapped(f"before: {one.measured}", width)
+        for one, width in zip((fault.writes, fault.logins, fault.data), CELLS, strict=True)
+    ]
     found = [broken for broken, _ in reasons(fault.broken)]
-    shown = (broken.sentence + broken.why[:300] * (broken.verdict != FAIL) for broken in found[:REASONS])
-    return 3 + sum(map(_lines, shown)) + (len(found) > REASONS)
+    shown = [f"{each.sentence} {each.measured} {each.why[:300] * (each.verdict != FAIL)}" for each in found[:REASONS]]
+    below = sum(map(_lines, [" ".join(fault.stages), fault.caveat, *shown])) + (len(found) > REASONS)
+    return 1 + max(STRIP, _wrapped(fault.title, TITLE), *cells) + below
+
+
+def _wrapped(text: str, width: int) -> int:
+    return len(textwrap.wrap(text, width))
 
 
 def _lines(text: str) -> int:

@@ -16,13 +16,15 @@ from chaosblink import text_files
 from chaosblink.judgement.recorded_run import Run, is_strict, read_run
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report import comparison_view, conditions, first_page
+from chaosblink.report.downtime import downtimes
 from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
 from chaosblink.report.figures import measure_run
 from chaosblink.report.junit import junit
-from chaosblink.report.summary import FILE, alike, headline, read, reasons, summarise, write
+from chaosblink.report.strip import strip
+from chaosblink.report.summary import FILE, alike, headline, read, reasons, summarise, with_promises, write
 from chaosblink.report.terminal import markdown, print_summary
-from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor, folds, read_rows, whole
+from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor, folds, read_rows, unbroken, whole
 from chaosblink.signoff import snapshot, trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
 from chaosblink.signoff.signature import SIGNATURE, STATEMENT, Decision, check_unsigned, is_signed
@@ -102,6 +104,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     write(summary, run.folder)
     text_files.write_text(run.folder / "summary.md", "\n".join(markdown(summary)) + "\n")
     blames = [one.blame for experiment in experiments for one in experiment.rounds if one.blame]
+    promised = with_promises(run, verdicts)
     return write_page(
         run.folder,
         "report.html.j2",
@@ -111,7 +114,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         missing=missing,
         platform=str(run.facts.get("platform") or "BlinkChamber"),
         described=bool(run.facts.get("described")),
-        stand_ins=conditions.pairs(run.facts.get("stand_ins")),
+        stand_ins=conditions.stand_ins(run),
         folds=folds(verdicts, {experiment.name: experiment.title for experiment in experiments}),
         experiments=[experiment_view(experiment, verdicts) for experiment in experiments],
         bracket=max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),
@@ -124,6 +127,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         method=compared and comparison_view.method(compared),
         trend=comparison_view.trend_view(own, runs),
         decision=decision,
+        strips={each.name: strip(downtimes(promised.get(each.name, []), each.rounds)[0]) for each in experiments},
         first=first_page.view(summary, own, compared, decision),
     )
 
@@ -145,7 +149,7 @@ def rendered(template: str, **values: Any) -> str:
         lstrip_blocks=True,
         undefined=jinja2.StrictUndefined,
     )
-    environment.filters |= {"amount": amount, "moment": conditions.moment}
+    environment.filters |= {"amount": amount, "moment": conditions.moment, "unbroken": unbroken}
     environment.globals |= {"symbols": SYMBOLS, "words": WORDS, "whole": WHOLE, "anchor": anchor}
     environment.globals |= {"reasons": reasons, "alike": alike}
     return environment.get_template(template).render(css=Markup(_styles()), **values)

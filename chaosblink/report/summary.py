@@ -13,9 +13,10 @@ from pathlib import Path
 from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import conditions
-from chaosblink.report.answers import Answer, data, logins, writes
-from chaosblink.report.figures import ExperimentFigures
+from chaosblink.report import conditions, staged
+from chaosblink.report.answers import Answer, data, logins, seconds, writes
+from chaosblink.report.downtime import Downtime, Judged, downtimes
+from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.verdict_view import (
     FAIL,
     NOT_RUN,
@@ -24,6 +25,7 @@ from chaosblink.report.verdict_view import (
     PASS,
     UNKNOWN,
     Row,
+    amount,
     sentence,
     title,
     whole,
@@ -43,6 +45,8 @@ class Broken:
     verdict: str
     why: str
     reproduce: str
+    measured: str = ""
+    """The worst round's time, or its share of another time; empty for a count, which the answers show."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,11 +63,15 @@ class Fault:
     logins: Answer
     data: Answer
     broken: list[Broken]
+    stages: list[str] = field(default_factory=list)
+    """At which stages of the failover the rounds hit."""
+    caveat: str = ""
+    """Says so if nothing failed over, because the leader only restarted."""
 
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """The whole run; `rounds` are those in which the fault hit, `disturbed` those of them whose times do not count."""
+    """The whole run; `rounds` are those in which the fault hit, `disturbed` those of them with late clients."""
 
     verdict: str
     sentence: str
@@ -81,9 +89,11 @@ class Summary:
     not_run: dict[str, list[str]]
     """What was not run, by reason."""
     timed_again: list[str] = field(default_factory=list)
-    """Rounds whose times did not count, and why; a repeat was timed instead."""
+    """Rounds that were in time but had late clients, or had a false start; each was repeated."""
     comparison: str = ""
     """One sentence on what changed since the baseline; empty without one."""
+    stand_ins: list[str] = field(default_factory=list)
+    """What the run replaced by something else."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -97,9 +107,10 @@ def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
 def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
     """Summarise a judged run; faults with a broken promise come first."""
     options = run.facts.get("options") or {}
-    judged = whole(verdicts, release=bool(options.get("release")), strict=bool(options.get("strict")))
-    known = {promise.id: promise for promise in (*promises.FOR_USERS_EXPERIMENTS, *promises.of_run(run.folder))}
-    faults = [_fault(experiment, verdicts, known) for experiment in experiments]
+    left_out = run.plan.get("not_run") or {}
+    judged = whole(verdicts, bool(options.get("release")), bool(options.get("strict")), left_out)
+    promised = with_promises(run, verdicts)
+    faults = [_fault(experiment, verdicts, promised.get(experiment.name, [])) for experiment in experiments]
     names = {fault.experiment for fault in faults}
     every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
     return Summary(
@@ -115,9 +126,20 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         when=conditions.moment(run.facts.get("wall")),
         faults=sorted(faults, key=lambda fault: ORDER.index(fault.verdict)),
         broken=_broken(verdict for verdict in verdicts if verdict.get("experiment") not in names),
-        not_run=_not_run(verdicts, run.plan.get("not_run") or {}),
+        not_run=_not_run(verdicts, left_out),
         timed_again=[*_timed_again(verdicts), *_started_again(experiments)],
+        stand_ins=[real for real, _ in conditions.stand_ins(run)],
     )
+
+
+def with_promises(run: Run, verdicts: list[Row]) -> dict[str, list[Judged]]:
+    """Return each experiment's verdicts together with their promises."""
+    known = {promise.id: promise for promise in (*promises.FOR_USERS_EXPERIMENTS, *promises.of_run(run.folder))}
+    found: dict[str, list[Judged]] = {}
+    for verdict in verdicts:
+        if verdict.get("promise") in known:
+            found.setdefault(str(verdict.get("experiment")), []).append((verdict, known[verdict["promise"]]))
+    return found
 
 
 def headline(summary: Summary) -> list[str]:
@@ -151,22 +173,45 @@ def read(run: Path) -> Summary:
     return Summary(**told | {"faults": [Fault(**fault) for fault in told["faults"]]})
 
 
-def _fault(experiment: ExperimentFigures, verdicts: list[Row], known: dict[str, promises.Promise]) -> Fault:
+def _fault(experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged]) -> Fault:
     mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
     words = [word_of(verdict) for verdict in mine]
-    promised = [(verdict, known[name]) for verdict in mine if (name := verdict.get("promise")) in known]
+    hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
     return Fault(
         experiment=experiment.name,
         title=experiment.title,
         verdict=min(words, key=ORDER.index, default=UNKNOWN),
         kept=words.count(PASS),
         promises=len(words) - words.count(NOT_RUN),
-        rounds=sum(one.recorded.t0 is not None for one in experiment.rounds),
+        rounds=len(hit),
         writes=writes(promised, experiment.rounds),
         logins=logins(promised, experiment.rounds),
         data=data(promised, experiment.rounds),
         broken=_broken(mine),
+        stages=staged.sentences([one.hits for one in hit]),
+        caveat=_restarts(hit, downtimes(promised, experiment.rounds)[0]),
     )
+
+
+def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime) -> str:
+    """Say in how many rounds the leader only restarted and, if others failed over, how long each kind took."""
+    restarted = sum(one.only_restarted for one in rounds)
+    if not restarted:
+        return ""
+    said = f"Nothing failed over {staged.in_rounds(restarted, len(rounds))}: the leader only restarted."
+    times = [[each.ms for each in downtime.rounds if each.round.only_restarted is kind] for kind in (True, False)]
+    if not all(times):
+        return said
+    return f"{said} A restart took up to {seconds(max(times[0]))}, the other rounds up to {seconds(max(times[1]))}."
+
+
+def _measured(verdict: Row) -> str:
+    worst, unit = (verdict.get("measured") or {}).get("max"), str(verdict.get("unit") or "")
+    if not isinstance(worst, int | float) or not worst or word_of(verdict) == UNKNOWN:
+        return ""
+    if unit.startswith("ms"):
+        return seconds(worst) + unit.removeprefix("ms")
+    return amount(worst, unit) if unit.startswith("%") else ""
 
 
 def _broken(verdicts: Iterable[Row]) -> list[Broken]:
@@ -178,6 +223,7 @@ def _broken(verdicts: Iterable[Row]) -> list[Broken]:
             verdict=word_of(verdict),
             why=str(verdict.get("why") or "no reason was given"),
             reproduce=str(verdict.get("reproduce") or ""),
+            measured=_measured(verdict),
         )
         for verdict in verdicts
         if word_of(verdict) in (FAIL, UNKNOWN, NOT_TIMED)
@@ -199,7 +245,7 @@ def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[s
 
 
 def _timed_again(verdicts: list[Row]) -> list[str]:
-    """List each round whose times did not count, with its first late time; the promise's row has all the reasons."""
+    """List each round whose good time did not count, with its first reason; the promise's row has all the reasons."""
     found: dict[tuple[str, str], str] = {}
     for verdict in verdicts:
         for number, why in (verdict.get("not_counted") or {}).items():

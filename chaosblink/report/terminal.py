@@ -15,17 +15,19 @@ from rich.text import Text
 
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.report.answers import Answer, seconds
-from chaosblink.report.summary import Summary, alike, all_reasons, headline
+from chaosblink.report.conditions import FAILOVER_SCRIPTS
+from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
 
-HEADINGS = ("when this happens", "users write again", "logins failed", "data lost")
+HEADINGS = ("when this happens", "time without writes", "failed logins", "data lost")
 LONGEST = 400
 """Characters of a reason; the report has all of it."""
 _PUNCTUATION = re.compile(r"(?!(?<=\d)\.\d|[ ,;'()%/-])[!-/:-@\[-`{-~]")
 WIDTH = 80
 UNCUT = 10_000
 """Columns of a pipe, so that no line is wrapped."""
-AGAIN = "Times that did not count, since the machine was too busy or too slow (the rounds were run again)"
+AGAIN = "Rounds that were repeated, because the clients ran late or the round did not start"
+OUR_SCRIPTS = "The failover scripts are our own: the owner's charts do not have them."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
@@ -100,15 +102,17 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     word = Text(summary.verdict, style=f"bold {COLOURS[WHOLE[summary.verdict]]}")
     console.print(word + Text(f"   {summary.sentence}"))
     console.print(Text("   ".join(headline(summary))))
-    if summary.faults:
+    for position, fault in enumerate(summary.faults):
         console.print()
-        console.print(_table(summary))
+        console.print(_table(fault, heading=position == 0))
+        for note in _notes(fault):
+            console.print(indented(Text(note, "yellow" if note == fault.caveat else ""), 2))
     if summary.comparison:
         console.print(Text(f"\n{summary.comparison}"))
     every = all_reasons(summary)
     for broken, more in every[:LISTED]:
         said = Text(f"\n{WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
-        console.print(said + Text(f"{broken.sentence}{alike(more)}"))
+        console.print(said + Text(_promise(broken, more)))
         console.print(indented(Text(shorten(broken.why, LONGEST)), 2))
         if broken.reproduce:
             console.print(Text(f"  repeat it: {broken.reproduce}"), soft_wrap=True)
@@ -118,20 +122,36 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         console.print(Text(f"\nnot run ({why}): {'; '.join(what)}"))
     if summary.timed_again:
         console.print(Text(f"\n{AGAIN}: {'; '.join(summary.timed_again)}"))
+    if summary.stand_ins:
+        console.print(Text(f"\n{_stand_ins(summary)}", "dim"))
 
 
-def _table(summary: Summary) -> Table:
-    table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="dim")
-    for heading, width in zip(HEADINGS, (19, 20, 21, 14), strict=True):
-        table.add_column(heading, width=width, overflow="fold")
-    for fault in summary.faults:
-        table.add_row(Text(fault.title), *map(_cell, (fault.writes, fault.logins, fault.data)))
+def _table(fault: Fault, heading: bool) -> Table:
+    table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="dim", show_header=heading)
+    for name, width in zip(HEADINGS, (16, 20, 16, 22), strict=True):
+        table.add_column(name, width=width, overflow="fold")
+    table.add_row(Text(fault.title), *map(_cell, (fault.writes, fault.logins, fault.data)))
     return table
 
 
 def _cell(answer: Answer) -> Text:
-    style = "" if answer.verdict in (PASS, NOT_RUN) else f"bold {COLOURS[answer.verdict]}"
-    return Text(answer.measured, style=style).append(f"\npromised: {answer.promised}", style="dim")
+    style = "bold" if answer.verdict in (PASS, NOT_RUN) else f"bold {COLOURS[answer.verdict]}"
+    below = "".join(f"\n{line}" for line in answer.details)
+    return Text.assemble((answer.measured, style), below, (f"\npromised: {answer.promised}", "dim"))
+
+
+def _notes(fault: Fault) -> list[str]:
+    return [*fault.stages, *filter(None, [fault.caveat])]
+
+
+def _promise(broken: Broken, more: int) -> str:
+    return broken.sentence + f" (measured: {broken.measured})" * bool(broken.measured) + alike(more)
+
+
+def _stand_ins(summary: Summary) -> str:
+    ours = f" {OUR_SCRIPTS}" * (FAILOVER_SCRIPTS in summary.stand_ins)
+    products = [each for each in summary.stand_ins if each != FAILOVER_SCRIPTS]
+    return f"Tested with stand-ins for {', '.join(products)}.{ours}"
 
 
 def markdown(summary: Summary) -> Iterator[str]:
@@ -143,19 +163,22 @@ def markdown(summary: Summary) -> Iterator[str]:
     if summary.faults:
         yield f"\n| | {' | '.join(heading.capitalize() for heading in HEADINGS)} |\n|---|---|---|---|---|"
     for fault in summary.faults:
-        cells = [plain(fault.title)]
+        cells = [plain(fault.title) + "".join(f"<br><sub>{plain(note)}</sub>" for note in _notes(fault))]
         for one in (fault.writes, fault.logins, fault.data):
             strong = "**" * (one.verdict == FAIL)
-            cells.append(f"{strong}{plain(one.measured)}{strong}<br><sub>promised: {plain(one.promised)}</sub>")
+            below = "<br>".join([*map(plain, one.details), f"promised: {plain(one.promised)}"])
+            cells.append(f"{strong}{plain(one.measured)}{strong}<br><sub>{below}</sub>")
         yield f"| {SYMBOLS[fault.verdict]} | {' | '.join(cells)} |"
     for broken, more in all_reasons(summary):
         again = f"<br>Repeat it: {plain(broken.reproduce)}" if broken.reproduce else ""
-        said = f"{WORDS[broken.verdict].upper()}: {plain(broken.sentence + alike(more))}"
+        said = f"{WORDS[broken.verdict].upper()}: {plain(_promise(broken, more))}"
         yield f"\n**{said}**<br>{plain(shorten(broken.why, LONGEST))}{again}"
     for why, what in summary.not_run.items():
         yield f"\nNot run ({plain(why)}): {plain('; '.join(what))}"
     if summary.timed_again:
         yield f"\n{AGAIN}: {plain('; '.join(summary.timed_again))}"
+    if summary.stand_ins:
+        yield f"\n{plain(_stand_ins(summary))}"
 
 
 def plain(text: str) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import asdict, dataclass
 from functools import cache
 from pathlib import Path
@@ -68,16 +68,21 @@ def title(experiment: str) -> str:
     return experiment
 
 
-def whole(verdicts: list[Row], release: bool = False, strict: bool = False) -> Whole:
+def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left_out: Collection[str] = ()) -> Whole:
     """Judge the run by its verdicts: any fail breaks it, any unknown leaves it unknown.
 
     *Not run* and *not timed* never count as a pass; the first makes a release run unknown, the second a strict run.
+    The experiments in `left_out` are counted as faults, not by their promises.
     """
     found = Counter(map(word_of, verdicts))
     tally = {word: found[word] for word in (PASS, FAIL, UNKNOWN, NOT_RUN, NOT_TIMED)}
     if found[NOT_RUN] + found[NOT_TIMED] == len(verdicts):
         return Whole("UNKNOWN", "nothing was judged", tally)
-    others = [f"{found[word]} {WORDS[word]}" for word in (FAIL, UNKNOWN, NOT_TIMED, NOT_RUN) if found[word]]
+    others = [f"{found[word]} {WORDS[word]}" for word in (FAIL, UNKNOWN, NOT_TIMED) if found[word]]
+    untested = sum(word_of(each) == NOT_RUN and each.get("experiment") not in left_out for each in verdicts)
+    parts = [_counted(len(left_out), "fault"), _counted(untested, "promise")] if left_out else [f"{untested}"]
+    if found[NOT_RUN]:
+        others.append(f"{' and '.join(filter(None, parts))} not run")
     said = ", ".join([f"{found[PASS]} of {len(verdicts) - found[NOT_RUN]} promises kept", *others])
     if found[FAIL]:
         return Whole("BROKEN", said, tally)
@@ -88,6 +93,10 @@ def whole(verdicts: list[Row], release: bool = False, strict: bool = False) -> W
     if found[NOT_TIMED] and strict:
         return Whole("UNKNOWN", f"{said}, and a strict run needs every time", tally)
     return Whole("KEPT", said, tally)
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count} {noun}{'s' * (count > 1)}" if count else ""
 
 
 def word_of(verdict: Row) -> str:
@@ -115,6 +124,11 @@ def amount(value: Any, unit: str = "") -> str:
     return f"{value:,.{digits}f} {unit}".rstrip()
 
 
+def unbroken(text: str) -> str:
+    """Keep each time and each `3 of 400` on one line."""
+    return re.sub(r"(?<=\d) (s\b|of (?=\d))", lambda found: found[0].replace(" ", "\u00a0"), text)
+
+
 def scale(verdict: Row) -> Row | None:
     """Place the bound and every measured round on a line, percent of its width; None when they cannot be drawn.
 
@@ -138,7 +152,10 @@ def folds(rows: list[Row], titles: Mapping[str, str]) -> list[Row]:
     """Fold the promises by component, those with a broken one first; `titles` are those of the page's experiments."""
     members: dict[str, list[Row]] = {}
     for verdict in rows:
-        members.setdefault(str(verdict.get("component") or ""), []).append(verdict)
+        component = str(verdict.get("component") or "")
+        if component == "unknown":  # no round says which component the fault hits
+            component = "faults that were not run" if word_of(verdict) == NOT_RUN else "faults without a recording"
+        members.setdefault(component, []).append(verdict)
     found = [
         {
             "name": COMPONENTS.get(component, component[:1].upper() + component[1:]),

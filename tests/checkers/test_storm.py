@@ -71,5 +71,5 @@ def test_a_missing_plan_wave_proof_or_undo_is_unknown(checker):
 def test_the_first_page_states_what_a_storm_promises_for_logins() -> None:
     [promise] = [each for each in promises.load() if each.checker == "storm_logins"]
     answer = answers.logins([({"verdict": "fail", "bound": 20000, "measured": {"max": 21000}}, promise)], [])
-    assert (answer.promised, answer.verdict) == ("within 20 s after a wave", "fail")
-    assert answer.measured.endswith("for 21 s after a wave")
+    assert (answer.promised, answer.verdict) == ("20 s after a wave", "fail")
+    assert answer.details == ["down for 21 s after a wave"]

@@ -7,7 +7,7 @@ from typing import Any
 
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.figures import Blame, blame
+from chaosblink.report.recovery import Blame, blame
 
 MS = 1_000_000
 T0 = 10_000 * MS

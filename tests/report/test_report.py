@@ -79,8 +79,8 @@ def test_every_verdict_is_on_the_page(name: str, request: pytest.FixtureRequest)
 def test_a_good_run_is_kept_and_shows_every_chart_twice(good: Path) -> None:
     page = read(good / "index.html")
     assert "KEPT" in page.text
-    assert page.count("svg") == 2 * page.count("figure") > 0
-    drawn = [attributes for tag, attributes in page.elements if tag == "svg"]
+    drawn = [attributes for tag, attributes in page.elements if tag == "svg" and attributes.get("class") != "strip"]
+    assert len(drawn) == 2 * page.count("figure") > 0
     assert all(one.get("role") == "img" and one.get("aria-labelledby") for one in drawn)
     ids = [attributes["id"] for _, attributes in page.elements if attributes.get("id")]
     assert len(ids) == len(set(ids))
@@ -123,7 +123,7 @@ def test_a_client_that_has_not_begun_yet_counts_nowhere(good: Path, tmp_path: Pa
     assert read(render(run)).text == before
 
 
-def test_the_round_shown_in_full_is_one_that_counts(good: Path, tmp_path: Path) -> None:
+def test_the_longest_round_is_shown_in_full_even_if_its_clients_were_late(good: Path, tmp_path: Path) -> None:
     run = tmp_path / "run"
     shutil.copytree(good, run)
     worst = re.search(r"The longest outage in full: round (\d\d)", read(run / "index.html").text)
@@ -133,8 +133,8 @@ def test_the_round_shown_in_full_is_one_that_counts(good: Path, tmp_path: Path) 
         json.dumps(json.loads(settings.read_text(encoding="utf-8")) | {"disturbed_threshold": 1}), encoding="utf-8"
     )
     text = read(render(run)).text
-    assert f"The longest outage in full: round {'02' if worst[1] == '01' else '01'}" in text
-    assert "In 1 of 2 rounds the machine was too busy" in text
+    assert f"The longest outage in full: round {worst[1]}" in text
+    assert "In 1 of 2 rounds the measuring clients ran late" in text
 
 
 @pytest.mark.parametrize(

@@ -39,6 +39,8 @@ class Outage:
     recovered_at: int | None = None
     why: str = ""
     down_at_end: bool = False
+    spans: tuple[tuple[float, float], ...] = ()
+    """Start and end of each interruption, in ms after t0."""
 
     @property
     def whole_ms(self) -> float | None:
@@ -75,7 +77,8 @@ def outage(operations: Iterable[Operation], t0: int, path: str = "") -> Outage:
     if not after:
         return Outage(path, None, 0.0, why=f"no operation on {path} after the fault")
     recovered_at, why = _recovery(after, path)
-    downtimes = _downtimes(after)
+    spans = _interruptions(after)
+    downtimes = [end - start for start, end in spans]
     failures = [op for op in after if op.outcome != "ok"]
     ms: float | None = None
     if recovered_at is not None:
@@ -94,6 +97,7 @@ def outage(operations: Iterable[Operation], t0: int, path: str = "") -> Outage:
         recovered_at=recovered_at,
         why=why or (f"{path} was back but failed again until the end" if after[-1].outcome != "ok" else ""),
         down_at_end=after[-1].outcome != "ok",
+        spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in spans),
     )
 
 
@@ -148,8 +152,8 @@ def _series(after: list[Operation]) -> list[tuple[int, int]]:
     return ranges
 
 
-def _downtimes(after: list[Operation]) -> list[int]:
-    """Return how long (ns) the path was down each time: from the first failure's start to the next success.
+def _interruptions(after: list[Operation]) -> list[tuple[int, int]]:
+    """Return start and end (ns) of each interruption: from the first failure's start to the next success.
 
     Queued operations end late, so that these times can overlap; overlapping ones count as one.
     """
@@ -164,7 +168,7 @@ def _downtimes(after: list[Operation]) -> list[int]:
         while away and away[-1][0] <= end:
             end = max(end, away.pop()[1])
         away.append((group[0].start, max(end, group[0].start)))
-    return [end - start for start, end in away]
+    return away[::-1]
 
 
 def _longest_gap(after: list[Operation], t0: int) -> int:

@@ -1,0 +1,71 @@
+"""Reads at which stage of a failover each round of a staged experiment hit, and words that for the report."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from chaosblink.judgement.checkers.rounds import Round
+
+MOMENTS = {
+    "detected": "when the failure was detected",
+    "promoting": "while a candidate was being promoted",
+    "first-write": "at the new leader's first write",
+    "rejoining": "while the old leader rejoined",
+    "elapsed": "after a set time",
+}
+ACTIONS = {"revert": "the fault ended", "kill": "a server was killed"}
+
+
+@dataclass(frozen=True, slots=True)
+class Hit:
+    """A stage that was seen `ms` after the fault, and what the experiment did then; `evidence` is a server's text."""
+
+    stage: str
+    ms: float | None
+    instance: str
+    evidence: str
+    then: str
+    victims: list[str]
+    reaction_ms: float | None
+
+    @property
+    def moment(self) -> str:
+        """The stage in words, as the end of a sentence."""
+        return MOMENTS.get(self.stage, f"at the stage {self.stage}")
+
+    @property
+    def action(self) -> str:
+        """What happened at the stage, as the start of a sentence."""
+        return ACTIONS.get(self.then, f"a second fault ({self.then}) began")
+
+
+def hits(recorded: Round) -> list[Hit]:
+    """Return the stages in a round's timeline, in order of time."""
+    found = []
+    for event in sorted((each for each in recorded.events if each.kind == "stage"), key=lambda each: each.at):
+        said = {name: str(event.data.get(name) or "") for name in ("stage", "instance", "evidence", "then")}
+        victims, reaction = event.data.get("victims"), event.data.get("reaction_ms")
+        found.append(
+            Hit(
+                ms=None if recorded.t0 is None else (event.at - recorded.t0) / 1e6,
+                victims=[str(each) for each in victims] if isinstance(victims, list) else [],
+                reaction_ms=reaction if isinstance(reaction, int | float) else None,
+                **said,
+            )
+        )
+    return found
+
+
+def sentences(rounds: Sequence[Sequence[Hit]]) -> list[str]:
+    """Say what happened at which stage, and in how many of the rounds."""
+    seen = Counter(
+        said for each in rounds for said in dict.fromkeys(f"{hit.action.capitalize()} {hit.moment}" for hit in each)
+    )
+    return [f"{said}, {in_rounds(count, len(rounds))}." for said, count in seen.items()]
+
+
+def in_rounds(count: int, rounds: int) -> str:
+    """Return `in 2 of 3 rounds`, or `in the only round`."""
+    return f"in {count} of {rounds} rounds" if rounds > 1 else "in the only round"

@@ -1,0 +1,203 @@
+"""The first page and the terminal say all that the recordings show: every outage, restarts, stages and lost writes."""
+
+from __future__ import annotations
+
+import io
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from rich.console import Console
+
+from chaosblink.history import Event, Operation
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.promises import load
+from chaosblink.judgement.recorded_run import Run
+from chaosblink.report import conditions, first_page, summary
+from chaosblink.report.answers import writes
+from chaosblink.report.downtime import downtimes
+from chaosblink.report.figures import figures
+from chaosblink.report.publish import publish
+from chaosblink.report.strip import BOUND_AT, strip
+from chaosblink.report.terminal import markdown, print_summary
+from chaosblink.report.verdict_view import folds, whole
+from tests.rendered_page import read
+from tests.synthetic_evidence import EVIDENCE, build
+from tests.synthetic_scenarios import MS, SECOND
+
+PROMISES = {promise.id: promise for promise in load()}
+T0 = 100 * SECOND
+
+
+def round_without_writes(*spans, number=1, store="postgresql", reverted=None):
+    """Return the figures of a round of 60 s whose writes fail in these spans of seconds after the fault."""
+    path = f"{store}/fresh"
+    operations = [
+        Operation(path, "write", str(at), at, at, at + MS, "fail" if down else "ok")
+        for at in range(T0 - SECOND + 1, T0 + 60 * SECOND, 50 * MS)
+        for down in [any(start <= (at - T0) / SECOND < end for start, end in spans)]
+    ]
+    events = [Event(T0, "fault", {"event": "bitten"})]
+    events += [Event(T0 + reverted * SECOND, "fault", {"event": "reverted"})] if reverted else []
+    return figures(Round("any", number, Path("round-01"), {"component": store.split("-")[0]}, operations, events))
+
+
+def judged(promise, word="pass", worst=None, **more):
+    about = PROMISES[promise]
+    return {"verdict": word, "bound": about.bound, "measured": {"max": worst}, **more}, about
+
+
+@pytest.mark.parametrize(
+    ("rounds", "measured", "details"),
+    [
+        ([[(0, 10.4)]], "10.5 s", []),
+        ([[(0, 2)], [(0, 3)], [(0, 9)]], "up to 9.1 s", ["median 3.1 s"]),
+        ([[]], "none", []),
+        ([[(5, 45)]], "40.1 s", ["starting 5 s after the fault"]),
+        ([[(0, 2), (10, 15)]], "7.1 s", ["back after 2.1 s, then failed again"]),
+        ([[(0, 2)], [(0, 99)]], "over 60 s", ["down until the end in 1 of 2 rounds"]),
+        (
+            [[(0, 2), (50, 99)]],
+            "over 12 s",
+            ["down until the end in the only round", "back after 2.1 s, then failed again"],
+        ),
+    ],
+)
+def test_the_whole_time_without_writes_is_shown(rounds, measured, details):
+    found = writes([judged("postgresql-writes-back")], [round_without_writes(*spans) for spans in rounds])
+    assert (found.measured, found.details, found.promised) == (measured, details, "12 s")
+
+
+def test_a_bound_after_the_end_of_the_fault_does_not_hide_the_time_before():
+    about = [judged("redis-writes-back-after-the-fault", worst=400)]
+    rounds = [round_without_writes((0, 25.4), store="redis-1", reverted=25)]
+    found = writes(about, rounds)
+    assert (found.measured, found.details) == ("25.5 s", ["back 0.4 s after the fault ended"])
+    drawn = strip(downtimes(about, rounds)[0])
+    assert (drawn.start, drawn.fault_end, drawn.bound.at) == ("fault for 25 s", 52.5, BOUND_AT)
+
+
+def test_a_bound_on_each_interruption_does_not_hide_their_sum():
+    about, rounds = [judged("every-switchover-is-short")], [round_without_writes((0, 1), (3, 6), (8, 9))]
+    found = writes(about, rounds)
+    assert (found.measured, found.details) == ("5.1 s", ["3 interruptions of up to 3.1 s"])
+    assert strip(downtimes(about, rounds)[0]).outages == [(0, BOUND_AT / 2)]
+
+
+@pytest.mark.parametrize("about", [[], [judged("bystanders-keep-writing", worst=0)]])
+def test_an_outage_that_no_promise_limits_is_shown(about):
+    found = writes(about, [round_without_writes((0, 30))])
+    assert found.measured == "30.1 s"
+    assert found.promised in ("nothing", "other stores keep writing")
+
+
+def test_failed_writes_to_other_stores_are_shown_beside_the_outage():
+    about = [judged("postgresql-writes-back"), judged("bystanders-keep-writing", "fail", 3)]
+    found = writes(about, [round_without_writes((0, 1))])
+    assert (found.measured, found.details, found.verdict) == ("1.1 s", ["3 writes to other stores failed"], "fail")
+
+
+def test_a_longer_round_that_did_not_count_keeps_its_figure():
+    rounds = [round_without_writes((0, 40)), round_without_writes((0, 4), number=2)]
+    found = writes([judged("postgresql-writes-back", not_counted={"1": "late clients"})], rounds)
+    assert (found.measured, found.details) == ("4.1 s", ["40.1 s in a round that did not count"])
+
+
+def test_the_bar_shows_which_share_of_the_bound_was_used():
+    def drawn(*spans):
+        return strip(downtimes([judged("postgresql-writes-back")], [round_without_writes(*spans)])[0])
+
+    assert (drawn((0, 6)).outages, drawn((0, 6)).bound.at) == ([(0, BOUND_AT / 2)], BOUND_AT)
+    for end, crosses in ((39, False), (41, True)):
+        twice = drawn((0, 2), (30, end))
+        [_, (start, width)] = twice.outages
+        assert (start + width > twice.bound.at) is crosses, "the bar crosses the bound only if their sum does"
+        assert start + width <= 100
+
+
+@pytest.fixture(scope="module")
+def run(tmp_path_factory):
+    folder = build(tmp_path_factory.mktemp("evidence"))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
+        publish(folder)
+    return folder
+
+
+@pytest.mark.parametrize(
+    "said",
+    [
+        "Nothing failed over in 1 of 2 rounds: the leader only restarted. A restart took up to",
+        "The fault ended while a candidate was being promoted, in 1 of 2 rounds.",
+        "13.1 s",
+        "plain writes: 1 of",
+        "with WAIT: not tested",
+        "the owner's charts do not have them",
+    ],
+)
+def test_page_terminal_and_job_page_say_the_same(run, said):
+    page = read(run / "index.html").text.partition("Every promise")[0]
+    terminal = io.StringIO()
+    print_summary(summary.read(run), Console(file=terminal, width=200))
+    for text in (page, terminal.getvalue(), " ".join(markdown(summary.read(run))).replace("\\", "")):
+        assert said in " ".join(text.split())
+
+
+def test_each_fault_has_a_strip_with_its_outage_its_leader_and_its_bound(run):
+    strips = [one["aria-label"] for _, one in read(run / "index.html").elements if one.get("class") == "strip"]
+    assert len(strips) == 3
+    assert [one for one in strips if one.startswith("13.1 s without writes, limit 12 s, new leader ")]
+
+
+def test_the_details_have_the_stage_of_each_round_and_its_evidence_as_text(run):
+    page = read(run / "index.html")
+    row = f"round 02 while a candidate was being promoted 1,500 the fault ended (vault-0) 3.10 vault-2 {EVIDENCE}"
+    assert row in page.text
+    assert "round 01 no stage was reached" in page.text
+    assert "Triangle: the fault ended while a candidate was being promoted." in page.text
+    assert page.count("script") == 0
+
+
+def test_a_long_run_shows_the_faults_that_came_closest_and_sums_up_the_rest(run):
+    told = summary.read(run)
+    kept = replace(told.faults[-1], verdict="pass", broken=[], caveat="", data=replace(told.faults[0].data, figures={}))
+    faults = [replace(kept, writes=replace(kept.writes, figures={"judged": ms, "promised": 128})) for ms in range(100)]
+    faults[0] = replace(faults[0], data=replace(kept.data, figures={"lost": 1}))
+    shown = first_page.view(replace(told, faults=faults), None, None, None)
+    assert shown["faults"][:3] == [faults[0], faults[99], faults[98]]
+    assert len(shown["faults"]) + len(shown["others"]) == 100
+    assert shown["about_others"].startswith("None of them broke a promise or lost data. The closest used ")
+
+
+def test_an_identity_node_that_restarts_is_not_called_a_leader():
+    proof = {"victims": [{"instance": "identity-0", "gone_at": T0}]}
+    said = [(-1, "active"), (1, ""), (2, "active")]
+    roles = [{"component": "identity", "instance": "identity-0", "role": role} for _, role in said]
+    events = [Event(T0 + at * SECOND, "role", role) for (at, _), role in zip(said, roles, strict=True)]
+    events.insert(1, Event(T0, "fault", {"event": "bitten", "proof": proof}))
+    found = figures(Round("identity-node-kill", 1, Path("round-01"), {"component": "identity"}, [], events))
+    assert (found.only_restarted, found.blame.stage("new leader").ms) == (False, None)
+
+
+def test_a_platform_that_others_installed_is_not_said_to_run_our_scripts(tmp_path):
+    assert conditions.stand_ins(Run(tmp_path, {"described": True, "stand_ins": {}})) == []
+
+
+def test_faults_that_were_left_out_are_counted_once_and_are_not_called_unknown():
+    left_out = [{"experiment": "redis-master-kill", "component": "unknown", "verdict": "not run"}] * 8
+    verdicts = [*left_out, *({"experiment": "kill", "verdict": word} for word in ("pass", "not run", "not run"))]
+    said = whole(verdicts, left_out=["redis-master-kill"]).sentence
+    assert said == "1 of 1 promises kept, 1 fault and 2 promises not run"
+    assert [fold["name"] for fold in folds(left_out, {})] == ["Faults that were not run"]
+
+
+def test_a_summary_of_an_earlier_release_still_opens(run, tmp_path):
+    old = json.loads((run / summary.FILE).read_text(encoding="utf-8"))
+    del old["stand_ins"]
+    for fault in old["faults"]:
+        del fault["stages"], fault["caveat"], fault["writes"]["details"]
+    (tmp_path / summary.FILE).write_text(json.dumps(old), encoding="utf-8")
+    assert [fault.writes.measured for fault in summary.read(tmp_path).faults] == [
+        fault.writes.measured for fault in summary.read(run).faults
+    ]
