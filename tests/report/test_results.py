@@ -1,0 +1,77 @@
+"""`python -m measurements.results` writes its tables from all runs, and touches nothing else on the page."""
+
+from __future__ import annotations
+
+import json
+import shutil
+
+import pytest
+from click.testing import CliRunner
+
+from measurements import results
+from tests.synthetic_evidence import build
+
+PAGE = "".join(
+    f"Prose on {name}.\n<!-- results: {name} -->\nold {name}\n<!-- /results -->\n"
+    for name in ("default", "staged", "experiments")
+)
+DEFAULT = {"postgresql-primary-kill", "vault-leader-kill", "redis-master-kill"}
+
+
+@pytest.fixture(scope="module")
+def runs(tmp_path_factory):
+    """A broken run, and one of another commit that was interrupted before any round."""
+    parent = tmp_path_factory.mktemp("runs")
+    first, second = build(parent / "first"), parent / "second"
+    facts = json.loads((first / "run.json").read_text(encoding="utf-8"))
+    facts["command"] = "chaosblink run --seed 7 --rounds 2 --baseline /home/someone/run"
+    second.mkdir()
+    shutil.copy(first / "plan.json", second)
+    for folder, commit in ((first, "aaaaaaa"), (second, "bbbbbbb")):
+        (folder / "run.json").write_text(json.dumps(facts | {"commit": commit}), encoding="utf-8")
+    return parent
+
+
+def written(tmp_path, *folders, text=PAGE):
+    page = tmp_path / "results.md"
+    page.write_text(text, encoding="utf-8")
+    done = CliRunner().invoke(results.main, ["--page", str(page), *map(str, folders)])
+    return done, page.read_text(encoding="utf-8")
+
+
+def test_every_run_is_counted_and_each_experiment_is_in_one_table(runs, tmp_path, monkeypatch):
+    monkeypatch.setattr(results, "tagged", lambda tag: DEFAULT if tag == "default" else set())
+    done, page = written(tmp_path, runs, runs / "first")
+    assert done.exit_code == 0, done.output
+    assert (
+        "Target local, 2 cores, 8 GiB, OpenBao 2.7.2: `chaosblink run --rounds 2` at commits aaaaaaa, bbbbbbb. "
+        "2 runs: 1 interrupted, **1 broken**."
+    ) in page
+    assert "| `postgresql-primary-kill` | 1 | 13.1 s (12 s) |" in page
+    assert "| plain writes: 1 of " in page
+    assert "| `vault-leader-kill` | promoting 1/2 | 3.10 ms |" in page
+    assert [page.count(f"`{name}`") for name in DEFAULT] == [1, 1, 1]
+    assert "old experiments" in page, "a table without runs stays"
+    assert [line for line in page.splitlines() if line.startswith(("Prose", "<!--"))] == [
+        line for line in PAGE.splitlines() if not line.startswith("old")
+    ]
+
+
+def test_other_runs_are_listed_with_their_commit_and_writing_again_changes_nothing(runs, tmp_path):
+    _, page = written(tmp_path, runs / "second")
+    assert "| `redis-master-kill` | not measured | not measured | 1 interrupted | bbbbbbb |" in page
+    assert "`chaosblink run --rounds 2 NAME`" in page
+    assert written(tmp_path, runs / "second", text=page)[1] == page
+
+
+@pytest.mark.parametrize("text", ["Prose.\n", "<!-- results: experiments -->\nProse.\n" + PAGE, PAGE + PAGE])
+def test_a_page_with_wrong_markers_is_left_alone(runs, tmp_path, text):
+    done, page = written(tmp_path, runs / "second", text=text)
+    assert (done.exit_code, page) == (2, text)
+    assert "needs the lines `<!-- results: experiments -->`" in done.output
+
+
+def test_a_folder_without_a_run_is_refused(tmp_path):
+    done, page = written(tmp_path, tmp_path)
+    assert (done.exit_code, page) == (2, PAGE)
+    assert "holds no chaos run" in done.output
