@@ -79,7 +79,8 @@ def test_every_standby_streams(target: Target) -> None:
 def test_every_standby_counts_for_synchronous_commits_by_name(target: Target) -> None:
     primary = primary_of(target)
     named = rows(target, primary, "SHOW synchronous_standby_names")[0][0]
-    assert named.startswith("ANY 1 ("), named
+    needed = max(1, len(standbys_of(target)) // 2)  # so that every majority has each commit
+    assert named.startswith(f"ANY {needed} ("), named
     assert all(f'"{instance.name}"' in named for instance in standbys_of(target)), named
     states = dict(rows(target, primary, f"SELECT application_name, sync_state FROM pg_stat_replication {NAMED}"))
     assert states == {instance.name: "quorum" for instance in standbys_of(target)}

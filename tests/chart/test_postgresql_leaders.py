@@ -19,6 +19,7 @@ cat "$DATA/says-${host#host=}" 2>/dev/null || exit 2
   echo "$line" >>"$DATA/heard-${host#host=}"
   [[ $line != '\\echo '* ]] || echo "${line#* }"
   [[ $line != "SELECT pg_sleep("* ]] || { sleep "${line//[^0-9]/}" && echo late && continue; }
+  [[ $line != *"ELSE 'attached' END;" ]] || { cat "$DATA/detached-${host#host=}" && continue; } || exit 2
   [[ $line != *";" ]] || cat "$DATA/says-${host#host=}"
 done
 """
@@ -36,6 +37,14 @@ class Cluster:
 
     def says(self, number: int, answer: str) -> None:
         (self.folder / f"says-127.0.0.{number + 1}").write_text(f"{answer}\n")
+        self.says_once_detached(number, answer.partition(" ")[2])
+
+    def says_once_detached(self, number: int, position: str) -> None:
+        (self.folder / f"detached-127.0.0.{number + 1}").write_text(f"{position}\n")
+
+    def has_timeline(self, number: int) -> None:
+        (self.folder / "pgdata/pg_wal").mkdir(parents=True)
+        (self.folder / f"pgdata/pg_wal/{number:08X}.history").touch()
 
     def bash(self, script: str, *parts: str) -> subprocess.CompletedProcess[str]:
         peers = " ".join(f"postgresql-{number}=127.0.0.{number + 1}" for number in range(self.size))
@@ -96,6 +105,74 @@ def test_the_other_standby_is_attached_as_part_of_the_promotion(cluster: Cluster
     assert cluster.promoted()[0]
     assert "pg_create_physical_replication_slot('repmgr_slot_3'" in (cluster.folder / "heard-127.0.0.1").read_text()
     assert "'host=127.0.0.1'" in (cluster.folder / "heard-127.0.0.3").read_text()
+
+
+def test_every_voter_leaves_the_old_primary_before_the_promotion(cluster: Cluster) -> None:
+    cluster.says(0, "vote 4 1000")
+    cluster.says(2, "vote 4 1000")
+    assert cluster.promoted()[0]
+    for host in ("127.0.0.1", "127.0.0.3"):
+        assert "'host=/detached-for-an-election'" in (cluster.folder / f"heard-{host}").read_text()
+
+
+@pytest.mark.parametrize(
+    ("position", "why"), [("4 1001", "postgresql-2 has received more"), ("attached", "has not left the old primary")]
+)
+def test_a_vote_does_not_count_if_the_voter_returned_to_the_old_primary(
+    cluster: Cluster, position: str, why: str
+) -> None:
+    cluster.says(0, "vote 4 1000")
+    cluster.says(2, "vote 4 1000")
+    cluster.says_once_detached(2, position)
+    promoted, said = cluster.promoted()
+    assert not promoted
+    assert why in said
+
+
+@pytest.mark.parametrize(
+    ("own", "peers", "chosen"),
+    [
+        (4, ["primary 4 9 true false", "standby 4 9 true false"], "postgresql-1"),
+        (4, ["primary 5 9 true false"], "postgresql-1"),
+        # The primary of timeline 5 is down, and its predecessor has thawed.
+        (4, ["primary 4 9 true false", "standby 5 9 true false"], ""),
+        (5, ["primary 4 9 true false"], ""),
+        (5, ["primary 4 9 true false", "standby 4 9 true false"], ""),
+        # No standby ever followed timeline 5, so it has no commits.
+        (5, ["primary 4 9 true false", "standby 4 9 true true"], "postgresql-1"),
+    ],
+)
+def test_no_server_gives_up_a_timeline_that_may_have_commits(
+    cluster: Cluster, own: int, peers: list[str], chosen: str
+) -> None:
+    cluster.has_timeline(own)
+    lines = "\n".join(f"postgresql-{number} {state}" for number, state in enumerate(peers, 1))
+    asked = cluster.bash(f"primary_to_join '{lines}'", "postgresql/settings", "postgresql/peers")
+    assert (asked.returncode, asked.stdout.strip()) == (0, chosen), asked.stderr
+
+
+@pytest.mark.parametrize(
+    ("own", "peers", "stops"),
+    [
+        (4, ["standby 5 9 true false"], True),
+        (4, ["standby 4 9 true false"], False),
+        (4, ["primary 5 9 true false", "standby 4 9 true true"], False),
+        (5, ["primary 4 9 true false", "standby 4 9 true true"], True),
+        (5, ["primary 4 9 true false", "standby 4 9 true false"], False),
+    ],
+)
+def test_the_standbys_decide_which_primary_stops(cluster: Cluster, own: int, peers: list[str], stops: bool) -> None:
+    cluster.has_timeline(own)
+    cluster.says(0, f"primary {own} 9 true false")
+    lines = "\n".join(f"postgresql-{number} {state}" for number, state in enumerate(peers, 1))
+    guard = cluster.bash(f"replaced '{lines}'", "postgresql/settings", "postgresql/peers", "postgresql/guard")
+    assert (guard.returncode == 0) == stops, guard.stderr
+
+
+@pytest.mark.parametrize(("size", "needed"), [(2, 1), (3, 1), (4, 1), (5, 2), (7, 3)])
+def test_every_majority_has_each_commit(tmp_path: Path, size: int, needed: int) -> None:
+    parts = (f"postgresql/{part}" for part in ("settings", "peers", "configure"))
+    assert Cluster(tmp_path, size).bash("synchronous_standby_names", *parts).stdout.startswith(f"ANY {needed} (")
 
 
 @pytest.mark.parametrize(

@@ -45,13 +45,14 @@ log_level=INFO
 CONF
 }
 
-# "ANY 1 (...)" by name: "*" would also count an archiver or a backup as a standby.
+# The standbys by name: "*" would also count an archiver or a backup as a standby.
 synchronous_standby_names() {
-  local peer names=""
+  local peer names="" needed
+  needed=$(standbys_per_commit)
   for peer in $PEERS; do
     names+="${names:+, }\"${peer%%=*}\""
   done
-  echo "ANY 1 ($names)"
+  echo "ANY $((needed > 0 ? needed : 1)) ($names)"
 }
 
 secured() {

@@ -30,8 +30,7 @@ guard() {
 # ANSWER: "primary N" (streaming standbys) or "standby streaming|alone"; false if there is none (ask again).
 local_state() {
   ask "SELECT CASE WHEN pg_is_in_recovery()
-    THEN 'standby ' || CASE WHEN EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')
-      THEN 'streaming' ELSE 'alone' END
+    THEN 'standby ' || CASE WHEN $STREAMS THEN 'streaming' ELSE 'alone' END
     ELSE 'primary ' || (SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'
       AND application_name LIKE 'postgresql-%') END" && return
   open_session "$(conninfo_of "$INSTANCE") application_name=guard"
@@ -51,7 +50,7 @@ primary_worry() {
 
 standby_worry() {
   local primary
-  primary=$(primary_among "$(ask_peers)")
+  primary=$(primary_to_join "$(ask_peers)")
   echo "${primary:+left-behind by }${primary:-orphaned}"
 }
 
@@ -67,12 +66,15 @@ act_on() {
 
 # catch_up PRIMARY SECONDS: false if the instance must restart. repmgrd follows a new primary within a second, but only if
 # it runs: it cannot start while the old primary is gone, and then misses the notification about the new one.
+# While a candidate has this standby's vote, the standby must not return to the primary that is being replaced.
 catch_up() {
+  (($2 >= 1)) && ask "SELECT pg_try_advisory_lock($VOTE)" && [[ $ANSWER == t ]] || return 0
   if (($2 >= PG_STREAM_LOST_TIMEOUT)); then
     log "not streaming from the primary for $2 s"
     return 1
   fi
-  (($2 < 1)) || stands_by_for "$1" || { log "following $1 in repmgrd's place" && follow "$1"; } || true
+  stands_by_for "$1" || { log "following $1 in repmgrd's place" && follow "$1"; } || true
+  ask "SELECT pg_advisory_unlock($VOTE)" || true
 }
 
 # A notification about a new primary stays in repmgr's shared memory if this standby already follows it. At the next
@@ -86,10 +88,11 @@ fence() {
   return 1
 }
 
-# Whether all instances choose another primary.
+# Whether all instances choose another primary, or know that there was a later one.
 replaced() {
   local mine
-  [[ -n $(primary_among "$1") ]] && mine=$(name_and_state "$INSTANCE") || return 1
+  [[ $1 == *" primary "* ]] || (($(latest_timeline_among "$1") > $(own_timeline))) || return 1
+  mine=$(name_and_state "$INSTANCE") || return 1
   [[ $(primary_among "$1"$'\n'"$mine") != "$INSTANCE" ]]
 }
 

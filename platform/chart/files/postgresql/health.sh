@@ -7,5 +7,4 @@ source "$FILES/settings.sh"
 # shellcheck source=/dev/null
 source "$FILES/peers.sh"
 
-[[ $(sql "$INSTANCE" "SELECT NOT pg_is_in_recovery()
-  OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')") == t ]]
+[[ $(sql "$INSTANCE" "SELECT NOT pg_is_in_recovery() OR $STREAMS") == t ]]

@@ -43,10 +43,12 @@ POSITION="greatest((SELECT timeline_id FROM pg_control_checkpoint()), (SELECT
     THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/0'::pg_lsn
     ELSE pg_current_wal_lsn() - '0/0'::pg_lsn END"
 
-# "primary|standby TIMELINE LSN REPMGRD(true|false)" of one instance.
+STREAMS="EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
+
+# "primary|standby TIMELINE LSN REPMGRD(true|false) STREAMS(true|false)" of one instance.
 state_of() {
   sql "$1" "SELECT CASE WHEN pg_is_in_recovery() THEN 'standby' ELSE 'primary' END
-    || ' ' || $POSITION || ' ' || repmgr.repmgrd_is_running()" 2>/dev/null
+    || ' ' || $POSITION || ' ' || repmgr.repmgrd_is_running() || ' ' || $STREAMS" 2>/dev/null
 }
 
 name_and_state() {
@@ -54,7 +56,7 @@ name_and_state() {
   state=$(state_of "$1") && echo "$1 $state"
 }
 
-# One line "NAME ROLE TIMELINE LSN REPMGRD" for every other instance that answers; all are asked in parallel.
+# One line "NAME ROLE TIMELINE LSN REPMGRD STREAMS" for every other instance that answers; all are asked in parallel.
 ask_peers() {
   local name
   for name in $(other_names); do
@@ -63,10 +65,33 @@ ask_peers() {
   wait
 }
 
-# The primary; empty if there is none. If (wrongly) two are primary, the one with the latest timeline counts, or else the
-# first by name: all instances and PgPool's follower must choose the same.
+# The primary; empty if there is none. A commit needs a standby, so the standbys tell which timeline has commits. A
+# primary is outdated if a standby knows a later timeline, even while that timeline's primary is down. Of two others, the
+# one whose timeline a standby streams counts, or else the one with the latest timeline, or else the first by name.
 primary_among() {
-  awk '$2 == "primary"' <<<"$1" | sort -k3,3nr -k1,1V | head -n 1 | cut -d' ' -f1
+  awk '$2 == "primary" { timeline[$1] = $3 }
+    $2 == "standby" && $3 > known { known = $3 }
+    $2 == "standby" && $6 == "true" { streamed[$3] }
+    END { for (name in timeline) if (timeline[name] >= known) print (timeline[name] in streamed), timeline[name], name }
+  ' <<<"$1" | sort -k1,1nr -k2,2nr -k3,3V | head -n 1 | cut -d' ' -f3
+}
+
+# The primary that this instance may join; empty if there is none. Joining discards a later timeline, so the standbys
+# that a commit needs must first prove, by streaming an earlier one, that they never confirmed a commit on it.
+primary_to_join() {
+  local primary
+  primary=$(primary_among "$1")
+  [[ -z $primary ]] || awk -v primary="$primary" -v own="$(own_timeline)" -v needed="$(standbys_per_commit)" '
+    $1 == primary { timeline = $3 }
+    $6 == "true" { streaming++ }
+    END { if (timeline >= own || streaming >= needed) print primary }' <<<"$1"
+}
+
+# The latest timeline with a history file in this instance's data; the first timeline has none.
+own_timeline() {
+  local files=("$PGDATA_DIR"/pg_wal/????????.history) latest=00000001
+  [[ ! -e ${files[-1]} ]] || latest=${files[-1]##*/}
+  echo $((16#${latest:0:8}))
 }
 
 # The standbys' names.
@@ -92,6 +117,11 @@ forget_departed() {
     COMMIT;
     SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active
       AND slot_name ~ '^repmgr_slot_[0-9]+$' AND substr(slot_name, 13)::int NOT IN ($ids)" >/dev/null
+}
+
+# The number of standbys that must confirm a commit, so that every majority has a server with that commit.
+standbys_per_commit() {
+  echo $((($(wc -w <<<"$PEERS") - 1) / 2))
 }
 
 # The number of answering peers that form a majority together with this instance.

@@ -46,8 +46,13 @@ win_votes() {
     give_votes_back
     sleep "0.$((RANDOM % 4 + 1))"
   done
-  heard=$(awk '$2 == "vote"' <<<"$heard" | sort -k3,3nr -k4,4nr | head -n 1)
-  [[ ${own#* } == "${heard#* }" ]] || refuse "${heard%% *} has received more"
+}
+
+# has_most POSITIONS: refuse unless this standby has received as much as any other, by lines of "NAME TIMELINE LSN".
+has_most() {
+  local best
+  best=$(sort -k2,2nr -k3,3nr <<<"$1" | head -n 1)
+  [[ $'\n'$1$'\n' == *$'\n'"$INSTANCE ${best#* }"$'\n'* ]] || refuse "${best%% *} has received more"
 }
 
 trap give_votes_back EXIT
@@ -55,8 +60,11 @@ if leads_already || ! win_votes; then
   log "is primary already"
   exit 0
 fi
+followers=$(voters | awk -v own="$INSTANCE" '$1 != own { printf "%s ", $1 }')
+# Only now are the positions final.
+positions=$(detach "$INSTANCE $followers") || refuse "a voter has not left the old primary"
+has_most "$positions"
 log "promoting"
-followers=$(every_answer | awk -v own="$INSTANCE" '$1 != own && $2 == "vote" { printf "%s ", $1 }')
 reserve_slots "$INSTANCE" "$followers"
 # A promotion cannot be cancelled, so hold the votes until it is done.
 pg_ctl promote -D "$PGDATA_DIR" -w -t 60 >/dev/null

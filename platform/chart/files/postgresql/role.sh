@@ -17,9 +17,8 @@ decide_and_start() {
 
 # One attempt; false if the cluster changed meanwhile.
 decide() {
-  local peers primary
-  peers=$(ask_peers)
-  primary=$(primary_among "$peers")
+  local primary
+  primary=$(primary_to_join "$(ask_peers)")
   if [[ -n $primary ]]; then
     become_standby "$primary"
   elif ! has_data; then
@@ -35,7 +34,7 @@ decide() {
   fi
 }
 
-peer_is_primary() { [[ -n $(primary_among "$(ask_peers)") ]]; }
+peer_is_primary() { [[ -n $(primary_to_join "$(ask_peers)") ]]; }
 
 somebody_answers() { [[ -n $(ask_peers) ]]; }
 
@@ -58,16 +57,17 @@ resume_as_primary() {
     "+ consensus 2 x $REPMGR_MONITOR_INTERVAL + promotion $PG_PROMOTE_ALLOWANCE)"
   until [[ -e $DATA/alone ]]; do
     peers=$(ask_peers)
-    [[ -z $(primary_among "$peers") ]] || return 1
+    [[ -z $(primary_to_join "$peers") ]] || return 1
     if may_resume "$peers" $((SECONDS - start >= window)) && majority_for 1 "$(standbys_among "$peers")"; then
       # The previous holder of the votes may have become primary since the peers were asked.
-      [[ -n $(primary_among "$(ask_peers)") ]] || break
+      peer_is_primary || break
     fi
     give_votes_back
     pause 0.2
   done
   rm -f "$DATA/superseded"
   log "restarted in place"
+  attach "$INSTANCE" "$(voters)" # a candidate that died may have detached them
   start_postgres
   wait_until 60 answers && up=yes
   give_votes_back
@@ -86,14 +86,6 @@ may_resume() {
   (($2 == 1 && $(standbys_among "$1" | wc -w) >= $(peers_for_majority)))
 }
 
-# The latest timeline with a history file on the stopped server; the first timeline has none.
-own_timeline() {
-  local latest
-  latest=$(find "$PGDATA_DIR/pg_wal" -maxdepth 1 -name '????????.history' -printf '%f\n' | sort | tail -n 1)
-  latest=${latest:-00000001}
-  echo $((16#${latest:0:8}))
-}
-
 # All peers answer, none is primary, and none has a running repmgrd (it needs a primary to start): a power cut.
 nobody_can_fail_over() {
   local idle
@@ -109,7 +101,7 @@ start_as_orphan() {
   start_postgres
   wait_until 60 answers || return 1
   while kill -0 "$POSTGRES" 2>/dev/null; do
-    primary=$(primary_among "$(ask_peers)")
+    primary=$(primary_to_join "$(ask_peers)")
     if [[ -n $primary ]]; then
       adopt "$primary"
       return

@@ -17,10 +17,11 @@ close_session() {
   [[ -z ${SESSION_PID:-} ]] || wait "$SESSION_PID" 2>/dev/null || true
 }
 
-# ask STATEMENT: put its one-line answer into ANSWER; false if there is none within 3 seconds.
+# ask STATEMENT: put its one-line answer into ANSWER; false if there is none within 3 seconds. The session then ends:
+# its late answer would be taken for the next one, and it may hold a vote.
 ask() {
   ANSWER=""
   [[ -n ${SESSION_PID:-} ]] || return 1
   { echo "$1;" >&"${SESSION[1]}"; } 2>/dev/null || return 1
-  read -r -t 3 -u "${SESSION[0]}" ANSWER
+  read -r -t 3 -u "${SESSION[0]}" ANSWER || { close_session; return 1; }
 }

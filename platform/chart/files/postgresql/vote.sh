@@ -12,7 +12,7 @@ declare -A VOTERS=() VOTER_PIDS=()
 # A server that streams from a primary gives no vote. Its timeline and LSN follow, because a server with less data must
 # not lead.
 VOTE_OF_ORPHAN="SELECT CASE WHEN NOT pg_is_in_recovery() THEN 'primary'
-  WHEN EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') THEN 'streaming'
+  WHEN $STREAMS THEN 'streaming'
   WHEN pg_try_advisory_lock($VOTE) THEN 'vote' ELSE 'taken' END || ' ' || $POSITION"
 
 # ask_for_votes STATEMENT NAMES: in parallel, in sessions that stay open until `give_votes_back`.
@@ -61,6 +61,15 @@ every_answer() {
   done
 }
 
+# The names of the servers that have given their vote.
+voters() {
+  local name
+  for name in "${!VOTERS[@]}"; do
+    hear "$name"
+    [[ $SAID != vote* ]] || echo "$name"
+  done
+}
+
 # majority_for OWN NAMES: whether OWN votes and those of the servers NAMES are a majority of the cluster.
 majority_for() {
   ask_for_votes "$VOTE_OF_ORPHAN" "$2"
@@ -101,14 +110,44 @@ reserve_slots() {
   done
 }
 
+# upstream HOST: psql's commands that make a standby stream from this host.
+upstream() {
+  echo "SELECT format('ALTER SYSTEM SET primary_conninfo = %L',
+    regexp_replace(current_setting('primary_conninfo'), '^host=\S+', 'host=$1')) \gexec
+    SELECT pg_reload_conf()"
+}
+
+# A socket directory that does not exist, so a standby that streams from it fails at once.
+NOWHERE=/detached-for-an-election
+# True once the server has read its new upstream, and has no WAL receiver that may have started with the old one.
+DETACHED="current_setting('primary_conninfo') LIKE 'host=$NOWHERE %' AND NOT EXISTS (SELECT FROM pg_stat_activity
+  WHERE backend_type = 'walreceiver' OR wait_event = 'RecoveryWalStream')"
+
+# detach VOTERS: cut them off from the old primary, and print "NAME TIMELINE LSN" for each; false if one does not answer.
+# A WAL receiver keeps trying to connect. If the old primary thawed or the network healed, it would confirm commits that
+# the new primary never gets. If no promotion follows, the voters' guards attach them again.
+detach() {
+  local name reached deadline=$((SECONDS + PG_VOTE_TIMEOUT))
+  for name in $1; do
+    tell "$name" "$(upstream "$NOWHERE")" || return 1
+  done
+  for name in $1; do
+    reached=attached
+    while [[ $reached == attached ]]; do
+      ((SECONDS <= deadline)) || return 1
+      reached=$(ask_voter "$name" "SELECT CASE WHEN $DETACHED THEN $POSITION ELSE 'attached' END" "$PG_VOTE_TIMEOUT") ||
+        return 1
+    done
+    echo "$name $reached"
+  done
+}
+
 # attach PRIMARY STANDBYS: make these voters stream from the new primary at once, because its commits wait for a standby.
 # repmgrd would need more than a second for that; it still does the rest, and takes over if this fails.
 attach() {
   local name
   for name in $2; do
-    ask_voter "$name" "SELECT format('ALTER SYSTEM SET primary_conninfo = %L',
-      regexp_replace(current_setting('primary_conninfo'), '^host=\S+', 'host=$(host_of "$1")')) \gexec
-      SELECT pg_reload_conf()" 3 >/dev/null || log "$name could not be told to follow $1"
+    ask_voter "$name" "$(upstream "$(host_of "$1")")" 3 >/dev/null || log "$name could not be told to follow $1"
   done
 }
 
