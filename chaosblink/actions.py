@@ -5,7 +5,8 @@ from __future__ import annotations
 import atexit
 import logging
 import threading
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 from chaoslib.exceptions import ActivityFailed
@@ -15,8 +16,9 @@ from chaosblink.faults import FaultError
 from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
+from chaosblink.injection.staged import Staging, carry_through
 from chaosblink.injection.timed_faults import consumer_mid_batch, redundant_again, successor
-from chaosblink.platforms import PlatformError, open_target
+from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
 from chaosblink.waiting import Timeout
 
@@ -43,6 +45,7 @@ __all__ = [
     "rolling_restart",
     "scale",
     "slow_disk",
+    "staged",
     "stop",
     "switchover",
     "token_revoke",
@@ -71,6 +74,25 @@ def kill_mid_batch(victim: str = "eventrelay/consumer", ttl: float = TTL_S) -> d
             return _inject("kill", victim, ttl)
     except (PlatformError, Timeout) as error:
         raise ActivityFailed(str(error)) from None
+
+
+def staged(
+    victim: str,
+    fault: str = "pause",
+    stage: str = "promoting",
+    then: str = "revert",
+    whom: str = "candidate",
+    delay_s: float = 0.0,
+    ttl: float = TTL_S,
+) -> dict[str, Any]:
+    """Break the leader `victim` names, and act again `delay_s` after its failover reaches `stage`; local only.
+
+    `fault` is kill, pause or isolate. `stage` is detected, promoting, first-write, rejoining, or elapsed, which counts
+    from the fault. `then` is revert, or a second fault for `whom`: the candidate or a follower.
+    Returns the first fault's effect; fails if the stage is not reached within a minute.
+    """
+    with _breaking() as target:
+        return carry_through(target, Staging(victim, fault, stage, then, whom, delay_s), ttl).report()
 
 
 def disk_loss(victim: str, ttl: float = TTL_S, stays_down: bool = False) -> dict[str, Any]:
@@ -246,14 +268,21 @@ def revert(victim: str = "") -> list[str]:
     return done
 
 
-def _inject(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[str, Any]:
+@contextmanager
+def _breaking() -> Iterator[Target]:
+    """Yield the platform, which stays held until `revert`; errors fail the action."""
     try:
         target = open_target()
         with _taking:
             _held.enter_context(holding(target))
-        effect = inject(target, fault, victim, ttl=float(ttl), **arguments).report()
+        yield target
     except (FaultError, PlatformError) as error:
         raise ActivityFailed(str(error)) from None
+
+
+def _inject(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[str, Any]:
+    with _breaking() as target:
+        effect = inject(target, fault, victim, ttl=float(ttl), **arguments).report()
     logger.info(f"{fault}: {', '.join(effect['victims'])} ({victim}), undone at the latest in {ttl:g} s")
     return effect
 

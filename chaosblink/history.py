@@ -38,6 +38,12 @@ OTHERS = "others"
 """The `cpu` events under this name are for programs that belong to neither the platform nor the run."""
 MACHINE = "machine"
 """The kind of the events that record the machine's speed and load; earlier releases and clusters have none."""
+STAGE = "stage"
+"""The kind of the event that records at which stage of a failover a fault ended or a second one hit."""
+DETECTED, PROMOTING, FIRST_WRITE, REJOINING = "detected", "promoting", "first-write", "rejoining"
+"""The stages: the failure is detected, a candidate is promoted, it accepts writes, and the old leader rejoins."""
+ELAPSED = "elapsed"
+"""The stage that needs no log: a given time after the fault."""
 
 
 def store_of(path: str) -> str:
@@ -91,6 +97,7 @@ class Event:
     round     event: start | end
     baseline  event: reached          (steady state holds and every path has its 100 successes)
     fault     event: injecting | bitten | reverted | healed | residue; id, fault, selector, victims, proof
+    stage     stage, component, instance (that logged it), evidence, then (revert or a fault), victims, reaction_ms
     role      component, instance, role ("" = no answer), asked (ns when the question was sent)
     view      component, instance, of, sees   (the leader according to a Sentinel, repmgr node, PgPool or proxy)
     redundant component, redundant (bool), why

@@ -39,6 +39,8 @@
 #   every-pod-replaced        one pod after another; `every-pod-replaced-twice` for a change that is rolled back
 #   node-lost                 a whole node fails
 #   empty-disk                a server comes back without its data; `empty-disk-alone` if the leader is down meanwhile
+#   staged                    it acts at a stage of a failover: `ended-at-a-stage` undoes the leader's fault there, and
+#                             `second-at-a-stage` kills another server
 # What else the clients do
 #   with-mail, with-uploads   they send and read mail, or upload films
 
@@ -311,7 +313,7 @@ promises:
     case_name: Nothing is acknowledged by an old leader after the new leader's first acknowledgement
     component: "{component}"
     applies_to:
-      tags: [leader-goes-once, leader-returns, leader-impaired, leader-untouched]
+      tags: [leader-goes-once, leader-returns, leader-impaired, leader-untouched, ended-at-a-stage]
       components: [vault, postgresql, redis, pgpool]
     checker: single_leader
     bound: 0
@@ -383,7 +385,7 @@ promises:
     sentence: A leader that was replaced steps down within {bound} after it returns
     case_name: A leader that was replaced stops saying that it leads within 15 s after it is back
     component: "{component}"
-    applies_to: {tags: [leader-returns], except: [node-kill]}
+    applies_to: {tags: [leader-returns, ended-at-a-stage], except: [node-kill]}
     checker: steps_down
     bound: 15000
     unit: ms after the fault
@@ -391,6 +393,50 @@ promises:
       Until then, a client that asks this server directly is misled. Sentinel demotes a returned master after 8 s at the
       earliest (four hello periods), at its next check. PostgreSQL's guard checks every second, and an old Raft leader
       learns of the newer term with the first heartbeat. Redis takes longest, so its bound applies to all.
+    source: "Vault, PostgreSQL, Redis: failover automatic"
+
+  # Faults at a stage of a failover
+  - id: stage-is-hit
+    sentence: The fault ends, or the second one hits, within {bound} after the failover reaches the chosen stage
+    component: "{component}"
+    applies_to: {tags: [staged]}
+    checker: stage_hit
+    bound: 50
+    unit: ms
+    reason: A promotion lasts a few hundred milliseconds, so a later fault would test another stage than it says.
+    source: docs/measuring.md rule 18
+
+  - id: vault-writes-back-after-a-second-kill
+    sentence: Vault accepts writes again within {bound} if a second server dies during a failover
+    component: vault
+    applies_to: {tags: [second-at-a-stage], components: [vault]}
+    checker: outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: 15000
+    unit: ms
+    reason: "As vault-writes-back-after-two: a majority is gone until one of the victims is back."
+    source: "Vault, PostgreSQL, Redis: failover automatic"
+
+  - id: postgresql-writes-back-after-a-second-kill
+    sentence: Writes to PostgreSQL and logins succeed again within {bound} if a second server dies during a failover
+    component: postgresql
+    applies_to: {tags: [second-at-a-stage], components: [postgresql]}
+    checker: outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
+    bound: 60000
+    unit: ms
+    reason: "As postgresql-writes-back-after-two, whose second victim is the new primary."
+    source: "Vault, PostgreSQL, Redis: failover automatic"
+
+  - id: redis-writes-back-after-a-second-kill
+    sentence: A Redis set accepts writes again within {bound} if a second server dies during a failover
+    component: redis
+    applies_to: {tags: [second-at-a-stage], components: [redis]}
+    checker: outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: 15000
+    unit: ms
+    reason: "As redis-survives-a-power-cut: at worst, both servers of the set are down at once."
     source: "Vault, PostgreSQL, Redis: failover automatic"
 
   # A server starts with an empty disk
@@ -1047,6 +1093,7 @@ promises:
     sentence: Two leaders never accept writes at the same time, even if the first one leads again later
     case_name: Nothing is acknowledged by two leaders in turn, also when leadership goes back to the first
     component: "{component}"
+    applies_to: {tags: [second-at-a-stage]}
     experiments: [vault-kill-again, postgresql-kill-again]
     checker: single_leader
     arguments: {changes: 2}
@@ -1151,7 +1198,7 @@ promises:
   - id: vault-writes-back-without-answer
     sentence: Vault accepts writes again within {bound} after its leader is frozen or cut off
     component: vault
-    applies_to: {tags: [leader-returns], components: [vault]}
+    applies_to: {tags: [leader-returns, ended-at-a-stage], components: [vault]}
     checker: outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
     bound: 8000
@@ -1164,6 +1211,7 @@ promises:
   - id: postgresql-writes-back-without-answer
     sentence: PostgreSQL accepts writes again within {bound} after its primary is frozen or cut off
     component: postgresql
+    applies_to: {tags: [ended-at-a-stage], components: [postgresql]}
     experiments: [postgresql-primary-freeze, postgresql-primary-isolate]
     checker: outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
@@ -1178,6 +1226,7 @@ promises:
   - id: logins-recover-without-answer
     sentence: Logins succeed again within {bound} after the PostgreSQL primary is frozen or cut off
     component: identity
+    applies_to: {tags: [ended-at-a-stage], components: [postgresql]}
     experiments: [postgresql-primary-freeze, postgresql-primary-isolate]
     checker: outage
     arguments: {paths: [login]}
@@ -1191,6 +1240,7 @@ promises:
   - id: redis-writes-back-after-the-fault
     sentence: A Redis set accepts writes again within {bound} after its frozen or cut-off master is back
     component: redis
+    applies_to: {tags: [ended-at-a-stage], components: [redis]}
     experiments: [redis-master-freeze, redis-master-isolate]
     checker: after_heal
     arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
@@ -1395,6 +1445,7 @@ promises:
     sentence: Both PostgreSQL standbys replicate again within {bound} after two kills in a row
     case_name: Both PostgreSQL standbys stream again within 90 s after two kills in a row
     component: postgresql
+    applies_to: {tags: [second-at-a-stage], components: [postgresql]}
     experiments: [postgresql-kill-again]
     checker: redundancy
     bound: 90000

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import PATIENCE_S, Answer, Bound, Group, Known, Library, Redundancy, Server, Sql
+from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:
@@ -43,6 +44,12 @@ class Postgresql(Server):
     leading = "primary"
     working = ("primary", "standby")
     intervals: ClassVar = {"persistent": 40, "fresh": 100}  # a commit is flushed by two servers
+    stages: ClassVar = {
+        DETECTED: ("unable to reconnect to node",),
+        PROMOTING: (": promoting$",),
+        FIRST_WRITE: ("is now a candidate for quorum synchronous standby",),  # it releases the commits that wait
+        REJOINING: ("{old}: (rewinding to|cloning from)",),
+    }
 
     def __init__(self, target: Deployment) -> None:
         super().__init__(target)

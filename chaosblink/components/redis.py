@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import PATIENCE_S, Answer, Bound, Commands, Group, Known, Library, Redundancy, Server
 from chaosblink.components.tls import for_redis
+from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:
@@ -32,6 +33,13 @@ class Redis(Server):
     working = ("master", "replica")
     has_sets = True
     intervals: ClassVar = {"persistent": 10, "fresh": 25, "read": 50}
+    stages: ClassVar = {
+        DETECTED: (r"\+odown master set-{set} ",),
+        PROMOTING: ("MASTER MODE enabled",),
+        FIRST_WRITE: ("Synchronization with replica .* succeeded|Partial resynchronization request .* accepted",),
+        REJOINING: ("Connecting to MASTER",),
+    }
+    elected_by = "sentinel"
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:

@@ -161,6 +161,13 @@ class Server:
 
     Rule 2 in docs/measuring.md lists them. On two cores, they must leave enough CPU for the servers.
     """
+    stages: ClassVar[dict[str, tuple[str, ...]]] = {}
+    """For each stage of a failover, the patterns of the lines that one server logs on its way there, in order.
+
+    `{old}` is the old leader's name and `{set}` its set.
+    """
+    elected_by: str = ""
+    """The component that decides about its failovers; empty if its own servers do."""
     deadline_ms: int = 2000
     """Time for one operation of these clients."""
     certificate: tuple[str, ...] = ()

@@ -21,6 +21,7 @@ from chaosblink.components.server import (
     Redundancy,
     Server,
 )
+from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:
@@ -49,6 +50,12 @@ class Vault(Server):
     leading = "leader"
     working = ("leader", "standby")
     intervals: ClassVar = {"persistent": 50, "fresh": 100}  # a write is one Raft entry, flushed by two servers
+    stages: ClassVar = {
+        DETECTED: ("heartbeat timeout reached",),
+        PROMOTING: ("entering leader state",),
+        FIRST_WRITE: ("enabling active operation", "post-unseal setup complete"),
+        REJOINING: (r"pipelining replication: .*Voter {old} ",),
+    }
     certificate = (HOST,)
 
     def __init__(self, target: Deployment) -> None:

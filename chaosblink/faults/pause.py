@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import signal
 import time
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from chaosblink.faults.effect import Effect, FaultError, Victim, pairs
@@ -25,15 +27,20 @@ class Pause:
         asked = time.monotonic_ns()
         for victim in victims:
             processes.send_to(victim.processes, signal.SIGSTOP)
+        signalled = time.monotonic_ns()
         proofs = [self._frozen(v, i) for v, i in pairs(self._target, victims)]
         t0 = min(proof["frozen_at"] for proof in proofs)
-        return Effect("pause", victims, t0, {"asked": asked, "victims": proofs})
+        return Effect("pause", victims, t0, {"asked": asked, "signalled": signalled, "victims": proofs})
 
     def revert(self, effect: Effect) -> None:
         """Send SIGCONT to every process of the victims that is in state T."""
-        for victim, instance in pairs(self._target, effect.victims):
-            frozen = {pid: tick for pid, tick in self._known(victim, instance).items() if processes.stopped(pid)}
-            processes.send_to(frozen, signal.SIGCONT)
+        self.ending(effect)()
+
+    def ending(self, effect: Effect) -> Callable[[], None]:
+        """Find the frozen processes, and return the function that thaws them within milliseconds."""
+        known = [self._known(victim, instance) for victim, instance in pairs(self._target, effect.victims)]
+        frozen = {pid: tick for ticks in known for pid, tick in ticks.items() if processes.stopped(pid)}
+        return partial(processes.send_to, frozen, signal.SIGCONT)
 
     def residue(self, victims: list[Victim]) -> list[str]:
         lines = []

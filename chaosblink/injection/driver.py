@@ -68,11 +68,12 @@ def _revert(target: Platform, entry: journal.Entry) -> list[str]:
         mark("fault", entry.label("reverted"))
         until(lambda: not fault.residue(entry.victims), HEAL_S, f"nothing is left of {entry.id}")
     except (FaultError, PlatformError, Timeout) as error:
-        return _residue(target, entry) or [str(error)]
+        return traces(target, entry) or [str(error)]
     return []
 
 
-def _residue(target: Platform, entry: journal.Entry) -> list[str]:
+def traces(target: Platform, entry: journal.Entry) -> list[str]:
+    """Return what is left of one fault, one line each."""
     try:
         return of(target, entry.fault, entry.arguments).residue(entry.victims)
     except (FaultError, PlatformError) as error:
@@ -112,5 +113,5 @@ def residue(target: Platform) -> list[str]:
         entry = journal.load(place)
         if entry.open:
             lines.append(f"{entry.id} is still open ({entry.status})")
-        lines.extend(f"{entry.id}: {line}" for line in _residue(target, entry))
+        lines.extend(f"{entry.id}: {line}" for line in traces(target, entry))
     return lines

@@ -17,12 +17,13 @@ from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink import arguments, components, scalars, text_files
+from chaosblink import actions, arguments, components, scalars, text_files
 from chaosblink.clients.spec import usable_paths
 from chaosblink.environment import EXPERIMENTS, ROOT
 from chaosblink.faults import BY_CLUSTER, NAMES, OF_NODES, refusal
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
+from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError, Target, selectors
 from chaosblink.runs.given import OURS, as_callers, by_environment, for_commands, with_variables
@@ -68,6 +69,10 @@ class Experiment:
     """The length of its storm, 0 if it has none."""
     redis_wait: bool = False
     """Whether the Redis writers send `WAIT` after each write."""
+    staging: Staging | None = None
+    """What its first staged action does at which stage of the failover."""
+    hunt_at: tuple[str, ...] = ()
+    """The values of its setting `stage` that `chaosblink hunt` tries."""
 
     @property
     def takes_a_node(self) -> bool:
@@ -103,6 +108,8 @@ class Experiment:
             return NEEDS_CLUSTER
         if self.storm_s and target.kind != "local":
             return STORM_IS_LOCAL
+        if self.staging and target.kind != "local":
+            return NEEDS_LOCAL
         if self.component == "backup" and target.kind != "local":
             return "restored data is compared only on a local platform; a cluster has its own nightly drill"
         for name in self.tags:
@@ -155,7 +162,9 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
     if not component:
         wanted = f"of which the first is the component under fault: {', '.join(components.ALL)}"
         raise PlatformError(f"{file} has no `tags`, {wanted}")
-    faults = {each["func"].replace("_", "-") for each in ours}
+    stagings = [_staging(file, each["arguments"], configuration) for each in ours if each["func"] == "staged"]
+    faults = {each["func"].replace("_", "-") for each in ours if each["func"] != "staged"}
+    faults |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
     extensions = {each["name"]: each for each in content.get("extensions", ())}.get("chaosblink", {})
     also_used = tuple(map(str, extensions.get("also_used", ())))
     if unknown := [path for path in also_used if path not in usable_paths()]:
@@ -178,6 +187,8 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         also_used=also_used,
         storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
         redis_wait=redis_wait,
+        staging=next(iter(stagings), None),
+        hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
     )
 
 
@@ -192,6 +203,15 @@ def _setting(
     except ValueError as wanted:
         raise PlatformError(f"{file}: {name} takes {wanted}, not {value!r}") from None
     return found
+
+
+def _staging(file: Path, given: dict[str, Any], configuration: dict[str, Any]) -> Staging:
+    """Return what a staged action does; PlatformError if that cannot work."""
+    values = arguments.converted(actions.staged, substitute(given, configuration, None))
+    staging = Staging(**{name: value for name, value in values.items() if name != "ttl"})
+    if why := staging.mistake:
+        raise PlatformError(f"{file}: {why}")
+    return staging
 
 
 def _misnamed(victim: str, later: set[str]) -> str:

@@ -37,7 +37,7 @@ def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert set(others) <= {"chaosblink.runs.move_to_worker"}
     assert one.faults <= {*faults.NAMES, *faults.BY_CLUSTER}
     assert one.faults or one.storm_s
-    assert ("local" in one.tags) == bool(one.storm_s or one.faults & {*faults.IN_NAMESPACES})
+    assert ("local" in one.tags) == bool(one.storm_s or one.staging or one.faults & {*faults.IN_NAMESPACES})
 
 
 @each
@@ -61,7 +61,8 @@ def test_exactly_the_experiments_in_the_kubernetes_folder_need_a_cluster(one: Ex
 
 
 def test_writers_wait_for_the_replica_only_where_a_master_stops_and_may_lose_nothing() -> None:
-    assert {one.name for one in EVERY if one.redis_wait} == {"redis-master-kill", "redis-master-freeze"}
+    staged = {one.name for one in EVERY if one.staging and one.component == "redis"}
+    assert {one.name for one in EVERY if one.redis_wait} == {"redis-master-kill", "redis-master-freeze", *staged}
 
 
 def test_mail_is_sent_in_an_experiment_that_asks_for_it() -> None:
@@ -98,6 +99,7 @@ def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why() -> None:
     refused = {one.name: why for one in EVERY if (why := one.refused_by(target))}
     in_clusters = {one.name for one in EVERY if one.needs_cluster}
     isolated = {"postgresql-primary-isolate", "redis-master-isolate", "vault-leader-isolate", "vault-leader-one-way"}
+    isolated |= {f"{store}-partition-heals" for store in ("postgresql", "redis", "vault")}
     harder = {one.name for one in EVERY if one.faults & {*faults.IN_NAMESPACES}}
     mail = {one.name for one in EVERY if "dovecot" in one.tags}
     assert set(refused) == in_clusters | isolated | harder | mail

@@ -11,7 +11,8 @@ from __future__ import annotations
 import contextlib
 import json
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -203,8 +204,13 @@ def routes(instance: Instance) -> str:
 
 def mend(layout: Layout, instance: Instance, kind: str = "") -> None:
     """Remove every rule that `cut` added for an instance; with the kind `LOSS`, those of `lose`."""
-    for rule in _rules(layout, instance, kind):
-        _nft(fabric_name(layout), f"delete rule {TABLE} cut handle {rule['handle']}")
+    mending(layout, instance, kind)()
+
+
+def mending(layout: Layout, instance: Instance, kind: str = "") -> Callable[[], None]:
+    """Look up the rules that `mend` removes, and return the function that removes them all in one step."""
+    script = "\n".join(f"delete rule {TABLE} cut handle {rule['handle']}" for rule in _rules(layout, instance, kind))
+    return partial(_nft, fabric_name(layout), script) if script else lambda: None
 
 
 def dropped(layout: Layout, instance: Instance, kind: str = "") -> int | None:

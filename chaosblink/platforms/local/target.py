@@ -7,7 +7,7 @@ import fcntl
 import json
 import os
 import shutil
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -196,12 +196,16 @@ class LocalTarget:
         except filelock.Timeout:
             raise PlatformError(f"another run holds platform {self.name!r}; wait for it to end") from None
 
+    def log_file(self, instance: Instance) -> Path:
+        """Return the file to which the instance logs now."""
+        return self.state / "logs" / f"{instance.name}.log"
+
     def log_end(self, instance: Instance) -> float:
         return len(self.log(instance))
 
     def log(self, instance: Instance, after: float = 0) -> str:
         """Read the rotated part first: the supervisor rotates a log once."""
-        base = self.state / "logs" / f"{instance.name}.log"
+        base = self.log_file(instance)
         parts = [path for path in (base.with_name(base.name + ".1"), base) if path.exists()]
         return "".join(path.read_text(errors="replace") for path in parts)[int(after) :]
 
@@ -225,6 +229,10 @@ class LocalTarget:
     def rejoin(self, instance: Instance) -> None:
         if self.layout.namespaces:
             network.mend(self.layout, instance)
+
+    def rejoining(self, instance: Instance) -> Callable[[], None]:
+        """Prepare `rejoin`, and return the function that finishes it within milliseconds."""
+        return network.mending(self.layout, instance)
 
     def dropped(self, instance: Instance) -> int | None:
         return network.dropped(self.layout, instance) if self.layout.namespaces else None

@@ -1,0 +1,154 @@
+"""Breaks a leader, and ends that fault or starts a second one when the failover reaches a stage."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import random
+import threading
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from chaosblink import components
+from chaosblink.faults.effect import Effect, FaultError, snapshot
+from chaosblink.history import DETECTED, ELAPSED, PROMOTING, STAGE
+from chaosblink.injection import driver, guardian, journal
+from chaosblink.injection.injection import carry_out, inject
+from chaosblink.injection.stages import Failover, Sighting, electors_of, peers_of
+from chaosblink.instances import Instance
+from chaosblink.platforms import Target
+from chaosblink.platforms.local.target import LocalTarget
+from chaosblink.platforms.selectors import SEED, resolve
+
+NEEDS_LOCAL = "a fault at a stage of a failover needs a local platform"
+REVERT = "revert"
+FAULTS: dict[str, dict[str, Any]] = {"kill": {}, "pause": {}, "isolate": {"clients": False}}
+"""The faults and their arguments. Clients stay on both sides of a partition, where they can lose writes."""
+CANDIDATE, FOLLOWER = "candidate", "follower"
+WITHIN_S = 60.0
+"""Seconds for a failover to reach its stage, and the longest delay: three times the longest promised failover."""
+
+
+@dataclass(frozen=True, slots=True)
+class Staging:
+    """What happens to the leader `victim` first, and what happens `delay_s` seconds after `stage`."""
+
+    victim: str
+    fault: str = "pause"
+    stage: str = PROMOTING
+    then: str = REVERT
+    whom: str = CANDIDATE
+    delay_s: float = 0.0
+
+    @property
+    def mistake(self) -> str:
+        """Why this cannot work on any platform; empty if it can."""
+        name, _, role = self.victim.partition("@")[0].partition("/")
+        kind = components.ALL.get(name)
+        if kind is None or not kind.leading or role != kind.leading:
+            return f"{self.victim} is not a leader: name one, as in postgresql/primary"
+        choices = {
+            "fault": [*FAULTS],
+            "stage": [*kind.stages, ELAPSED],
+            "then": [REVERT, *FAULTS],
+            "whom": [CANDIDATE, FOLLOWER],
+        }
+        for argument, known in choices.items():
+            if getattr(self, argument) not in known:
+                return f"{argument} takes {', '.join(known)}, not {getattr(self, argument)!r}"
+        if not 0 <= self.delay_s <= WITHIN_S:
+            return f"delay takes 0 to {WITHIN_S:g} seconds, not {self.delay_s:g}"
+        if self.then == REVERT:
+            return "a kill cannot be ended at a stage: use pause or isolate" if self.fault == "kill" else ""
+        if self.whom == CANDIDATE and self.stage in (DETECTED, ELAPSED):
+            return f"there is no candidate yet at the stage {self.stage}: choose a later stage"
+        return ""
+
+
+def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
+    """Inject the first fault, react at the stage and record that; return the first fault's effect."""
+    if not isinstance(target, LocalTarget):
+        raise FaultError(NEEDS_LOCAL)
+    if why := staging.mistake:
+        raise FaultError(why)
+    (old,) = resolve(target, staging.victim)
+    with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
+        first = inject(target, staging.fault, staging.victim, ttl, **FAULTS[staging.fault])
+        fault: Any = driver.of(target, staging.fault, first.arguments)
+        end = fault.ending(first) if staging.then == REVERT else None
+        with _precedence():
+            if staging.stage == ELAPSED:
+                sighting = Sighting(ELAPSED, old, "the fault", first.t0)
+            else:
+                sighting = failover.until(staging.stage, WITHIN_S)
+            due = sighting.at + int(staging.delay_s * 1e9)
+            threading.Event().wait((due - time.monotonic_ns()) / 1e9)  # the planned delay, not a wait for an event
+            if end:
+                end()
+                hit, done = old, time.monotonic_ns()
+            else:
+                hit = _second_victim(target, staging.whom, old, failover)
+                second = carry_out(target, planned[hit.name], arm=lambda _armed_already: None)
+                done = second.proof.get("signalled", second.t0)
+    told = {
+        "stage": staging.stage,
+        "component": old.component,
+        "instance": sighting.instance.name,
+        "evidence": f"{staging.delay_s:g} s after {sighting.line}" if staging.delay_s else sighting.line,
+        "then": staging.then,
+        "victims": [hit.name],
+        "reaction_ms": round((done - due) / 1e6, 1),
+    }
+    journal.mark(STAGE, told, at=due)
+    if end:
+        driver.undo(target, journal.path(target, first.id))
+    return first
+
+
+@contextlib.contextmanager
+def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Iterator[dict[str, journal.Entry]]:
+    """Journal and guard the second fault for every server that it may hit, because that takes too long at the stage."""
+    possible = [] if staging.then == REVERT else peers_of(target, old)
+    if staging.whom == FOLLOWER and len(possible) == 1:
+        possible = electors_of(target, old)
+    if staging.then != REVERT and not possible:
+        raise FaultError(f"{old.name} has no {staging.whom} to hit: deploy more servers")
+    entries: dict[str, journal.Entry] = {}
+    try:
+        for each in possible:
+            selector, victims = f"{each.component}/{staging.whom}", [snapshot(target, each)]
+            entries[each.name] = journal.plan(target, staging.then, FAULTS[staging.then], selector, victims, ttl)
+            guardian.arm(journal.path(target, entries[each.name].id))
+        yield entries
+    finally:
+        for entry in entries.values():
+            with journal.exclusive(place := journal.path(target, entry.id)):
+                if journal.load(place).status == "planned" and not driver.traces(target, entry):
+                    journal.update(place, status="reverted", why="it was not needed")
+
+
+def _second_victim(target: LocalTarget, whom: str, old: Instance, failover: Failover) -> Instance:
+    """Return the candidate or another follower; if there is no other, the elector that detected the failure."""
+    candidate = failover.seen[PROMOTING].instance if PROMOTING in failover.seen else None
+    if candidate and whom == CANDIDATE:
+        return candidate
+    peers = peers_of(target, old)
+    if len(peers) == 1 and DETECTED in failover.seen:
+        return failover.seen[DETECTED].instance
+    others = [each for each in peers if each != candidate] if len(peers) > 1 else electors_of(target, old)
+    return random.Random(os.environ.get(SEED, "1")).choice(others)
+
+
+@contextlib.contextmanager
+def _precedence() -> Iterator[None]:
+    """Run this thread and its children before the servers, if allowed: a failover keeps every core busy."""
+    before = os.sched_getscheduler(0), os.sched_getparam(0)
+    with contextlib.suppress(PermissionError):
+        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))  # the clients have 1
+    try:
+        yield
+    finally:
+        with contextlib.suppress(PermissionError):
+            os.sched_setscheduler(0, *before)

@@ -1,0 +1,30 @@
+"""A staged fault proves that it hit its stage of the failover, and how soon."""
+
+from __future__ import annotations
+
+from chaosblink.history import STAGE, Event
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+
+
+@checks(TIMELINE, T0, timing=True)
+def stage_hit(recorded: Round, bound: float) -> Finding:
+    """The first fault ended, or the second one hit, at most `bound` ms after the stage."""
+    found = [event for event in recorded.events if event.kind == STAGE]
+    if not found:
+        return unknown("the failover was not seen to reach its stage")
+    event = max(found, key=lambda each: each.data["reaction_ms"])
+    stage, reaction, victims = event.data["stage"], event.data["reaction_ms"], event.data["victims"]
+    if event.at < recorded.hit_at:
+        return unknown(f"the stage {stage} came before the fault, so it belongs to another failover")
+    if not _followed(recorded, event):
+        return unknown(f"no proof that `{event.data['then']}` hit {names(victims)} at the stage {stage}")
+    when = f"{event.data['instance']} reached the stage {stage} after {milliseconds(event.at - recorded.hit_at):g} ms"
+    why = f"{when}; `{event.data['then']}` hit {names(victims)} {reaction:g} ms later"
+    return Finding("pass" if reaction <= bound else "fail", reaction, why)
+
+
+def _followed(recorded: Round, stage: Event) -> bool:
+    """Return whether the timeline has the reaction to a stage: a fault that hit, or one that is gone."""
+    proofs = recorded.faults("healed" if stage.data["then"] == "revert" else "bitten")
+    return any(each.at >= stage.at and each.data["victims"] == stage.data["victims"] for each in proofs)
