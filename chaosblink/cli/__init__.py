@@ -8,7 +8,15 @@ from pathlib import Path
 import click
 
 from chaosblink import __version__, environment
-from chaosblink.cli import cluster_commands, completion, doctor, platform_commands, run_commands, signoff_commands
+from chaosblink.cli import (
+    cluster_commands,
+    completion,
+    doctor,
+    hunt_command,
+    platform_commands,
+    run_commands,
+    signoff_commands,
+)
 from chaosblink.cli.help_page import ByTask
 from chaosblink.environment import ROOT, RUNS, UNKNOWN, commit, give_back_at_exit
 
@@ -46,5 +54,5 @@ def main() -> None:
     give_back_at_exit(RUNS.parents[1], RUNS.parent.name)
 
 
-_MODULES = (platform_commands, run_commands, signoff_commands, doctor, completion, cluster_commands)
+_MODULES = (platform_commands, run_commands, hunt_command, signoff_commands, doctor, completion, cluster_commands)
 main.add_by_task(each for module in _MODULES for each in vars(module).values() if isinstance(each, click.Command))

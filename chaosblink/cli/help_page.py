@@ -26,7 +26,7 @@ TASKS = {
     },
     "Test it": {
         "run": "Inject faults under load and write the report.",
-        "hunt": "Search for sequences of faults that break a promise.",
+        "hunt": "Search every stage of a failover for races.",
         "conformance": "Test the rules that a healthy platform keeps.",
         "soak": "Send thousands of events, mails or films during kills.",
         "load": "Simulate users, or find how many the platform can serve.",
