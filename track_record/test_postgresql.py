@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import threading
 import time
+from contextlib import ExitStack
 
 import psycopg
 import pytest
 
 from chaosblink.clients import postgresql
+from chaosblink.clients.spec import LAST_ANSWER, PathSpec
 from chaosblink.components import libpq
-from chaosblink.history import Operation, Outcome, read_events, write_lines
+from chaosblink.history import DIRECT, PROMOTING, Operation, Outcome, read_events, write_lines
+from chaosblink.injection.stages import Failover
 from chaosblink.instances import Instance, name_at
 from chaosblink.judgement.checkers.durability import says_it_leads
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -26,10 +29,10 @@ def started(trial: Trial) -> list[Instance]:
     return trial.target.instances("postgresql")
 
 
-def write_through_pgpool(trial: Trial) -> None:
-    """Start PgPool and a writer."""
+def write_through_pgpool(trial: Trial, *patient: PathSpec) -> None:
+    """Start PgPool and a writer, and any patient ones."""
     trial.start("pgpool")
-    trial.write("postgresql/persistent")
+    trial.write("postgresql/persistent", *patient)
 
 
 def test_frozen_primary(trial: Trial) -> None:
@@ -107,6 +110,34 @@ def test_thawed_primary(trial: Trial) -> None:
         until(lambda: insert(trial) in [each.name for each in standbys], WITHIN_S, "a new primary acknowledges")
     servers = [until(lambda: insert(trial), WITHIN_S, "a write is acknowledged") for _ in range(10)]
     trial.expect(trial.judge("one-leader-acknowledges"), symptom=primary.name in servers)
+
+
+def test_thaw_during_promotion(trial: Trial) -> None:
+    """The standbys stream from a primary that thaws during the promotion, and confirm commits that are then lost."""
+    trial.misconfigure("postgresql/promote.sh", '$(detach "$INSTANCE $followers")', '"$INSTANCE 0 0"')
+    primary = started(trial)[0]
+    write_through_pgpool(trial, PathSpec(f"postgresql/{DIRECT}", 20, LAST_ANSWER, connections=3))
+    with Failover(trial.target, primary) as failover, trial.fault("pause", primary):
+        failover.until(PROMOTING, WITHIN_S)
+    until(lambda: trial.logged("postgresql", "fenced"), WITHIN_S, "the old primary stops", every=0.5)
+    trial.read_back()
+    finding = trial.judge("nothing-acknowledged-is-lost")
+    trial.expect(finding, symptom=" lost (" in finding.why)
+
+
+def test_outdated_primary(trial: Trial) -> None:
+    """A replaced primary thaws while its successor is down, and the other servers discard their commits to join it."""
+    trial.misconfigure("postgresql/peers.sh", "if (timeline[name] >= known)", "")
+    trial.misconfigure("postgresql/peers.sh", "if (timeline >= own || streaming >= needed)", "")
+    primary, *standbys = started(trial)
+    write_through_pgpool(trial)
+    with ExitStack() as second:
+        with trial.fault("pause", primary) as t0:
+            until(lambda: trial.writes_succeed(t0), WITHIN_S, "a new primary acknowledges", every=0.5)
+            second.enter_context(trial.fault("kill", next(filter(trial.leads, standbys)), stays_down=True))
+        watch(lambda: trial.logged("postgresql", "fenced"), 5)
+    trial.read_back()
+    trial.expect(trial.judge("nothing-acknowledged-is-lost"), symptom=trial.leads(primary))
 
 
 def insert(trial: Trial) -> str:

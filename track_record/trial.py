@@ -79,13 +79,13 @@ class Trial:
         """Return whether the server says that it takes writes."""
         return self.component(instance.component).role(instance) in components.LEADING
 
-    def write(self, path: str) -> None:
-        """Start the suite's writer, through PgPool or the Sentinels, and wait for its baseline."""
+    def write(self, path: str, *patient: PathSpec) -> None:
+        """Start the suite's writer through PgPool or the Sentinels, and any patient ones; wait for its baseline."""
         pgpool = self.target.instances("pgpool")[0]
         self._spec = Spec(
             "track-record",
             str(self.folder),
-            [PathSpec(path, INTERVAL_MS, DEADLINE, connections=4)],
+            [PathSpec(path, INTERVAL_MS, DEADLINE, connections=4), *patient],
             self.target.instances(),
             postgresql=PostgresqlRoute(pgpool.address, pgpool.port, str(self.target.secret_file("chaos-password"))),
             redis=RedisRoute(str(self.target.secret_file("redis-password"))),
