@@ -19,9 +19,12 @@ from chaosblink.platforms import PlatformError
 @click.option("--image", default="", help="The suite's image [default: images.suite of the release's values].")
 @click.option("--nightly", default="", metavar="SCHEDULE", help='Also run the suites from a CronJob ("0 2 * * *").')
 @platform_option
+@click.option(
+    "--pull-secret", default="", metavar="NAMESPACE/NAME", help="With --platform: a Secret to pull the image."
+)
 @click.option("--yes", is_flag=True, help="With --platform: grant the listed rights without asking.")
 @clear_errors
-def allow(name: str, image: str, nightly: str, file: Path | None, yes: bool) -> None:
+def allow(name: str, image: str, nightly: str, file: Path | None, yes: bool, pull_secret: str = "") -> None:
     """Allow chaos in a cluster: label the platform's namespaces, install the agents and what a run needs.
 
     An agent has root's rights on its node. It acts only on pods of labelled namespaces, only for the run that holds the
@@ -30,12 +33,14 @@ def allow(name: str, image: str, nightly: str, file: Path | None, yes: bool) -> 
     from chaosblink.platforms.kubernetes import allowing, described_rights, platform_file, values
     from chaosblink.platforms.kubernetes.api import connect
 
+    if pull_secret and not file:
+        raise PlatformError("--pull-secret needs --platform")
     api = connect(name)
     if file:
         parts = platform_file.read(file)
         if nightly or not image:
             raise PlatformError("--platform needs --image with the suite's image, and has no --nightly")
-        objects = described_rights.needed(api, parts, image)
+        objects = described_rights.needed(api, parts, image, pull_secret)
         click.echo("\n".join(described_rights.listed(objects)))
         if not yes and not (sys.stdin.isatty() and click.confirm("Grant these rights?")):
             raise PlatformError("nothing was changed; --yes grants these rights")

@@ -11,11 +11,11 @@ from chaosblink.environment import SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
-from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes import agent_placement, names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Away, Missing, connect
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.granting import all_or_nothing
 from chaosblink.platforms.kubernetes.job import pod_variables
-from chaosblink.platforms.kubernetes.listing import why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import Timeout, until
@@ -78,17 +78,21 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
     `nightly` is a cron schedule, empty for none. Certificates are replaced each time, so earlier runs cannot continue.
     """
     _, nodes = nodes_by_use(api)
-    for namespace in api.namespaces:
-        label(api, namespace, names.ALLOWED)
     agents, runs = certificates.issue()
     certificate = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
     made = render("suite", image=image, certificate=certificate, nodes=nodes, platform_namespaces=api.namespaces)
-    applier = Applier(api)
-    applier.apply(made[:1])  # the namespace must exist first
-    applier.apply([secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs), *made[1:]])
+    objects = [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs), *made[1:]]
     if nightly:
-        applier.apply(render("nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder="")))
-    until_agents_are_ready(api)
+        objects += render("nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder=""))
+    applier, daemons = Applier(api), agent_placement.daemon_set(objects)
+    with all_or_nothing(api, objects, api.namespaces):
+        for namespace in api.namespaces:
+            label(api, namespace, names.ALLOWED)
+        applier.apply(made[:1])  # the namespace must exist first
+        applier.apply([each for each in objects if each is not daemons])
+        agent_placement.drop_refused_priority(api, daemons)
+        applier.apply([daemons])
+        until_agents_are_ready(api)
     progress(f"chaos is allowed in cluster {api.cluster}: {', '.join(api.namespaces)}; agents are ready")
 
 
@@ -97,7 +101,7 @@ def disallow(api: Api, progress: Progress) -> None:
     made = render("suite", image="none", certificate="none", nodes=["none"])
     made = [each for each in made if each["kind"] not in ("Namespace", "PersistentVolumeClaim")]
     made += render("conformance", image="none")  # left by a run whose terminal was closed
-    made += [secret(names.AGENT_TLS, {}), secret(names.RUN_TLS, {})]
+    made += [secret(names.AGENT_TLS, {}), secret(names.RUN_TLS, {}), secret(agent_placement.PULL_SECRET, {})]
     cron: dict[str, Any] = {"name": "chaosblink-nightly", "namespace": names.NAMESPACE}
     made.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": cron})
     agents = [each for each in made if each["kind"] == "DaemonSet"]
@@ -127,8 +131,7 @@ def until_agents_are_ready(api: Api) -> None:
     try:
         until(ready, AGENTS_WITHIN_S, "every node's agent is ready", every=1.0)
     except Timeout as timeout:
-        pods = api.pods(names.NAMESPACE, names.AGENT_LABEL)
-        raise PlatformError(f"{timeout}; {'; '.join(why_not_ready(pod) for pod in pods)}") from None
+        raise PlatformError(f"{timeout}; {agent_placement.why_missing(api)}") from None
 
 
 def label(api: Api, namespace: str, value: str | None) -> None:

@@ -6,10 +6,11 @@ import hashlib
 from collections.abc import Iterator
 
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes import agent_certificates, described, names
+from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, described, names
 from chaosblink.platforms.kubernetes.allowing import label, until_agents_are_ready
 from chaosblink.platforms.kubernetes.api import Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.granting import all_or_nothing, existing
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
 from chaosblink.platforms.kubernetes.platform_file import Parts
 
@@ -26,7 +27,7 @@ def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
     return found
 
 
-def needed(api: Api, parts: Parts, image: str) -> list[Json]:
+def needed(api: Api, parts: Parts, image: str, pull_secret: str = "") -> list[Json]:
     """Return the objects that allow chaos; PlatformError if the file does not fit the cluster. Changes nothing."""
     described.check(api, parts)
     nodes_by_use(api)
@@ -35,7 +36,22 @@ def needed(api: Api, parts: Parts, image: str) -> list[Json]:
     namespace, *suite = render("suite", image=image, certificate=certificate, nodes=[], platform_namespaces=[])
     own = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
     tls = [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs)]
-    return [namespace, *tls, *own, *render("described", named=_named(parts))]
+    pulling = agent_placement.pulling(api, pull_secret, own) if pull_secret else []
+    _place(api, parts, agent_placement.daemon_set(own))
+    return [namespace, *tls, *pulling, *own, *render("described", named=_named(parts))]
+
+
+def _place(api: Api, parts: Parts, agents: Json) -> None:
+    """Confine the agents to the nodes of the file's servers, but keep those that an earlier `allow` installed."""
+    victims = [part for part in parts.values() if part.kind != "sentinel"] or parts.values()
+    nodes = {member.instance.node for part in victims for member in described.members(api, part)}
+    earlier = existing(api, agents)
+    if earlier is None or agent_placement.nodes_of(earlier):
+        agent_placement.confine(agents, nodes | set(agent_placement.nodes_of(earlier) if earlier else ()))
+    elif not earlier.get("status", {}).get("numberReady"):
+        agent_placement.confine(agents, nodes)
+    elif "priorityClassName" not in agent_placement.pod_spec(earlier):
+        del agent_placement.pod_spec(agents)["priorityClassName"]
 
 
 def _namespaces(objects: list[Json]) -> list[str]:
@@ -44,8 +60,11 @@ def _namespaces(objects: list[Json]) -> list[str]:
 
 def listed(objects: list[Json]) -> Iterator[str]:
     """Yield every right that the objects grant, one per line."""
-    yield f"An agent on every node, in the namespace {names.NAMESPACE}, is privileged: it equals root there."
+    nodes = ", ".join(agent_placement.nodes_of(agent_placement.daemon_set(objects))) or "every node"
+    yield f"An agent on {nodes}, in the namespace {names.NAMESPACE}, is privileged: it equals root there."
     yield f"It may break any pod in {', '.join(_namespaces(objects))} (label {names.LABEL}={names.ALLOWED})."
+    if any(each["metadata"]["name"] == agent_placement.PULL_SECRET for each in objects):
+        yield f"The pull secret is copied to {names.NAMESPACE}/{agent_placement.PULL_SECRET}."
     for account in ("run", "agent"):
         yield f"The account chaosblink-{account} may:"
         for role in (each for each in objects if each["metadata"]["name"].endswith(account)):
@@ -55,11 +74,12 @@ def listed(objects: list[Json]) -> Iterator[str]:
 
 
 def grant(api: Api, objects: list[Json]) -> None:
-    """Create the objects, label the platform's namespaces and wait for the agents."""
-    Applier(api).apply(objects)
-    for namespace in _namespaces(objects):
-        label(api, namespace, names.ALLOWED)
-    until_agents_are_ready(api)
+    """Create the objects, label the platform's namespaces and wait for the agents; undo it all if a step fails."""
+    with all_or_nothing(api, objects, _namespaces(objects)):
+        Applier(api).apply(objects)
+        for namespace in _namespaces(objects):
+            label(api, namespace, names.ALLOWED)
+        until_agents_are_ready(api)
 
 
 def guard(api: Api, parts: Parts, options: str) -> None:

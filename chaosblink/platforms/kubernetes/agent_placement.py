@@ -1,0 +1,89 @@
+"""Fits the agents' DaemonSet to a cluster: its nodes, its priority and its pull secret. Says why agents are missing."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
+from chaosblink.platforms.kubernetes.manifests import secret
+
+PULL_SECRET = "chaosblink-pull"
+DOCKER_CONFIG = ".dockerconfigjson"
+REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+
+
+def daemon_set(objects: list[Json]) -> Json:
+    return next(each for each in objects if each["kind"] == "DaemonSet")
+
+
+def pod_spec(agents: Json) -> Json:
+    spec: Json = agents["spec"]["template"]["spec"]
+    return spec
+
+
+def nodes_of(agents: Json) -> list[str]:
+    """Return the nodes to which the agents are confined; empty if they run on all."""
+    terms = pod_spec(agents).get("affinity", {}).get("nodeAffinity", {}).get(REQUIRED, {}).get("nodeSelectorTerms", [])
+    return [name for term in terms for field in term.get("matchFields", []) for name in field["values"]]
+
+
+def confine(agents: Json, nodes: set[str]) -> None:
+    """Let the agents run only on these nodes, with an ordinary priority. A term can name only one node."""
+    terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]} for node in sorted(nodes)]
+    pod_spec(agents)["affinity"] = {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": terms}}}
+    del pod_spec(agents)["priorityClassName"]
+
+
+def drop_refused_priority(api: Api, agents: Json) -> None:
+    """Remove the priority class if a dry run shows that the cluster reserves it, as GKE does."""
+    spec = pod_spec(agents)
+    box = {"name": "agent", "image": spec["containers"][0]["image"]}
+    tried = {key: spec[key] for key in ("priorityClassName", "serviceAccountName")} | {"containers": [box]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "chaosblink-agent-"}, "spec": tried}
+    try:
+        api.ask("try a pod", f"{CORE}/namespaces/{names.NAMESPACE}/pods", "POST", pod, dryRun="All")
+    except PlatformError as error:
+        if re.search("(?i)priority ?class", str(error)):
+            del spec["priorityClassName"]
+
+
+def pulling(api: Api, source: str, objects: list[Json]) -> list[Json]:
+    """Let the accounts among these objects pull with a copy of the Secret NAMESPACE/NAME; return the objects to add."""
+    if not re.fullmatch(r"[a-z0-9-]+/[a-z0-9][a-z0-9.-]*", source):
+        raise PlatformError(f"--pull-secret {source!r}: name a Secret as NAMESPACE/NAME")
+    try:
+        content = api.secret(*source.split("/"))
+    except Missing:
+        content = {}
+    if DOCKER_CONFIG not in content:
+        raise PlatformError(f"--pull-secret: create {source} with `kubectl create secret docker-registry`")
+    # The pod that downloads run folders has the default account.
+    default: Json = {
+        "apiVersion": "v1",
+        "kind": "ServiceAccount",
+        "metadata": {"name": "default", "namespace": names.NAMESPACE},
+    }
+    for account in (default, *(each for each in objects if each["kind"] == "ServiceAccount")):
+        account["imagePullSecrets"] = [{"name": PULL_SECRET}]
+    copy = secret(PULL_SECRET, {DOCKER_CONFIG: content[DOCKER_CONFIG]}) | {"type": "kubernetes.io/dockerconfigjson"}
+    return [copy, default]
+
+
+def why_missing(api: Api) -> str:
+    """Return why agents are not ready: from their pods, or else from the event that says why there is no pod."""
+    pods = api.pods(names.NAMESPACE, names.AGENT_LABEL)
+    reasons = [
+        f"{why_not_ready(pod)} (node {pod['spec'].get('nodeName', 'unknown')})" for pod in pods if not ready(pod)
+    ]
+    if any("ImagePull" in reason for reason in reasons):
+        reasons.append("check the image's name and the pull secret")
+    with suppress(PlatformError):
+        chosen = "involvedObject.name=chaosblink-agent,reason=FailedCreate"
+        events = api.ask("list events", f"{CORE}/namespaces/{names.NAMESPACE}/events", fieldSelector=chosen)["items"]
+        if events and not reasons:
+            reasons = [" ".join(max(events, key=lambda event: event.get("lastTimestamp") or "")["message"].split())]
+    return "; ".join(reasons) or "Kubernetes reports no cause"
