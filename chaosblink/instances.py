@@ -26,6 +26,11 @@ class Instance:
         return host == self.address or host.split(".")[0] == self.name
 
 
+def authority(address: str, port: int) -> str:
+    """Return an address and a port as a URL needs them: IPv6 in brackets."""
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+
+
 def name_at(instances: Iterable[Instance], host: str) -> str:
     """Return the instance that `host` refers to (see `Instance.is_at`), or the host itself if none matches."""
     return next((instance.name for instance in instances if instance.is_at(host)), host)

@@ -1,4 +1,4 @@
-"""Commands for a cluster (`allow`, `disallow`, `describe`, `fetch`) and for this machine (`packages`)."""
+"""Commands for a cluster (`allow`, `disallow`, `describe`, `check`, `fetch`) and for this machine (`packages`)."""
 
 from __future__ import annotations
 
@@ -78,6 +78,23 @@ def describe(name: str) -> None:
     from chaosblink.platforms.kubernetes.inventory import described
 
     click.echo(described(connect(name)))
+
+
+@click.command()
+@name_option
+@platform_option
+@clear_errors
+def check(name: str, file: Path | None) -> None:
+    """Try a platform file without any fault, as every run does first.
+
+    Every server must answer, writes must reach the leader, and the scratch data must be removable. Each problem gets
+    one line with its remedy (exit code 2). The clients run in the cluster, so `chaosblink allow` comes first.
+    """
+    if not file:
+        raise PlatformError("name the file with --platform FILE; `chaosblink describe` prints a first one")
+    from chaosblink.runs.described import run
+
+    sys.exit(run.check(name, file, progress()))
 
 
 @click.command()

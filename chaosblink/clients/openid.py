@@ -1,9 +1,13 @@
-"""Logs one test user in at any OpenID provider: with the password grant, or with ZITADEL's session API."""
+"""Logs test users in at any OpenID provider: with the password grant, or with ZITADEL's session API."""
 
 from __future__ import annotations
 
+import asyncio
 import json
+from contextlib import suppress
 from urllib.parse import urlencode, urlsplit
+
+import aiohttp
 
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.https import session, trust
@@ -11,6 +15,12 @@ from chaosblink.clients.login import FORM, Answer, Login, Person, Request, Token
 from chaosblink.clients.login_path import LoginPath
 from chaosblink.clients.spec import OpenIdRoute, secret
 from chaosblink.components.asking import NO_TLS
+from chaosblink.instances import authority
+
+CLIENT = {"client_id", "client_secret"}
+REVOKERS = 8
+REVOKE_WITHIN_S = 3.0
+"""Seconds for revoking a round's tokens, well within the time that the clients get to stop."""
 
 
 def discovery(issuer: str) -> str:
@@ -22,44 +32,96 @@ def password_grant(issuer: str, account: dict[str, str]) -> Login:
     """Find the endpoints, exchange the password for a token, and fetch the user's subject with it."""
     found = yield Request("discovery", "GET", discovery(issuer))
     token, userinfo = (urlsplit(value_of("discovery", found, f"{name}_endpoint")) for name in ("token", "userinfo"))
-    form = {key: account[key] for key in account.keys() & {"username", "password", "client_id", "client_secret"}}
+    form = {key: account[key] for key in account.keys() & {"username", "password", *CLIENT}}
     body = urlencode(dict(form, grant_type="password", scope="openid")).encode()
-    access = value_of("token", (yield Request("token", "POST", token.path, FORM, body)), "access_token")
+    granted = yield Request("token", "POST", token.path, FORM, body)
+    access = value_of("token", granted, "access_token")
     answer = yield Request("userinfo", "GET", userinfo.path, {"authorization": f"Bearer {access}"})
-    return Tokens(access, "", value_of("userinfo", answer, "sub"))
+    revocation = {"revoke_at": urlsplit(json.loads(found.body).get("revocation_endpoint", "")).path}
+    refresh = json.loads(granted.body).get("refresh_token", "")
+    return Tokens(access, "", value_of("userinfo", answer, "sub"), refresh, revocation)
+
+
+def accounts(held: dict[str, str]) -> list[dict[str, str]]:
+    """Return one account for each line of `username`; `password` has a line for each user, or is the same for all."""
+    users, passwords = held["username"].splitlines() or [""], held["password"].splitlines()
+    if len(passwords) != len(users) or len(users) == 1:
+        passwords = [held["password"]] * len(users)
+    return [held | {"username": user, "password": password} for user, password in zip(users, passwords, strict=True)]
 
 
 class OpenIdPath(LoginPath):
-    """`login` of one user. Every request goes to the route's address, with the issuer as its host."""
+    """`login` of the test users. Every request goes to the route's address, with the issuer as its host."""
 
     def __init__(self, route: OpenIdRoute) -> None:
-        self._to, self._account = route, json.loads(secret(route.account_file))
+        self._to, self._accounts = route, accounts(json.loads(secret(route.account_file)))
         self._tls = trust(route.ca_file) if route.ca_file else NO_TLS
+        self._busy = dict.fromkeys(range(len(self._accounts)), 0)
+        """Each user's logins under way; the user who waited longest is first."""
+        self._open: list[Tokens] = []
 
     async def operate(self, attempt: Attempt) -> None:
-        """Log in over a new connection; LoginFailed names the step."""
-        issuer, steps = urlsplit(self._to.issuer), self._steps()
-        base = f"{'https' if self._to.ca_file else 'http'}://{self._to.address}:{self._to.port}"
+        """Log in over a new connection; LoginFailed names the step.
+
+        An idle user is preferred, because Keycloak's brute-force detection refuses overlapping logins of one user.
+        """
+        user = min(self._busy, key=self._busy.__getitem__)
+        self._busy[user] = self._busy.pop(user) + 1
+        try:
+            await self._log_in(self._accounts[user], attempt)
+        finally:
+            self._busy[user] -= 1
+
+    async def try_each(self, within_s: float) -> None:
+        """Log each user in, one after the other."""
+        try:
+            for _ in self._accounts:
+                await asyncio.wait_for(self.operate(Attempt("check", 0, 0, 0)), within_s)
+        finally:
+            await self.close()
+
+    async def close(self) -> None:
+        """Revoke the refresh tokens, which ends Keycloak's sessions. Doing it last adds no load to a round."""
+        client = {key: self._accounts[0][key] for key in self._accounts[0].keys() & CLIENT}
+
+        async def revoke(link: aiohttp.ClientSession) -> None:
+            with suppress(aiohttp.ClientError, OSError):  # the remaining sessions expire
+                while self._open:
+                    tokens = self._open.pop()
+                    body = urlencode(client | {"token": tokens.refresh_token, "token_type_hint": "refresh_token"})
+                    await self._send(link, Request("revoke", "POST", tokens.session["revoke_at"], FORM, body.encode()))
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(REVOKE_WITHIN_S), session(self._to.address, self._tls, REVOKERS) as link:
+                await asyncio.gather(*(revoke(link) for _ in range(REVOKERS)))
+
+    async def _log_in(self, account: dict[str, str], attempt: Attempt) -> None:
+        steps = self._steps(account)
         attempt.sent, request = True, next(steps)
         async with session(self._to.address, self._tls, limit=1) as client:
             while True:
                 attempt.step = request.step
-                async with client.request(
-                    request.method,
-                    base + request.target,
-                    headers={"host": issuer.netloc, "x-forwarded-proto": issuer.scheme, **request.headers},
-                    data=request.body or None,
-                    allow_redirects=False,
-                    server_hostname=issuer.hostname if self._to.ca_file else None,
-                ) as got:
-                    answer = Answer(got.status, got.headers, await got.read())
+                answer = await self._send(client, request)
                 try:
                     request = steps.send(answer)
-                except StopIteration:
+                except StopIteration as done:
+                    if done.value.refresh_token and done.value.session.get("revoke_at"):
+                        self._open.append(done.value)
                     return
 
-    def _steps(self) -> Login:
-        account = self._account
+    async def _send(self, client: aiohttp.ClientSession, request: Request) -> Answer:
+        issuer = urlsplit(self._to.issuer)
+        async with client.request(
+            request.method,
+            f"{'https' if self._to.ca_file else 'http'}://{authority(self._to.address, self._to.port)}{request.target}",
+            headers={"host": issuer.netloc, "x-forwarded-proto": issuer.scheme, **request.headers},
+            data=request.body or None,
+            allow_redirects=False,
+            server_hostname=issuer.hostname if self._to.ca_file else None,
+        ) as got:
+            return Answer(got.status, got.headers, await got.read())
+
+    def _steps(self, account: dict[str, str]) -> Login:
         if "login_client_token" not in account:
             return password_grant(self._to.issuer, account)
         client = {key: account[key] for key in ("client_id", "redirect_uri", "login_client_id", "login_client_token")}

@@ -86,11 +86,11 @@ ANSWER_WITHIN_S = 0.3
 class MasterOfSet:
     """The master of one set, according to the first Sentinel that answers; cached until `doubt`."""
 
-    def __init__(self, name: str, sentinels: Callable[[], list[Instance]], password: str) -> None:
+    def __init__(self, name: str, sentinels: Callable[[], list[Instance]], password: str, username: str = "") -> None:
         """`name` is the Sentinels' name of the set, `set-1`; `sentinels` tells where they are now."""
         self._name = name
         self._sentinels = sentinels
-        self._password = password
+        self._password, self._username = password, username
         self._known: tuple[str, int] | None = None
         self._asked = 0.0
         self._asking = asyncio.Lock()
@@ -132,7 +132,7 @@ class MasterOfSet:
     async def _question(self, sentinel: Instance) -> object:
         link = self._links.get(sentinel.name)
         if link is None:
-            link = connection(sentinel.address, sentinel.port, self._password, ANSWER_WITHIN_S)
+            link = connection(sentinel.address, sentinel.port, self._password, ANSWER_WITHIN_S, self._username)
             self._links[sentinel.name] = link
             await link.connect()
         return await command(link, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self._name)
@@ -224,7 +224,7 @@ class RedisPath:
         return await self._dial(last, self._route.edge_port)
 
     async def _dial(self, address: str, port: int) -> Connection:
-        link = connection(address, port, self._password, self._timeout_s)
+        link = connection(address, port, self._password, self._timeout_s, self._route.username)
         try:
             await link.connect()
         except BaseException:
@@ -246,7 +246,9 @@ def _master(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
     if store == "redis-master":
         return None
     password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
-    return MasterOfSet(route.master or store.replace("redis-", "set-"), lambda: spec.of("sentinel"), password)
+    return MasterOfSet(
+        route.master or store.replace("redis-", "set-"), lambda: spec.of("sentinel"), password, route.sentinel_username
+    )
 
 
 MEMBER_WITHIN_S = 0.3

@@ -142,6 +142,9 @@ class RedisRoute:
     """The Sentinels' name of the only set, if it is not `set-1`."""
     wait: bool = False
     """Whether a write counts as acknowledged only after `WAIT` has confirmed that a replica has it."""
+    username: str = ""
+    sentinel_username: str = ""
+    """ACL users; empty for the default one."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ from redis.backoff import NoBackoff
 from chaosblink.components.libpq import Connection, connect_async, cut, parameters
 from chaosblink.components.server import Answer, Commands, Http, Known, Line, Page, Question, Sql
 from chaosblink.components.tls import for_redis, trust
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, authority
 
 if TYPE_CHECKING:
     from chaosblink.components.server import Server
@@ -101,7 +101,7 @@ class HttpLink:
     def __init__(self, question: Http, instance: Instance, known: Known) -> None:
         self.abort: Callable[[], None] | None = None
         scheme, self._host = ("https" if question.host else "http"), question.host or None
-        self._url = f"{scheme}://{instance.address}:{instance.port}{question.path}"
+        self._url = f"{scheme}://{authority(instance.address, instance.port)}{question.path}"
         self._context = trust(known.ca_file()) if question.host else NO_TLS
         self._client: aiohttp.ClientSession | None = None
 
@@ -194,13 +194,14 @@ class LineLink:
         """Do nothing: no connection is kept."""
 
 
-def connection(address: str, port: int, password: str, timeout_s: float) -> RedisConnection:
+def connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
     """Return a client without redis-py's own retries, which would blur an outage and could write twice."""
     secured = for_redis()
     kind = SSLConnection if secured.pop("ssl", False) else RedisConnection
     return kind(
         host=address,
         port=port,
+        username=username or None,
         password=password or None,
         socket_timeout=timeout_s,
         socket_connect_timeout=min(timeout_s, 1.0),

@@ -15,6 +15,7 @@ from requests.adapters import HTTPAdapter
 
 from chaosblink.components.server import PATIENCE_S
 from chaosblink.components.tls import trust
+from chaosblink.instances import authority
 
 
 class Trusting(Protocol):
@@ -33,14 +34,14 @@ def plain(address: str, port: int) -> httpx.Client:
 
     By default, httpx loads the machine's CAs for each client, which takes 60 ms of CPU.
     """
-    base = f"http://{address}:{port}"
+    base = f"http://{authority(address, port)}"
     return httpx.Client(base_url=base, verify=_TRUSTS_NOBODY, timeout=PATIENCE_S, trust_env=False)
 
 
 def client(target: Trusting, address: str, port: int, host: str = "", **settings: Any) -> httpx.Client:
     """Return a client for `https://address:port`; `host` is the name in SNI, certificate and Host header."""
     opened = httpx.Client(
-        base_url=f"https://{address}:{port}",
+        base_url=f"https://{authority(address, port)}",
         verify=_trust(str(target.ca_file)),
         trust_env=False,
         **{"timeout": PATIENCE_S, **settings},

@@ -153,11 +153,12 @@ def version(opened: redis.Redis) -> str:
         return ""
 
 
-def connection(address: str, port: int, password: str | None) -> redis.Redis:
+def connection(address: str, port: int, password: str | None, username: str = "") -> redis.Redis:
     """Return a client with short deadlines and no retries, which would blur an outage and could write twice."""
     return redis.Redis(
         host=address,
         port=port,
+        username=username or None,
         password=password,
         socket_timeout=PATIENCE_S,
         socket_connect_timeout=PATIENCE_S,

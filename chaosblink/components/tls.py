@@ -12,6 +12,8 @@ TRUSTED_CA = "CHAOSBLINK_TRUSTED_CA"
 also for its children, so that connections need no extra argument."""
 BY_ADDRESS = "CHAOSBLINK_BY_ADDRESS"
 """Environment variable: set if clients connect to addresses that no certificate contains, such as those of pods."""
+CLIENT_CERTIFICATE = "CHAOSBLINK_CLIENT_CERTIFICATE"
+"""Environment variable: a file with a certificate and its key, for a Redis that demands one from its clients."""
 
 
 def for_libpq() -> dict[str, str]:
@@ -29,7 +31,8 @@ def for_redis() -> dict[str, Any]:
     """Return the same for a redis-py client."""
     ca_file = os.environ.get(TRUSTED_CA)
     by_name = BY_ADDRESS not in os.environ
-    return {"ssl": True, "ssl_ca_certs": ca_file, "ssl_check_hostname": by_name} if ca_file else {}
+    own = {"ssl_certfile": file} if (file := os.environ.get(CLIENT_CERTIFICATE)) else {}
+    return {"ssl": True, "ssl_ca_certs": ca_file, "ssl_check_hostname": by_name, **own} if ca_file else {}
 
 
 class Trust(ssl.SSLContext):

@@ -22,7 +22,7 @@ from chaosblink.components.server import (
     Server,
 )
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance, PlatformError, authority
 
 if TYPE_CHECKING:
     import httpx
@@ -73,9 +73,9 @@ class Vault(Server):
         if reply.status == 503:
             return Answer("sealed")
         told = json.loads(reply.body)
-        leader = urlsplit(told.get("leader_address", "")).hostname or ""
+        leader = urlsplit(told.get("leader_address") or "").hostname or ""
         sees = known.name_of(cls.name, leader) if leader else ""
-        return Answer("leader" if told["is_self"] else "standby", {cls.name: sees})
+        return Answer("leader" if told.get("is_self") else "standby", {cls.name: sees})
 
     def redundant(self) -> Redundancy:
         """One leader, every server unsealed, and every server a voter Raft's autopilot calls healthy."""
@@ -94,7 +94,11 @@ class Vault(Server):
         address, port = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
         # hvac takes a token from VAULT_TOKEN or ~/.vault-token and a certificate from VAULT_CLIENT_CERT for None
         opened = hvac.Client(
-            f"https://{address}:{port}", token="", cert=(), verify=str(self._target.ca_file), timeout=PATIENCE_S
+            f"https://{authority(address, port)}",
+            token="",
+            cert=(),
+            verify=str(self._target.ca_file),
+            timeout=PATIENCE_S,
         )
         opened.session.trust_env = False
         opened.session.headers["Host"] = HOST

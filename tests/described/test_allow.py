@@ -134,3 +134,20 @@ def test_a_failed_allow_of_our_platform_removes_its_labels_too(cluster):
         allowing.allow(of_context(CONTEXT), "suite", "", "0 2 * * *", print)
     assert {each["kind"] for each in cluster.applied.values()} == {"Namespace", "PersistentVolumeClaim"}
     assert (cluster.allows("database"), cluster.allows("identity")) == (None, names.ALLOWED)
+
+
+def test_check_runs_as_a_job_and_passes_on_its_exit_code(cluster, monkeypatch):
+    def run(job, _say):
+        [box] = cluster.applied[f"Job/chaosblink/{job.name}"]["spec"]["template"]["spec"]["containers"]
+        assert box["command"] == ["chaosblink", "check", "--platform", "/etc/chaosblink/values/platform"]
+        return 2
+
+    cluster.allow("first")
+    entry = "{namespace: shop, selector: first, secret: first}"
+    cluster.shop.file.write_text(f"redis: {entry}\nsentinel: {entry}")
+    role = "/apis/rbac.authorization.k8s.io/v1/namespaces/shop/roles/chaosblink-described-run"
+    cluster.shop.api.objects[role] = cluster.applied["Role/shop/chaosblink-described-run"]
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.job.Job.run", run)
+    result = CliRunner().invoke(main, ["check", "--context", CONTEXT, "--platform", str(cluster.shop.file)])
+    assert (result.exit_code, result.output) == (2, "")
+    assert not [key for key in cluster.applied if key.startswith("Job/")]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import socket
 from pathlib import Path
 
 import pytest
@@ -45,3 +46,37 @@ def test_a_login_gets_a_token_and_uses_it(tmp_path: Path) -> None:
 def test_a_wrong_password_names_the_step(tmp_path: Path) -> None:
     with pytest.raises(LoginFailed, match=r"^token:401$"):
         asyncio.run(log_in(tmp_path / "account", "wrong"))
+
+
+def test_users_take_turns_over_ipv6_and_leave_no_session(tmp_path: Path) -> None:
+    under_way, sessions, all_there = set(), set(), asyncio.Event()
+
+    async def provider(request: web.Request) -> web.Response:
+        step, form = request.path.rpartition("/")[2], await request.post()
+        if step == "token":
+            if form["username"] in under_way or form["password"] != f"{form['username']}'s":
+                return web.Response(status=401)
+            under_way.add(form["username"])
+            sessions.add(form["username"])
+            if len(under_way) == 3:
+                all_there.set()
+            await all_there.wait()
+        elif step == "revocation" and form["client_secret"] == "s":
+            sessions.remove(form["token"])
+        endpoints = {f"{name}_endpoint": f"{ISSUER}/{name}" for name in ("token", "userinfo", "revocation")}
+        return web.json_response(endpoints | {"access_token": "a", "refresh_token": form.get("username"), "sub": "1"})
+
+    async def three_at_once() -> None:
+        async with test_utils.RawTestServer(provider, host="::1") as server, asyncio.timeout(60):
+            path = OpenIdPath(OpenIdRoute("::1", server.port, "", ISSUER, str(tmp_path / "account")))
+            await asyncio.gather(*(path.operate(Attempt("1", 0, 0, 0)) for _ in range(3)))
+            assert sessions == {"a", "b", "c"}
+            await path.close()
+
+    try:
+        socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    (tmp_path / "account").write_text(json.dumps(ACCOUNT | {"username": "a\nb\nc", "password": "a's\nb's\nc's"}))
+    asyncio.run(three_at_once())
+    assert not sessions

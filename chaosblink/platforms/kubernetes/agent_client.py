@@ -14,7 +14,7 @@ from typing import Any
 
 import httpx
 
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, authority
 
 SERVER_NAME = "chaosblink-agent"
 """All agents share one certificate, so it contains this name instead of a node's address."""
@@ -63,7 +63,7 @@ class Agent:
         self.node, self.address = node, address
         token = credentials.token_file.read_text().strip()
         self._client = httpx.Client(
-            base_url=f"https://{address}:{port}",
+            base_url=f"https://{authority(address, port)}",
             verify=_trust(str(credentials.tls)),
             headers={"Authorization": f"Bearer {token}"},
             timeout=CONNECT_S,

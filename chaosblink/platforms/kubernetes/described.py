@@ -9,6 +9,7 @@ from pathlib import Path
 
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.listing import Member
@@ -149,16 +150,23 @@ class DescribedTarget(KubernetesTarget):
         found = members(self.api, self.parts[instance.component])
         return next((one for one in found if one.instance.name == instance.name), Member(instance, "", None, {}, ""))
 
+    def agent(self, node: str) -> Agent:
+        if node not in self._agents and node not in self.agent_addresses():
+            raise PlatformError(f"node {node} has no agent that is ready: run `chaosblink allow` with this file again")
+        return super().agent(node)
+
 
 class DescribedJob(Job):
     """A run's Job that gets the platform file instead of the chart's values and secrets, and the agents' image."""
 
-    def __init__(self, api: Api, parts: Parts, arguments: list[str], options: str, folder: str) -> None:
+    def __init__(
+        self, api: Api, parts: Parts, arguments: list[str], options: str, folder: str, command: str = "run"
+    ) -> None:
         agents = api.ask("get the agents", f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent")
-        self._api, self._applier, self.name = api, Applier(api), f"chaosblink-run-{secrets.token_hex(4)}"
+        self._api, self._applier, self.name = api, Applier(api), f"chaosblink-{command}-{secrets.token_hex(4)}"
         self.image = agents["spec"]["template"]["spec"]["containers"][0]["image"]
-        command = ["run", "--platform", str(names.MOUNTED / "values" / "platform"), *arguments]
-        self._objects = render("job", name=self.name, **pod_variables(api, self.image, command, options, folder))
+        words = [command, "--platform", str(names.MOUNTED / "values" / "platform"), *arguments]
+        self._objects = render("job", name=self.name, **pod_variables(api, self.image, words, options, folder))
         pod = self._objects[0]["spec"]["template"]
         pod["metadata"]["annotations"] = {"platform": json.dumps({kind: part.given for kind, part in parts.items()})}
         file = {"path": "platform", "fieldRef": {"fieldPath": "metadata.annotations['platform']"}}

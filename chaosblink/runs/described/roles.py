@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from chaosblink.clients.described import FOLLOWING, Servers
@@ -12,6 +14,9 @@ from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.platforms.kubernetes.described import DescribedTarget, members
 from chaosblink.platforms.kubernetes.listing import ready
+from chaosblink.waiting import Timeout, until
+
+STEADY_WITHIN_S = 20.0
 
 
 @dataclass(slots=True)
@@ -30,6 +35,13 @@ class Look:
 def one_line(error: BaseException) -> str:
     """Return the first line of a client library's error."""
     return (str(error).strip() or type(error).__name__).splitlines()[0][:300]
+
+
+def steady(looking: Callable[[], Look]) -> Look:
+    """Look until every server is in service or time is up, so that one slow answer decides nothing."""
+    with suppress(Timeout):
+        return until(lambda: [one for one in [looking()] if not one.amiss], STEADY_WITHIN_S, "steady", 1.0)[0]
+    return looking()
 
 
 def look(target: DescribedTarget, kind: str, servers: Servers, expected: int) -> Look:

@@ -16,7 +16,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.clients.companion import Companion
-from chaosblink.clients.described import SERVERS, Identity
+from chaosblink.clients.described import SERVERS, Identity, Redis
 from chaosblink.clients.final_reads import read_servers
 from chaosblink.faults.effect import Effect, FaultError
 from chaosblink.history import Event, read_operations, write_lines
@@ -26,10 +26,10 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, TIMELINE
 from chaosblink.platforms.kubernetes.api import Away
-from chaosblink.platforms.kubernetes.described import DescribedTarget
+from chaosblink.platforms.kubernetes.described import DescribedTarget, refuse
 from chaosblink.platforms.kubernetes.platform_file import seconds
 from chaosblink.platforms.local.bring_up import undisturbed
-from chaosblink.runs.described import roles, routes
+from chaosblink.runs.described import preflight, roles, routes
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.round import Calm
 from chaosblink.runs.specs import address_book
@@ -38,7 +38,7 @@ from chaosblink.waiting import Timeout, until
 
 LOOK_EVERY_S = 0.5
 """Seconds between two questions for the roles, each of which is a new login."""
-STEADY_WITHIN_S = 20.0
+STEADY_WITHIN_S = roles.STEADY_WITHIN_S
 SETTLES_WITHIN_S = 90.0
 """Seconds for the successes that a recording needs: twice what the slowest path takes."""
 CLEAN_WITHIN_S = 45.0
@@ -58,7 +58,7 @@ class DescribedRound:
         say: Callable[..., None],
     ) -> None:
         self._target, self._kind, self._copies, self._planned, self._say = target, kind, copies, planned, say
-        self._folder, self._store = run / planned.folder, "redis-1" if kind == "redis" else kind
+        self._folder, self._store = run / planned.folder, routes.store(kind)
         self._spec = routes.clients(target, kind, f"{run.name}-{planned.round}", self._folder)
         self._servers = SERVERS[kind](self._spec, self._store)
         self._focus = {path.path: path.path != "login" or kind == "identity" for path in self._spec.paths}
@@ -70,15 +70,9 @@ class DescribedRound:
 
     def check(self) -> str:
         """Return the servers' version; PlatformError unless they are steady and accept the file's accounts."""
-        leader, tried = self._victim(), self._kind
-        try:
-            self._servers.check(leader)
-            version, tried = self._servers.version(leader), "identity"
-            if self._spec.openid:
-                Identity(self._spec, "").check(leader)
-        except Exception as error:  # client libraries raise their own types
-            raise PlatformError(f"{tried}: {roles.one_line(error)} (see its entry and its Secret)") from None
-        return version
+        found = preflight.examine(self._target, [self._kind])
+        refuse(line for each in found.values() for line in each.problems)
+        return found[self._kind].version
 
     def run(self) -> None:
         """Record the round in its folder, which must exist; PlatformError if it ends early."""
@@ -86,7 +80,7 @@ class DescribedRound:
         self._victim()
         try:
             with address_book(self._target, self._folder) as book:
-                told = replace(self._spec, book=book, instances=self._target.instances())
+                told = replace(self._spec, book=book, instances=[*self._target.instances(), *self._aliases()])
                 command = [sys.executable, "-m", "chaosblink.clients", str(told.write(self._folder / "workload.json"))]
                 with Companion("clients", command, self._folder / "clients.log") as clients:
                     self._baseline(clients)
@@ -105,15 +99,16 @@ class DescribedRound:
     def _mark(self, kind: str, at: int = 0, **data: Any) -> None:
         write_lines(self._folder / TIMELINE, [Event(at or time.monotonic_ns(), kind, data)])
 
-    def _steady(self) -> roles.Look:
-        """Look until every server is in service or time is up, so that one slow answer decides nothing."""
-        with suppress(Timeout):
-            return until(lambda: [one for one in [self._look()] if not one.amiss], STEADY_WITHIN_S, "steady", 1.0)[0]
-        return self._look()
+    def _aliases(self) -> list[Instance]:
+        """Return the servers under the other addresses at which the clients may write."""
+        try:
+            return self._servers.aliases() if isinstance(self._servers, Redis) else []
+        except Exception as error:  # client libraries raise their own types
+            raise PlatformError(f"the Sentinels do not name their servers: {roles.one_line(error)}") from None
 
     def _victim(self) -> Instance:
         """Return the leader, or any identity node; PlatformError unless every server is in service."""
-        if (seen := self._steady()).amiss:
+        if (seen := roles.steady(self._look)).amiss:
             raise PlatformError(f"{self._kind} must be healthy before a kill, but {seen.amiss[0]}")
         return random.Random(self._planned.seed).choice(seen.leaders or list(seen.roles))
 
@@ -176,7 +171,7 @@ class DescribedRound:
         reads = []
         if not isinstance(self._servers, Identity):
             with suppress(Away):  # without reads, the verdict is unknown
-                reads = read_servers(self._store, self._servers, self._steady().roles)
+                reads = read_servers(self._store, self._servers, roles.steady(self._look).roles)
         write_lines(self._folder / FINAL_READS, reads)
         copies = durability(read_operations(self._folder / HISTORY), reads, self._store)
         if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients import spec
-from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
+from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.platforms.kubernetes.described import DescribedTarget, credentials, entrance
 from chaosblink.platforms.local.secret_files import write_private
 
@@ -20,6 +20,11 @@ SCRATCH = {
     "vault": "the secrets below chaos/{run}",
 }
 """What the clients create in each store."""
+
+
+def store(kind: str) -> str:
+    """Return the name of a kind's store in the history."""
+    return "redis-1" if kind == "redis" else kind
 
 
 def clients(target: DescribedTarget, kind: str, run: str, folder: Path) -> spec.Spec:
@@ -52,7 +57,12 @@ def _route(target: DescribedTarget, kind: str) -> Any:
     password = file("password", held.get("password", ""))
     if kind == "redis":
         sentinel = target.parts["sentinel"]
-        theirs = file("sentinel", credentials(target.api, sentinel).get("password", ""))
-        return spec.RedisRoute(password, theirs, master=sentinel.master)
+        theirs = credentials(target.api, sentinel)
+        own = f"{held['tls.crt']}\n{held['tls.key']}\n" if {"tls.crt", "tls.key"} <= held.keys() else ""
+        os.environ[CLIENT_CERTIFICATE] = own and file("certificate", own)
+        users = {"username": held.get("username", ""), "sentinel_username": theirs.get("username", "")}
+        return replace(
+            spec.RedisRoute(password, file("sentinel", theirs.get("password", ""))), master=sentinel.master, **users
+        )
     account = (password, held["username"], held["dbname"])
     return spec.PostgresqlRoute(*entrance(target.api, part), *account, TABLES, "" if ca else "prefer")

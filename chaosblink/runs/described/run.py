@@ -1,4 +1,4 @@
-"""`chaosblink run --platform FILE`: starts a Job, in which the same command runs the rounds."""
+"""`chaosblink run` and `check` with `--platform FILE`: each starts a Job, in which the same command does the work."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ import json
 import shlex
 import tempfile
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,13 +20,15 @@ from chaosblink.judgement import reruns
 from chaosblink.judgement.promises import store
 from chaosblink.platforms.kubernetes import described, described_rights, names, platform_file
 from chaosblink.platforms.kubernetes.allowing import command_options
-from chaosblink.platforms.kubernetes.api import connect
+from chaosblink.platforms.kubernetes.api import Api, connect
+from chaosblink.platforms.kubernetes.platform_file import Parts
+from chaosblink.platforms.local.bring_up import undisturbed
 from chaosblink.report import summary
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.publish import kept, render
 from chaosblink.runs import cluster_life, experiment, plan, run_folder
 from chaosblink.runs.cluster_life import Progress
-from chaosblink.runs.described import promises
+from chaosblink.runs.described import preflight, promises
 from chaosblink.runs.described.promises import EXPERIMENTS
 from chaosblink.runs.described.round import DescribedRound
 from chaosblink.runs.options import Options
@@ -53,13 +57,9 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
         raise PlatformError(f"nothing can be run: {'; '.join(reasons.values())}; add an entry to {file}")
     api = connect(name)
     if names.in_pod():
-        with tempfile.TemporaryDirectory() as state:
-            target = described.DescribedTarget(api, name, parts, Path(state))
-            with target.hold():
-                return _in_pod(target, reasons, options, progress)
-    selected = shlex.join(["--context", api.cluster, "--platform", str(file)])
-    described_rights.guard(api, parts, selected)
-    described.check(api, parts)
+        with _held(api, name, parts) as target:
+            return _in_pod(target, reasons, options, progress)
+    selected = _allowed(api, parts, file)
     run_folder.check_parent()
     folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
     job = described.DescribedJob(api, parts, [f"--name={file.stem}", *options.arguments()], selected, folder)
@@ -69,6 +69,54 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
         if compared := summary.read(place).comparison:
             click.echo(compared)
     return code or (earlier.exit_code(folders[0]) if folders else 0)
+
+
+def check(name: str, file: Path, progress: Progress) -> int:
+    """Try the file without a fault, and return the exit code of `chaosblink check`."""
+    parts = platform_file.read(file)
+    kinds = [kind for kind, _ in EXPERIMENTS.values() if not promises.lacking(parts, kind)]
+    if ("redis" in parts) != ("sentinel" in parts):
+        progress(f"Redis is not tried: {promises.lacking(parts, 'redis')}")
+    if not kinds:
+        raise PlatformError(f"nothing can be run; add an entry to {file}")
+    api = connect(name)
+    if names.in_pod():
+        with _held(api, name, parts) as target:
+            _tried(target, kinds, progress)
+        return 0
+    job = described.DescribedJob(api, parts, [], _allowed(api, parts, file), "", command="check")
+    try:
+        return job.run(click.echo)
+    finally:
+        with undisturbed():
+            job.remove()
+
+
+@contextmanager
+def _held(api: Api, name: str, parts: Parts) -> Iterator[described.DescribedTarget]:
+    with tempfile.TemporaryDirectory() as state:
+        target = described.DescribedTarget(api, name, parts, Path(state))
+        with target.hold():
+            yield target
+
+
+def _allowed(api: Api, parts: Parts, file: Path) -> str:
+    """Return the options that select cluster and file; PlatformError unless the file fits and chaos is allowed."""
+    selected = shlex.join(["--context", api.cluster, "--platform", str(file)])
+    described_rights.guard(api, parts, selected)
+    described.check(api, parts)
+    return selected
+
+
+def _tried(target: described.DescribedTarget, kinds: list[str], progress: Progress) -> dict[str, preflight.Checked]:
+    """Return what the servers of these kinds have told; PlatformError with a line for each problem."""
+    found = preflight.examine(target, kinds)
+    for kind in (each for each in kinds if not found[each].problems):
+        works = "logins work" if kind == "identity" else "writes reach the leader and can be removed"
+        settings = ", ".join(f"{name} {value}" for name, value in found[kind].settings.items())
+        progress(f"{kind}: {found[kind].servers} in service; {works}{f' ({settings})' if settings else ''}")
+    described.refuse(line for each in found.values() for line in each.problems)
+    return {kind: found[kind] for kind in kinds}
 
 
 def _in_pod(target: described.DescribedTarget, reasons: dict[str, str], options: Options, progress: Progress) -> int:
@@ -81,13 +129,14 @@ def _in_pod(target: described.DescribedTarget, reasons: dict[str, str], options:
         kind = EXPERIMENTS[this.experiment][0]
         return DescribedRound(target, kind, copies[kind], folder, this, progress)
 
-    by_kind = {EXPERIMENTS[each.experiment][0]: each for each in planned}
-    versions = {kind: round_of(each).check() for kind, each in by_kind.items()} | {"kubernetes": target.version()}
+    checked = _tried(target, [EXPERIMENTS[name][0] for name in chosen], progress)
+    versions = {kind: each.version for kind, each in checked.items()} | {"kubernetes": target.version()}
+    settings = {kind: each.settings for kind, each in checked.items() if each.settings}
     given = {"seed": options.seed, "rounds": options.rounds, "strict": options.strict, "experiments": list(chosen)}
     facts = run_folder.create(target, given, versions, folder) / "run.json"
     # Runs are compared only if their targets are equal.
     own = {"target": f"kubernetes/{target.name}", "described": True, "stand_ins": {}, "records": [TRANSFERS]}
-    facts.write_text(json.dumps(json.loads(facts.read_text()) | own, indent=1))
+    facts.write_text(json.dumps(json.loads(facts.read_text()) | own | {"settings": settings}, indent=1))
     plan.write(planned, options.seed, folder, {name: why for name, why in reasons.items() if why})
     store(folder, list(promises.of(target.parts, dict(copies))))
     progress(f"seed {options.seed}, {len(planned)} rounds")

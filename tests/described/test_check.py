@@ -1,0 +1,287 @@
+"""The check before the first fault, against real servers on loopback that a fake API lists as pods."""
+
+import asyncio
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+
+import httpx
+import psycopg
+import pytest
+import redis
+import yaml
+from click.testing import CliRunner
+
+from chaosblink.cli import main
+from chaosblink.clients import described as clients
+from chaosblink.clients.connections import Attempt
+from chaosblink.clients.redis import RedisPath
+from chaosblink.components import https, tls
+from chaosblink.components.server import Page
+from chaosblink.components.vault import Vault
+from chaosblink.platforms.kubernetes import lease, names, platform_file
+from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.described import DescribedTarget
+from chaosblink.platforms.local import preflight
+from chaosblink.runs.described import roles, routes, run
+from chaosblink.waiting import until
+from tests.clients.conftest import _as_postgres, free_port
+from tests.described.guide import blocks
+from tests.described.shop import box
+from tests.kubernetes.fake_api import CONTEXT
+
+LEADER, FOLLOWER, SERVICE = "127.0.0.11", "127.0.0.12", "127.0.0.13"
+ACL = "user app on >theirs ~chaos:* +role +info +rpush +lrange +del"
+
+
+def start(stack, command):
+    process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+    stack.callback(process.terminate)
+
+
+@pytest.fixture
+def check(shop, monkeypatch):
+    """Return a function that runs the command on some entries as the suite's pod would."""
+    for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
+        monkeypatch.setenv(variable, "")
+    monkeypatch.setattr(run, "connect", lambda _: of_context(CONTEXT))
+    monkeypatch.setattr(names, "in_pod", lambda: True)
+    monkeypatch.setattr(lease, "held", lambda *_: ExitStack())
+    monkeypatch.setattr(roles, "STEADY_WITHIN_S", 0.01)
+    status = {"hostIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}
+    shop.api.objects["/api/v1/namespaces/chaosblink/pods"] = {
+        "items": [{"spec": {"nodeName": "worker"}, "status": status}]
+    }
+
+    def checked(code, command="check", **entries):
+        shop.file.write_text(yaml.safe_dump({kind: {"namespace": "shop"} | entry for kind, entry in entries.items()}))
+        result = CliRunner().invoke(main, [*command.split(), "--context", CONTEXT, "--platform", str(shop.file)])
+        assert result.exit_code == code, result.output
+        return result.output
+
+    return checked
+
+
+@pytest.fixture(scope="module")
+def postgresql():
+    """A primary and a standby on one port; yields a function that runs SQL on the primary, and the port."""
+    folder, port = Path(tempfile.mkdtemp()), free_port()
+    if os.getuid() == 0:
+        shutil.chown(folder, "postgres")
+
+    def sql(statement, host=LEADER):
+        with psycopg.connect(host=host, port=port, user="clerk", dbname="postgres", autocommit=True) as link:
+            cursor = link.execute(statement)
+            return cursor.fetchall() if cursor.description else None
+
+    def serve(name, address):
+        settings = [f"--port={port}", f"--listen_addresses={address}", "--unix_socket_directories=", "--fsync=off"]
+        start(stack, _as_postgres(["postgres", "-D", folder / name, *settings]))
+        until(lambda: sql("SELECT 1", address), 60, "PostgreSQL answers")
+
+    with ExitStack() as stack:
+        stack.callback(shutil.rmtree, folder)
+        subprocess.run(
+            _as_postgres(["initdb", "-D", folder / "a", "-U", "clerk", "-A", "trust", "-N"]), check=True, cwd=folder
+        )
+        with (folder / "a/pg_hba.conf").open("a") as rules:
+            rules.write("host all,replication all 127.0.0.0/8 trust\n")
+        serve("a", LEADER)
+        copy = ["pg_basebackup", "-D", folder / "b", "-h", LEADER, "-p", str(port), "-U", "clerk", "-RN", "-c", "fast"]
+        subprocess.run(_as_postgres(copy), check=True)
+        serve("b", FOLLOWER)
+        until(lambda: sql("SELECT 1 FROM pg_stat_wal_receiver", FOLLOWER), 60, "the standby follows")
+        yield sql, port
+
+
+@pytest.fixture
+def orders(shop, postgresql):
+    sql, port = postgresql
+    for name, address in (("rw", LEADER), ("ro", FOLLOWER)):
+        shop.pod(f"orders-{name}", "StatefulSet orders", {"orders": ""}, box("db"), address=address)
+        shop.service(name, None, {port: port}, address)
+    shop.secret("app", "password", user="clerk")
+    entry = {"selector": "orders", "port": port, "service": f"rw:{port}", "secret": "app", "dbname": "postgres"}
+    yield entry | {"keys": {"username": "user"}}
+    assert sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") == []
+
+
+def test_a_working_postgresql_tells_how_it_replicates(check, orders):
+    assert "2 in service; writes reach the leader and can be removed (replication asynchronous," in check(
+        0, postgresql=orders
+    )
+
+
+def test_a_service_that_leads_to_a_standby_is_found(check, orders):
+    said = check(2, postgresql=orders | {"service": orders["service"].replace("rw", "ro")})
+    assert said.endswith("other servers than orders-rw; name the Service of the primary or of its pooler\n")
+
+
+def test_each_problem_is_one_line_with_its_remedy(check, orders, shop):
+    shop.pods[1]["spec"]["nodeName"] = "new"
+    agent, database = check(2, postgresql=orders | {"dbname": "absent"}).splitlines()
+    assert agent.endswith("no agent is ready on new; run `chaosblink allow` again")
+    assert database.endswith("and 1 more; set dbname")
+
+
+def test_a_commit_that_waits_for_a_missing_standby_is_cancelled(check, orders, postgresql, monkeypatch):
+    sql, _ = postgresql
+    monkeypatch.setattr(clients, "COMMIT_WITHIN_S", 0.3)
+    try:
+        sql("ALTER SYSTEM SET synchronous_standby_names = 'gone'")
+        sql("SELECT pg_reload_conf()")
+        until(lambda: sql("SHOW synchronous_standby_names") == [("gone",)], 30, "the setting holds")
+        assert "check that synchronous_standby_names" in check(2, postgresql=orders)
+    finally:
+        sql("ALTER SYSTEM RESET synchronous_standby_names")
+        sql("SELECT pg_reload_conf()")
+
+
+@pytest.fixture(scope="module")
+def redis_ha(tmp_path_factory):
+    """A master and a Sentinel that demand client certificates. The Sentinel names the master by a second address."""
+    folder, ports = tmp_path_factory.mktemp("redis"), (free_port(), free_port())
+    crt, key = folder / "tls.crt", folder / "tls.key"
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=cache"
+    subprocess.run([*request.split(), "-keyout", key, "-out", crt], check=True, capture_output=True)
+    both = f"port 0\ndir {folder}\ntls-cert-file {crt}\ntls-key-file {key}\ntls-ca-cert-file {crt}\ntls-replication yes"
+    server = f'bind {LEADER} {SERVICE}\nsave ""\nrequirepass own\n{ACL}\n{ACL.replace("app", "keeper")} -del'
+    watcher = f"bind {LEADER}\nsentinel monitor mymaster {SERVICE} {ports[0]} 1\nsentinel auth-pass mymaster own"
+    watcher += "\nsentinel down-after-milliseconds mymaster 60000\nuser default off\nuser asker on >theirs +@all"
+    secured = {
+        "ssl": True,
+        "ssl_cert_reqs": "none",
+        "ssl_check_hostname": False,
+        "ssl_certfile": crt,
+        "ssl_keyfile": key,
+    }
+    master = redis.Redis(LEADER, ports[0], password="own", **secured)
+    with ExitStack() as stack:
+        for port, text, more in zip(ports, (server, watcher), ([], ["--sentinel"]), strict=True):
+            (folder / f"{port}.conf").write_text(f"{both}\ntls-port {port}\n{text}\n")
+            start(stack, ["redis-server", folder / f"{port}.conf", *more])
+        for link in (master, redis.Redis(LEADER, ports[1], username="asker", password="theirs", **secured)):
+            until(link.ping, 60, "it answers")
+        yield master, ports, {"crt": crt.read_text(), "key": key.read_text()}
+
+
+@pytest.fixture
+def cache(shop, redis_ha):
+    master, ports, files = redis_ha
+    master.flushall()
+    shop.pod("cache-0", "StatefulSet cache", {"cache": ""}, box("redis"), address=LEADER)
+    shop.secret("cache", password="theirs")
+    shop.secret("tls", **files)
+    keys = {"ca.crt": "tls/crt", "tls.crt": "tls/crt", "tls.key": "tls/key"}
+    own = {"selector": "cache", "secret": "cache"}
+    return {
+        "redis": own | {"port": ports[0], "username": "app", "keys": keys},
+        "sentinel": own | {"port": ports[1], "username": "asker"},
+    }
+
+
+def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
+    check, cache, shop, redis_ha, tmp_path, monkeypatch
+):
+    monkeypatch.setattr("chaosblink.clients.redis.ANSWER_WITHIN_S", 30)
+    assert "down-after-milliseconds 60000" in check(0, **cache)
+    assert redis_ha[0].dbsize() == 0
+    target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+    spec = routes.clients(target, "redis", "run", tmp_path)
+    spec = replace(spec, instances=[*spec.instances, *clients.Redis(spec, "redis-1").aliases()])
+    attempt = Attempt("1", 0, 0, 0)
+
+    async def write():
+        path = RedisPath(spec, spec.paths[0])
+        await path.operate(attempt)
+        await path.close()
+
+    asyncio.run(write())
+    assert (attempt.server, redis_ha[0].dbsize(), len(spec.of("redis"))) == ("cache-0", 1, 1)
+
+
+@pytest.mark.parametrize(
+    ("kind", "change", "remedy"),
+    [
+        ("redis", {"keys": {"ca.crt": "tls/crt"}}, "tls.crt and tls.key"),
+        ("redis", {"username": "stranger"}, "correct the account in its Secret"),
+        ("redis", {"username": "keeper"}, "RPUSH, LRANGE and DEL on chaos:*"),
+        ("sentinel", {"username": "stranger"}, "(see the entry sentinel and its Secret)"),
+        ("sentinel", {"master": "other"}, "set sentinel.master to mymaster"),
+    ],
+)
+def test_a_wrong_redis_entry_gets_its_remedy_and_leaves_no_key(check, cache, redis_ha, kind, change, remedy):
+    [line] = check(2, **cache | {kind: cache[kind] | change}).splitlines()
+    assert line.endswith(remedy)
+    assert redis_ha[0].dbsize() == 0
+
+
+def test_valkey_is_reported_with_its_own_version(monkeypatch):
+    class Valkey(ExitStack):
+        def info(self, _section):
+            return {"redis_version": "7.2.4", "valkey_version": "8.1.3"}
+
+    monkeypatch.setattr(clients.Redis, "_connect", lambda *_: Valkey())
+    assert object.__new__(clients.Redis).version(None) == "Valkey 8.1.3"
+
+
+@pytest.mark.parametrize(("told", "role"), [({"leader_address": "http://a:8200"}, "standby"), ({}, clients.DETACHED)])
+def test_openbao_may_leave_out_what_is_false_or_empty(told, role, monkeypatch):
+    answers = httpx.MockTransport(lambda _: httpx.Response(200, json=told))
+    monkeypatch.setattr(clients.Vault, "_connect", lambda *_: httpx.Client(base_url="http://a", transport=answers))
+    assert object.__new__(clients.Vault).role(None) == role
+    assert Vault.read(Page(200, b'{"ha_enabled": true}'), None, None).role == "standby"
+
+
+def test_an_ipv6_address_is_in_brackets():
+    assert str(https.plain("fd00::1", 8200).base_url) == "http://[fd00::1]:8200"
+
+
+def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path):
+    port = free_port()
+    bao = httpx.Client(base_url=f"http://127.0.0.1:{port}/v1", timeout=60, trust_env=False)
+    settings = {
+        "storage": {"raft": {"path": str(tmp_path), "performance_multiplier": "1"}},
+        "listener": {"tcp": {"address": f"127.0.0.1:{port}", "cluster_address": "127.0.0.1:0", "tls_disable": True}},
+        "api_addr": f"http://127.0.0.1:{port}",
+        "cluster_addr": f"https://127.0.0.1:{free_port()}",
+    }
+    (tmp_path / "bao.json").write_text(json.dumps(settings))
+    with ExitStack() as stack:
+        start(stack, [preflight.bao(), "server", "-config", tmp_path / "bao.json"])
+        until(lambda: bao.get("/sys/seal-status"), 60, "it answers")
+        made = bao.post("/sys/init", json={"secret_shares": 1, "secret_threshold": 1}).json()
+        bao.post("/sys/unseal", json={"key": made["keys"][0]})
+        bao.headers["X-Vault-Token"] = made["root_token"]
+        until(lambda: bao.post("/sys/mounts/kv", json={"type": "kv-v2"}).is_success, 60, "it leads")
+        until(lambda: bao.get("/kv/config").is_success, 60, "the engine is ready")
+        bao.post("/sys/policy/chaos", json={"policy": blocks("hcl")})
+        shop.secret(
+            "vault", token=bao.post("/auth/token/create", json={"policies": ["chaos"]}).json()["auth"]["client_token"]
+        )
+        shop.pod("vault-0", "StatefulSet vault", {"vault": ""}, box("vault"), address="127.0.0.1")
+        shop.service("active", None, {port: port}, "127.0.0.1")
+        entry = {"selector": "vault", "port": port, "service": f"active:{port}", "secret": "vault"}
+        assert "(storage raft, seal shamir, voters not readable" in check(0, vault=entry | {"mount": "kv"})
+        assert bao.request("LIST", "/kv/metadata/").status_code == 404
+        assert check(2, vault=entry).endswith("and check mount\n")
+
+
+def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, shop, tmp_path, monkeypatch):
+    folder, rounds = tmp_path / "run", []
+    monkeypatch.setattr(run.run_folder, "place", lambda _: folder)
+    monkeypatch.setattr(run.run_folder, "conclude", lambda _: None)
+    monkeypatch.setattr(run, "kept", lambda _: True)
+    monkeypatch.setattr(run.DescribedRound, "run", lambda this: rounds.append(this))
+    shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
+    assert "set dbname" in check(2, "run", postgresql=orders | {"dbname": "absent"})
+    assert not folder.exists()
+    check(0, "run --rounds 1", postgresql=orders)
+    facts = json.loads((folder / "run.json").read_text())
+    assert (facts["settings"]["postgresql"]["replication"], len(rounds)) == ("asynchronous", 1)
+    assert facts["versions"]["postgresql"]
