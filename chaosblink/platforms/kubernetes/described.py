@@ -63,8 +63,8 @@ def credentials(api: Api, part: Part) -> dict[str, str]:
         held.pop("username", None)  # a Secret that other servers share may name their user
     for name, (secret, key) in part.sources.items():
         if key not in read[secret]:
-            has = ", ".join(read[secret]) or "none"
-            raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {has}")
+            keys = ", ".join(read[secret]) or "none"
+            raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}")
         held[name] = read[secret][key]
     held |= {name: value for name in IN_THE_FILE if (value := getattr(part, name))}
     needed = KINDS[part.kind].credentials + (ZITADEL if ZITADEL[0] in held else ()) if part.secret else ()

@@ -177,7 +177,7 @@ def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Jso
         yield Found(kind, port, ", ".join(sorted(set(map(_owner, own)))), own, services, product, container, around)
 
 
-def _optional(api: Api, path: str, **query: str) -> list[Json] | None:
+def _optional(api: Api, path: str, **query: Any) -> list[Json] | None:
     """Return a list of objects, or None if the user may not read it."""
     try:
         return list(api.ask(f"list {path.rpartition('/')[2]}", path, **query)["items"] or [])

@@ -15,7 +15,8 @@ from chaosblink.platforms.kubernetes.products import GUESSES, OTHER_KEYS, VARIAB
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.inventory import Found
 
-Entry, Notes = dict[str, Any], dict[str, str]
+Entry = dict[str, Any]
+Notes = dict[str, str]
 
 
 class Key(NamedTuple):

@@ -27,7 +27,7 @@ def load(context: str, configuration: client.Configuration) -> None:
     loader.load_and_set(configuration)
 
 
-class _Loader(kube_config.KubeConfigLoader):  # type: ignore[misc]
+class _Loader(kube_config.KubeConfigLoader):
     """The library's loader only logs a failed login program, and then sends requests as an anonymous user."""
 
     def _load_from_exec_plugin(self) -> bool:

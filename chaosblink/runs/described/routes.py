@@ -60,9 +60,7 @@ def _route(target: DescribedTarget, kind: str) -> Any:
         theirs = credentials(target.api, sentinel)
         own = f"{held['tls.crt']}\n{held['tls.key']}\n" if {"tls.crt", "tls.key"} <= held.keys() else ""
         os.environ[CLIENT_CERTIFICATE] = own and file("certificate", own)
-        users = {"username": held.get("username", ""), "sentinel_username": theirs.get("username", "")}
-        return replace(
-            spec.RedisRoute(password, file("sentinel", theirs.get("password", ""))), master=sentinel.master, **users
-        )
+        asking = spec.RedisRoute(password, file("sentinel", theirs.get("password", "")), master=sentinel.master)
+        return replace(asking, username=held.get("username", ""), sentinel_username=theirs.get("username", ""))
     account = (password, held["username"], held["dbname"])
     return spec.PostgresqlRoute(*entrance(target.api, part), *account, TABLES, "" if ca else "prefer")
