@@ -31,9 +31,14 @@ def stand_ins(run: Run) -> Pairs:
 
 def tables(run: Run) -> dict[str, Pairs]:
     """Return everything that run.json holds about the conditions, by the title of its table."""
-    rest = {name: value for name, value in run.facts.items() if name not in (*_TITLES, "stand_ins")}
+    rest = {name: value for name, value in run.facts.items() if name not in (*_TITLES, "stand_ins", "settings")}
     judges = ("promises", promises.judged_by(run.folder, run.target))
-    return {"The run": [*pairs(rest), judges]} | {title: pairs(run.facts.get(name)) for name, title in _TITLES.items()}
+    read = {"Settings, read from the servers": pairs(run.facts["settings"])} if run.facts.get("settings") else {}
+    return (
+        {"The run": [*pairs(rest), judges]}
+        | read
+        | {title: pairs(run.facts.get(name)) for name, title in _TITLES.items()}
+    )
 
 
 def bounds(run: Run) -> list[list[Any]]:

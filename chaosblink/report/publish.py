@@ -15,7 +15,7 @@ from markupsafe import Markup
 from chaosblink import text_files
 from chaosblink.judgement.recorded_run import Run, is_strict, read_run
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.report import comparison_view, conditions, first_page
+from chaosblink.report import comparison_view, conditions, first_page, likely_settings
 from chaosblink.report.downtime import downtimes
 from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
@@ -115,6 +115,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         platform=str(run.facts.get("platform") or "BlinkChamber"),
         described=bool(run.facts.get("described")),
         stand_ins=conditions.stand_ins(run),
+        likely_settings=likely_settings.sentences(run.facts.get("settings"), verdicts),
         folds=folds(verdicts, {experiment.name: experiment.title for experiment in experiments}),
         experiments=[experiment_view(experiment, verdicts) for experiment in experiments],
         bracket=max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),

@@ -22,6 +22,8 @@ class Kind(NamedTuple):
 
 
 BOUNDS = ("back_within", "redundant_within")
+LOSS = "may_lose"
+"""The key that tolerates the loss of writes acknowledged this long before a kill."""
 IN_THE_FILE = ("username", "dbname")
 """Values that the file may hold itself, because they are not secret."""
 TLS = ("ca.crt", "tls.crt", "tls.key")
@@ -29,8 +31,8 @@ TLS = ("ca.crt", "tls.crt", "tls.key")
 ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
 """Further keys of the identity's Secret; the first one selects ZITADEL's way to log in."""
 KINDS = {
-    "postgresql": Kind(5432, ("service", "secret"), (*IN_THE_FILE, *BOUNDS), ("username", "password", "dbname")),
-    "redis": Kind(6379, (), ("secret", "username", *BOUNDS), ("password",)),
+    "postgresql": Kind(5432, ("service", "secret"), (*IN_THE_FILE, *BOUNDS, LOSS), ("username", "password", "dbname")),
+    "redis": Kind(6379, (), ("secret", "username", *BOUNDS, LOSS), ("password",)),
     "sentinel": Kind(26379, (), ("secret", "username", "master"), ("password",)),
     "vault": Kind(8200, ("service", "secret"), ("mount", "host", *BOUNDS), ("token",)),
     "identity": Kind(8080, ("service", "secret", "issuer"), BOUNDS, ("username", "password", "client_id")),
@@ -47,7 +49,7 @@ NAME, LABEL = "[a-z0-9][a-z0-9.-]*", r"[\w./-]+=[\w.-]*"
 ISSUER = r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?"
 KEYS: dict[str, Schema] = {
     **dict.fromkeys(("namespace", "secret", "container", "host"), _text(NAME, "a name in lower case")),
-    **dict.fromkeys(BOUNDS, _text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
+    **dict.fromkeys((*BOUNDS, LOSS), _text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
     "selector": _text(label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"),
     "service": _text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
@@ -105,6 +107,7 @@ class Part:
     username: str = ""
     dbname: str = ""
     keys: dict[str, str] = field(default_factory=dict)
+    may_lose: str = ""
 
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
@@ -133,7 +136,7 @@ def seconds(bound: str) -> int:
 def _typed(key: str, text: Any) -> Any:
     """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
     with suppress(ValueError):
-        if key in BOUNDS:
+        if key in (*BOUNDS, LOSS):
             return f"{scalars.whole_duration(text)}s"
         if read := {"integer": scalars.whole, "boolean": scalars.switch}.get(str(KEYS.get(key, {}).get("type"))):
             return read(text)

@@ -38,15 +38,39 @@ def of(parts: Parts, copies: dict[str, int]) -> Iterator[Promise]:
     for name, (kind, victim) in EXPERIMENTS.items():
         if kind in parts:
             yield from _bounds(name, parts[kind], victim, lacking(parts, "identity"))
+    lossy = [name for name, (kind, _) in EXPERIMENTS.items() if kind in parts and parts[kind].may_lose]
     for promise in (each for each in load() if each.id in SHARED):
         about = [name for name in EXPERIMENTS if name in promise.experiments]
         if promise.checker == "durability":
             promise = replace(promise, arguments=promise.arguments | {"copies": copies})
+            yield from (_bounded_loss(promise, name, parts[EXPERIMENTS[name][0]]) for name in about if name in lossy)
+            about = [name for name in about if name not in lossy]
         if promise.checker == "single_leader":
             about.remove("vault-leader-kill")
             vault = replace(promise, id=f"vault-{promise.id}", experiments=["vault-leader-kill"])
             yield _unless("Vault's answers need not name the server that stored a write", vault)
-        yield _unless(SHARED[promise.id], replace(promise, experiments=about))
+        why = SHARED[promise.id]
+        if promise.component == "postgresql" and "postgresql-primary-kill" in lossy:
+            why = why or "it cannot hold if writes are lost, which postgresql.may_lose allows"
+        yield _unless(why, replace(promise, experiments=about))
+
+
+def _bounded_loss(nothing_lost: Promise, experiment: str, part: Part) -> Promise:
+    """Return the promise that replaces "nothing is lost" if the file tolerates a loss."""
+    killed = f"When {EXPERIMENTS[experiment][1]} is killed"
+    return Promise(
+        id=f"{part.kind}-loss-is-bounded",
+        sentence=f"{killed}, at most the last {{bound}} of writes are lost",
+        case_name=f"{killed}, only the last writes are lost",
+        component=part.kind,
+        experiments=[experiment],
+        checker="bounded_loss",
+        arguments=nothing_lost.arguments | {"side": "before"},
+        bound=1000 * seconds(part.may_lose),
+        unit="ms before the fault",
+        reason=f"{part.kind}.may_lose",
+        source="the platform file",
+    )
 
 
 def _bounds(experiment: str, part: Part, victim: str, no_logins: str) -> Iterator[Promise]:

@@ -1,0 +1,77 @@
+"""A loss that the file tolerates, and the setting that the report names for a failure."""
+
+import json
+
+import pytest
+
+from chaosblink.history import FinalRead, Operation
+from chaosblink.judgement import promises as stored
+from chaosblink.judgement.checkers import checker
+from chaosblink.platforms.kubernetes import platform_file
+from chaosblink.report import render
+from chaosblink.report.likely_settings import sentences
+from chaosblink.runs.described import promises
+from tests.described.test_file import SHOP, written
+from tests.synthetic_history import MS, T0, a_round
+from tests.synthetic_run import build
+
+KILL = "postgresql-primary-kill"
+ASYNCHRONOUS = {"replication": "asynchronous", "synchronous_standby_names": "empty", "synchronous_commit": "on"}
+
+
+def judged(folder, more, lost_ms, held=("kept",)):
+    """Return the rows of the promises about loss, if a write is acknowledged `lost_ms` before the kill."""
+    parts = platform_file.read(written(folder, SHOP.replace("back_within: 7s", more)))
+    stored.store(folder, list(promises.of(parts, {"postgresql": 1})))
+    ends = {"kept": T0 - 9000 * MS, "last": T0 - lost_ms * MS}
+    writes = [Operation("postgresql/fresh", "insert", name, end - 2, end - 1, end, "ok") for name, end in ends.items()]
+    recorded = a_round(writes, reads=[FinalRead("postgresql", "postgresql-1", "primary", 9, list(held))])
+    about = [one for one in stored.of_run(folder) if KILL in one.experiments and "-los" in one.id]
+    found = {one.id: checker(one.checker)(recorded, one.bound, **one.arguments) for one in about}
+    return [
+        {"experiment": KILL, "promise": name, "verdict": each.verdict, "why": each.why, "measured": {}}
+        for name, each in found.items()
+    ]
+
+
+@pytest.mark.parametrize(
+    ("more", "lost_ms", "promise", "verdict"),
+    [
+        ("", 61, "nothing-acknowledged-is-lost", "fail"),
+        ("may_lose: 1s", 61, "postgresql-loss-is-bounded", "pass"),
+        ("may_lose: 1s", 1001, "postgresql-loss-is-bounded", "fail"),
+    ],
+)
+def test_only_a_loss_beyond_the_files_bound_fails_and_names_the_setting(tmp_path, more, lost_ms, promise, verdict):
+    [row] = judged(tmp_path, more, lost_ms)
+    assert (row["promise"], row["verdict"]) == (promise, verdict)
+    said = sentences({"postgresql": ASYNCHRONOUS}, [row])
+    assert ["synchronous_standby_names is empty" in each for each in said] == [True] * (verdict == "fail")
+    assert not sentences({"postgresql": {"replication": "synchronous"}}, [row])
+
+
+@pytest.mark.parametrize("more", ["", "may_lose: 1s"])
+def test_a_duplicate_fails_and_is_not_blamed_on_replication(tmp_path, more):
+    [row] = judged(tmp_path, more, 61, ("kept", "last", "last"))
+    assert row["verdict"] == "fail"
+    assert not sentences({"postgresql": ASYNCHRONOUS}, [row])
+
+
+@pytest.mark.parametrize(
+    ("waits", "worst", "named"), [(60000, 62000, True), (1000, 62000, False), (60000, 40000, False)]
+)
+def test_down_after_is_named_only_if_it_explains_the_outage(waits, worst, named):
+    row = {"experiment": "redis-master-kill", "promise": "redis-writes-within", "verdict": "fail", "why": ""}
+    row |= {"bound": 30000, "measured": {"max": worst}}
+    assert bool(sentences({"redis": {"down-after-milliseconds": str(waits)}}, [row])) == named
+
+
+def test_the_report_shows_the_settings_and_the_likely_one(tmp_path):
+    run = build(tmp_path, [KILL], rounds=1)
+    facts, verdicts = (json.loads((run / name).read_text()) for name in ("run.json", "verdicts.json"))
+    (run / "run.json").write_text(json.dumps(facts | {"settings": {"postgresql": ASYNCHRONOUS}}))
+    verdicts[0] |= {"verdict": "fail", "why": "postgresql-1 (primary): 1 lost (a)"}
+    (run / "verdicts.json").write_text(json.dumps(verdicts))
+    page = render(run).read_text()
+    assert "Settings, read from the servers" in page
+    assert "commits wait for no standby: synchronous_standby_names is empty." in page
