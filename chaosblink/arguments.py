@@ -25,6 +25,7 @@ from chaosblink.text_files import did_you_mean
 OURS = "chaosblink."
 """Prefix of the modules whose functions are checked."""
 ABOVE_ZERO, NOT_NEGATIVE = ("ttl", "times"), ("within",)
+TIMEOUT = ("timeout",)
 LIMITED = ("ms", "percent", "seconds", "inbound", "outbound")
 """Arguments whose limits the class of a fault checks when it is created."""
 
@@ -118,7 +119,7 @@ def prepare(experiment: dict[str, Any], configuration: dict[str, Any], later: Co
     for step in _steps(experiment):
         provider = step.get("provider") or {}
         try:
-            for place, names in ((step.get("pauses") or {}, ("before", "after")), (provider, ("timeout",))):
+            for place, names in ((step.get("pauses") or {}, ("before", "after")), (step, TIMEOUT), (provider, TIMEOUT)):
                 times = {name: place[name] for name in names if isinstance(place.get(name), str | int | float)}
                 for name, value in _known(times, configuration, later).items():
                     place[name] = _time(name, value)

@@ -19,7 +19,7 @@ from chaosblink.environment import CALLERS
 from chaosblink.scalars import Written
 from chaosblink.text_files import FileError
 
-TEXTS = ("title", "description", "name", "ref", "tags", "secrets", "pauses", "timeout", "path", "url", "headers", "key")
+TEXTS = ("title", "description", "name", "ref", "tags", "secrets", "pauses", "pattern", "path", "url", "headers", "key")
 """Keys of an experiment whose values are taken as written."""
 TYPO = 0.65
 """The minimum similarity (difflib's ratio, 0 to 1) of a misspelt name: one wrong letter of three."""

@@ -117,6 +117,13 @@ def test_what_cannot_succeed_is_refused_when_the_file_is_read(tmp_path, method, 
     assert "\n" not in str(refusal.value)
 
 
+def test_a_timeout_is_a_number_wherever_it_stands(tmp_path):
+    probe = "{type: probe, name: ls, timeout: 5, provider: {type: process, path: ls, timeout: %s}}"
+    content = found(tmp_path, f"{step('kill')}- {probe % '1m'}", f"configuration: {{files: {probe % '7'}}}")
+    assert (content["method"][1]["timeout"], content["method"][1]["provider"]["timeout"]) == (5, 60)
+    assert content["configuration"]["files"]["provider"]["timeout"] == 7
+
+
 def test_a_variable_that_no_experiment_uses_is_named(tmp_path):
     said = []
     found(tmp_path, KILL, USUAL, ("region=eu",), complain=said.append)
