@@ -151,7 +151,7 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
     victims = [each["arguments"]["victim"] for each in ours if "victim" in each.get("arguments", ())]
     victims = substitute(victims, configuration := load_configuration(settings), None)
     for victim in victims:
-        if why := _misnamed(victim, later):
+        if victim is not None and (why := _misnamed(str(victim), later)):
             raise PlatformError(f"{file}: {why}")
     try:
         arguments.prepare(content, configuration, later)

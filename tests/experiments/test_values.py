@@ -101,6 +101,7 @@ def test_a_command_and_a_secret_get_the_text_and_a_function_of_others_gets_yamls
         (KILL, "tll=40", "did you mean ttl?"),
         (step("kill", LEADER + ", ttl: 1:30"), "", "not '1:30'"),
         (step("kill", LEADER + ", ttl: '${other}'"), "", "other has no value"),
+        (step("kill", "victim: null"), "", "victim takes text, not None"),
         (step("kill", "victim: vault/leader@2"), "", "vault has no sets"),
         (step("kill", "victim: vault/leader:2"), "", "there is only one leader"),
         (step("kill") + step("delay", LEADER + ", ms: 3s"), "", "ms takes a whole number from 1 to 2000"),
