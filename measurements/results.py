@@ -179,6 +179,11 @@ def _answer(question: Callable[..., answers.Answer], results: Results) -> answer
     )
 
 
+def _logins(results: Results) -> str:
+    found = _answer(answers.logins, results)
+    return ", ".join([found.measured, *found.details])
+
+
 def _lost(results: Results) -> str:
     found = _answer(answers.data, results)
     kinds = [line for line in found.details if not line.endswith("not tested")]
@@ -208,7 +213,7 @@ WRITES = "without writes (promised)"
 CELLS: dict[str, Callable[[Results], str]] = {
     "rounds": _rounds,
     WRITES: _without_writes,
-    "failed logins": lambda results: _answer(answers.logins, results).measured,
+    "failed logins": _logins,
     "writes lost": _lost,
     "stage, rounds that hit it": _stages,
     "worst reaction": _reaction,

@@ -35,8 +35,8 @@ def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = Non
         texts = numbers.encode(alt.X("middle:Q"), y, alt.Text("text:N"))
         fits = [row for row in rows if (row["end"] - row["start"]) / longest * width > 11 + 6.5 * len(row["text"])]
         data = {"segments": rows, "numbers": fits, "labels": _labels(long if width == WIDE else short)}
-        looks = {"shape": "triangle-up", "size": 70, "filled": True, "opacity": 1, "color": TOKENS["ink"]}
-        triangles = alt.Chart(alt.NamedData("marks")).mark_point(yOffset=19, **looks).encode(x, y)
+        points = alt.Chart(alt.NamedData("marks")).encode(x, y)
+        triangles = points.mark_point(shape="triangle-up", size=70, fill=TOKENS["ink"], strokeWidth=0, yOffset=19)
         chart = alt.layer(bars, texts, triangles, _names(y), height=alt.Step(46 if marks else 36))
         return chart, data | {"marks": marks}
 
