@@ -29,28 +29,45 @@ keep() {
   [ -z "${SETUP_KEEP:-}" ] || "$SETUP_KEEP" "$@"
 }
 
-# until_true WHAT COMMAND...: repeats the command until it succeeds; fails after SETUP_WITHIN seconds.
+# until_true WHAT COMMAND...: repeats the command until it succeeds; after SETUP_WITHIN seconds, fails with its last error.
 until_true() {
   what=$1
   shift
   deadline=$(($(date +%s) + ${SETUP_WITHIN:-60}))
-  until "$@" >/dev/null 2>&1; do
-    [ "$(date +%s)" -lt "$deadline" ] || fail "$what: not within ${SETUP_WITHIN:-60} s"
+  while :; do
+    # As a condition, a function would ignore `set -e` and continue after a failed request.
+    set +e
+    why=$(
+      set -e
+      "$@" 2>&1 >/dev/null
+    )
+    code=$?
+    set -e
+    [ "$code" != 0 ] || return 0
+    [ "$(date +%s)" -lt "$deadline" ] || fail "$what: not within ${SETUP_WITHIN:-60} s${why:+: $why}"
     sleep 0.2
   done
 }
 
-# ask NODE METHOD PATH [CURL ARGUMENTS]: the answer's body; fails on a status of 400 and above, with the errors on
+# ask NODE METHOD PATH [CURL ARGUMENTS]: the answer's body; fails on a redirect or an error, with the errors on
 # stderr. Token and bodies go through files and stdin, since the process list shows arguments.
 ask() {
   node=$1 method=$2 path=$3
   shift 3
-  if ! answer=$(curl -sS --fail-with-body --max-time 5 --cacert "$TLS/ca.crt" -X "$method" "$@" \
-    "https://$node:8200/v1/$path"); then
+  if ! answer=$(curl -sS --fail-with-body --location --max-redirs 0 --max-time 5 --cacert "$TLS/ca.crt" \
+    -X "$method" "$@" "https://$node:8200/v1/$path"); then
     echo "$method $path: $(echo "$answer" | jq -c .errors 2>/dev/null)" >&2
     return 1
   fi
-  echo "$answer"
+  printf '%s\n' "$answer"
+}
+
+# pick FILTER COMMAND...: prints a part of the command's answer; fails if the command fails or the part is null or false.
+# A pipe would hide the command's failure, because jq 1.6 succeeds on empty input even with -e.
+pick() {
+  filter=$1
+  shift
+  whole=$("$@") && [ -n "$whole" ] && printf '%s' "$whole" | jq -ej "$filter"
 }
 
 # api METHOD PATH [CURL ARGUMENTS]: asks the leader with the root token: a standby answers reads from its own copy, which
@@ -65,11 +82,11 @@ api_write() {
 }
 
 initialized() {
-  ask "$1" GET sys/seal-status | jq -e .initialized
+  pick .initialized ask "$1" GET sys/seal-status
 }
 
 unsealed() {
-  ask "$1" GET sys/seal-status | jq -e '.initialized and (.sealed | not)'
+  pick '.initialized and (.sealed | not)' ask "$1" GET sys/seal-status
 }
 
 # Recovery shares with auto-unseal, key shares without; five, of which three are needed, in both cases.
@@ -107,15 +124,29 @@ wait_until_unsealed() {
 find_leader() {
   for peer in $PEERS; do
     LEADER=${peer#*=}
-    ask "$LEADER" GET sys/leader | jq -e .is_self && return 0
+    pick .is_self ask "$LEADER" GET sys/leader >/dev/null && return 0
   done
+  echo "no node leads" >&2
   return 1
+}
+
+on_leader() {
+  find_leader
+  "$@"
+}
+
+# step WHAT COMMAND...: runs the command on the current leader, and again from its start if a request fails. The leader
+# can change at any time, above all while the other nodes join, so every step must be safe to repeat.
+step() {
+  what=$1
+  shift
+  until_true "$what" on_leader "$@"
 }
 
 # HashiCorp Vault ignores the audit device in server.hcl, and OpenBao refuses one from the API.
 enable_audit() {
   [ "${VAULT_PRODUCT:-openbao}" = vault ] || return 0
-  api GET sys/audit | jq -e '.data["file/"]' >/dev/null ||
+  pick '.data["file/"]' api GET sys/audit >/dev/null ||
     echo '{"type": "file", "options": {"file_path": "audit.log", "mode": "0600"}}' | api_write sys/audit/file
 }
 
@@ -127,12 +158,12 @@ configure_autopilot() {
 
 # auth METHOD
 auth() {
-  api GET sys/auth | jq -e --arg path "$1/" '.data[$path]' >/dev/null ||
+  pick ".data[\"$1/\"]" api GET sys/auth >/dev/null ||
     jq -n --arg type "$1" '{$type}' | api_write "sys/auth/$1"
 }
 
 enable_engines() {
-  api GET sys/mounts | jq -e '.data["secret/"]' >/dev/null ||
+  pick '.data["secret/"]' api GET sys/mounts >/dev/null ||
     echo '{"type": "kv", "options": {"version": "2"}}' | api_write sys/mounts/secret
   auth approle
   [ "$SETUP_AUTH" = approle ] || auth "$SETUP_AUTH"
@@ -154,8 +185,8 @@ role() {
 # approle NAME POLICIES TTL: writes the two halves of a login into files of SETUP_DIR.
 approle() {
   role approle "$1" "$2" "$3"
-  api GET "auth/approle/role/$1/role-id" | jq -rj .data.role_id >"$SETUP_DIR/$1-role-id"
-  api POST "auth/approle/role/$1/secret-id" | jq -rj .data.secret_id >"$SETUP_DIR/$1-secret-id"
+  pick .data.role_id api GET "auth/approle/role/$1/role-id" >"$SETUP_DIR/$1-role-id"
+  pick .data.secret_id api POST "auth/approle/role/$1/secret-id" >"$SETUP_DIR/$1-secret-id"
   keep "$1-role-id" "$1-secret-id"
 }
 
@@ -193,7 +224,7 @@ known_role() {
 # The installer leaves the CA of the first certificates here, with its key: from now on only Vault signs certificates.
 take_over_ca() {
   [ -s "$SETUP_DIR/ca.pem" ] || return 0
-  api GET sys/mounts | jq -e '.data["pki/"]' >/dev/null ||
+  pick '.data["pki/"]' api GET sys/mounts >/dev/null ||
     echo '{"type": "pki", "config": {"max_lease_ttl": "87600h"}}' | api_write sys/mounts/pki
   jq -n --rawfile pem_bundle "$SETUP_DIR/ca.pem" '{$pem_bundle}' | api_write pki/config/ca
   echo '{"allow_any_name": true, "enforce_hostnames": false, "key_type": "ec", "key_bits": 256, "no_store": true}' |
@@ -218,12 +249,14 @@ put_clients() {
   fi
 }
 
-write_secrets() {
+check_secrets() {
   for file in zitadel-password redis-password masterkey login-client-token user-password; do
     [ -s "$SECRETS/$file" ] || fail "$SECRETS/$file is missing or empty"
   done
-  # kv-v2 prepares its storage in the background after it is enabled and refuses writes until then.
-  until_true "kv-v2 accepts writes" put postgres/zitadel password zitadel-password
+}
+
+write_secrets() {
+  put postgres/zitadel password zitadel-password
   put redis/cache password redis-password
   put zitadel/masterkey value masterkey
   put_clients
@@ -234,13 +267,22 @@ write_secrets() {
 }
 
 all_vote() {
-  api GET sys/storage/raft/autopilot/state |
-    jq -e --arg peers "$PEERS" '.data.healthy and (.data.voters | length) == ($peers | split(" ") | length)'
+  # shellcheck disable=SC2086 # one argument per peer
+  set -- $PEERS
+  pick ".data.healthy and (.data.voters | length) == $#" api GET sys/storage/raft/autopilot/state
 }
 
 # The HTTP status, for requests that are expected to fail.
 status_of() {
   curl -sS --max-time 5 --cacert "$TLS/ca.crt" -H "@$TOKEN_HEADER" -o /dev/null -w '%{http_code}' "https://$LEADER:8200/v1/$1"
+}
+
+revoked() {
+  [ "$(status_of auth/token/lookup-self)" = 403 ]
+}
+
+revoke_root_token() {
+  revoked || api POST auth/token/revoke-self
 }
 
 forget_root_token() {
@@ -253,24 +295,24 @@ forget_root_token() {
 
 set_up() {
   jq -er '"X-Vault-Token: \(.root_token)"' "$INIT" >"$TOKEN_HEADER"
-  if [ "$(status_of auth/token/lookup-self)" = 403 ]; then
+  if find_leader && revoked; then
     forget_root_token
     say "the root token was revoked before, which is the last step"
     return
   fi
-  # A node reports that it leads shortly before it accepts writes.
-  until_true "the leader takes writes" configure_autopilot
-  enable_audit
-  enable_engines
-  write_policies
-  # Write the secrets before anyone can log in.
-  write_secrets
-  take_over_ca
-  write_roles
+  check_secrets
+  step "the leader takes writes" configure_autopilot
+  step "the audit log is enabled" enable_audit
+  step "the engines are enabled" enable_engines
+  step "the policies are written" write_policies
+  # Write the secrets before anyone can log in. kv-v2 refuses them until it has prepared its storage in the background.
+  step "the secrets are written" write_secrets
+  step "Vault has the CA" take_over_ca
+  step "the roles are written" write_roles
   # shellcheck disable=SC2086 # one argument per peer
   wait_until_unsealed $PEERS
-  until_true "every node is a voter" all_vote
-  api POST auth/token/revoke-self >/dev/null
+  step "every node is a voter" all_vote
+  step "the root token is revoked" revoke_root_token
   forget_root_token
   say "the root token is revoked"
 }
