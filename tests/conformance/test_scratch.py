@@ -20,11 +20,19 @@ def server_of(log: Path) -> int:
     return int(until(lambda: log.exists() and log.read_text().strip(), 10, "the server runs"))
 
 
+def has_ended(pid: int) -> bool:
+    """An orphan stays a zombie if the first process does not reap it, as in many containers."""
+    try:
+        return psutil.Process(pid).status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
+
+
 def test_stopping_it_ends_the_server_too(tmp_path: Path) -> None:
     started = Process(["sh", "-c", SCRIPT], tmp_path / "log", minimal())
     server = server_of(tmp_path / "log")
     started.stop()
-    until(lambda: not psutil.pid_exists(server), 5, "the server is gone")
+    until(lambda: has_ended(server), 5, "the server is gone")
     started.stop()
 
 
@@ -37,4 +45,4 @@ def test_it_ends_with_the_process_that_made_it(tmp_path: Path) -> None:
     with subprocess.Popen([sys.executable, "-c", maker, SCRIPT, str(tmp_path / "log")]) as process:
         server = server_of(tmp_path / "log")
         process.kill()
-    until(lambda: not psutil.pid_exists(server), 5, "the server is gone")
+    until(lambda: has_ended(server), 5, "the server is gone")
