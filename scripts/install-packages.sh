@@ -6,6 +6,10 @@
 #
 # It never removes or downgrades other packages, starts or enables services, or lets PostgreSQL create a cluster.
 set -euo pipefail
+if ! command -v apt-get >/dev/null; then # checked first, because the bash of macOS cannot run the rest
+  echo "there is no apt-get here: the local platform needs Debian 12 or 13" >&2
+  exit 2
+fi
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # Let needrestart only list the machine's services instead of restarting them.
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
@@ -212,5 +216,4 @@ for argument in "$@"; do
   *) wanted+=("$argument") ;;
   esac
 done
-command -v apt-get >/dev/null || refuse "there is no apt-get here: the local platform needs Debian 12 or 13"
 "$action" "$@"

@@ -1,4 +1,4 @@
-#!/bin/bash
+#!/usr/bin/env bash
 # Builds the platform's images and loads them into a kind cluster; each is rebuilt only if its inputs change.
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../kind/step.sh"
@@ -47,13 +47,15 @@ if [[ -d $CACHE/nodes/$NAME ]] || ! timeout 10 docker info >/dev/null 2>&1; then
   have() { podman image exists "$1"; }
   stored() { grep --quiet --line-regexp --fixed-strings "$2" "$1/$STORED" 2>/dev/null; }
   in_nodes() { stored "$CACHE/nodes/$NAME/control-plane" "$1"; }
-  hand_over() { podman push --quiet --tls-verify=false "$1" "docker://$NODE_GATEWAY:5000/${1#*/}"; }
+  created=$(cat "$CACHE/nodes/$NAME/created" 2>/dev/null || true)
+  hand_over() { once "$1" "$2 $created" podman push --quiet --tls-verify=false "$2" "docker://$NODE_GATEWAY:5000/${2#*/}"; }
 else
   DEBIAN_IMAGE=debian:$DEBIAN-slim
   build() { docker build --quiet --tag "$1" --file "$3" "${@:4}" "$2"; }
   have() { docker image inspect "$1" >/dev/null 2>&1; }
   in_nodes() { false; }
-  hand_over() { kind load docker-image --name "$NAME" "$1"; }
+  # Not `once`: the cluster may be a new one with the same name, and kind skips the nodes that have the image.
+  hand_over() { timed "$1" kind load docker-image --name "$NAME" "$2"; }
 fi
 
 declare -A TAG=()
@@ -178,11 +180,10 @@ store_images() {
   ((${#missing[@]} == 0)) || timed "images into the store of new nodes" "$KIND_DIR/store.sh" "${missing[@]}"
 }
 
-created=$(cat "$CACHE/nodes/$NAME/created" 2>/dev/null || true)
 for wanted in "${ONLY[@]}"; do need "$wanted"; done
 until_fewer_than 1
 for wanted in "${ONLY[@]}"; do
-  [[ -n $BUILD_ONLY ]] || in_nodes "${TAG[$wanted]}" || once "hand over $wanted to $NAME" "${TAG[$wanted]} $created" hand_over "${TAG[$wanted]}"
+  [[ -n $BUILD_ONLY ]] || in_nodes "${TAG[$wanted]}" || hand_over "hand over $wanted to $NAME" "${TAG[$wanted]}"
 done
 [[ -z $BUILD_ONLY ]] || store_images
 # The newest tag of each image, including those of earlier runs.

@@ -1,4 +1,4 @@
-#!/bin/bash
+#!/usr/bin/env bash
 # Creates the kind cluster, with the stock node image if it can be pulled, otherwise with one built from packages.
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/step.sh"
@@ -40,6 +40,42 @@ stock_possible() {
     timeout 600 docker pull --quiet "$STOCK_NODE_IMAGE" >/dev/null 2>&1
 }
 
+# Return whether Go is 1.24 or later, or downloads such a version when a module asks for it, as 1.21 and later may.
+go_suffices() {
+  local version minor
+  version=$(go env GOVERSION 2>/dev/null) && [[ $version =~ go1\.([0-9]+) ]] || return 1
+  minor=${BASH_REMATCH[1]}
+  ((minor >= 24)) || { ((minor >= 21)) && [[ $(go env GOTOOLCHAIN) == *auto ]]; }
+}
+
+# Name everything that is missing at once, before the first slow step.
+check_needs() {
+  local missing=() program
+  go_suffices || missing+=("Go 1.24 or later (go.dev/doc/install)")
+  [[ ! -e $KIND_DIR/../../.git ]] || command -v git >/dev/null || missing+=(git)
+  if [[ $MODE == stock ]]; then
+    command -v kubectl >/dev/null || missing+=("kubectl (kubernetes.io/docs/tasks/tools)")
+  else
+    ((UID == 0)) || missing+=("root, or a Docker that this user may use and that can pull kind's node image")
+    for program in podman runc mmdebstrap /usr/lib/podman/{netavark,aardvark-dns} curl jq nft ip docker-registry; do
+      command -v "$program" >/dev/null || missing+=("${program##*/} (make packages-kind)")
+    done
+  fi
+  ((${#missing[@]} == 0)) && return
+  printf -v program '%s; ' "${missing[@]}"
+  refuse "a kind cluster needs: ${program}nothing was built. Note that sudo has its own PATH."
+}
+
+# Docker's nodes share the host's inotify limits, and kind's known issues recommend these for several nodes.
+name_low_limits() {
+  local wanted now low=()
+  for wanted in max_user_instances=512 max_user_watches=524288; do
+    now=$(PATH=$PATH:/usr/sbin:/sbin sysctl -n "fs.inotify.${wanted%=*}" 2>/dev/null) || continue
+    ((now >= ${wanted#*=})) || low+=("fs.inotify.$wanted")
+  done
+  ((${#low[@]} == 0)) || say "pods may fail with 'too many open files' unless you run: sudo sysctl ${low[*]}" >&2
+}
+
 # Print the cluster definition; for a registry-free cluster, it mounts each node's store.
 definition() {
   local text node mounts
@@ -54,7 +90,6 @@ definition() {
 }
 
 kind_itself() {
-  need_programs go
   once "build kind" "$KIND" env GOBIN="$CACHE/bin" CGO_ENABLED=0 go install -trimpath -ldflags "-s -w" \
     "sigs.k8s.io/kind@v$KIND"
 }
@@ -81,13 +116,13 @@ favour_suite() {
 }
 
 stock() {
-  need_programs kubectl
+  name_low_limits
   kind_itself
   refuse_existing
   definition >"$CACHE/$NAME.yaml"
   timed "create cluster $NAME" kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --wait 120s \
     --image "$STOCK_NODE_IMAGE"
-  favour_suite docker
+  favour_suite docker || say "this Docker cannot give the suite's node priority, so times may be less exact"
   # metrics-server is in the same registry as Kubernetes' own images
   local image
   image=$(kubectl --context "kind-$NAME" --namespace kube-system get pod "kube-apiserver-$NAME-control-plane" \
@@ -116,7 +151,6 @@ registry_free() {
   METRICS_IMAGE=blinkchamber.test/metrics-server:v$METRICS_SERVER
   # shellcheck source=platform/kind/engine.sh
   source "$KIND_DIR/engine.sh"
-  need_programs /usr/lib/podman/netavark /usr/lib/podman/aardvark-dns curl jq nft ip docker-registry
   # shellcheck source=platform/kind/network.sh
   source "$KIND_DIR/network.sh"
   # shellcheck source=platform/kind/registry.sh
@@ -161,6 +195,7 @@ spec: {template: {spec: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnor
 }
 
 if [[ $MODE == auto ]]; then if stock_possible; then MODE=stock; else MODE=registry-free; fi; fi
+check_needs
 say "cluster $NAME, $MODE"
 "${MODE//-/_}"
 timed "metrics-server" metrics_server

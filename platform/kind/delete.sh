@@ -1,4 +1,4 @@
-#!/bin/bash
+#!/usr/bin/env bash
 # Deletes a kind cluster made by create.sh, and a registry-free one's network, registry and kernel settings.
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/step.sh"

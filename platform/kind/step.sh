@@ -3,6 +3,12 @@
 # Sourced; sets errexit and the cache directory for the calling script.
 set -o errexit -o nounset -o pipefail
 
+# macOS has bash 3 and BSD's tools.
+if ((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] < 404)) || ! { timeout --version && cp --version; } >/dev/null 2>&1; then
+  echo "this needs bash 4.4 or later and GNU coreutils first on the PATH (macOS: brew install bash coreutils)" >&2
+  exit 2
+fi
+
 KIND_DIR=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 CACHE=${CHAOSBLINK_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/chaosblink/kind}
 # shellcheck source=platform/kind/versions.env
@@ -22,7 +28,7 @@ need_programs() {
   local missing=() program
   for program in "$@"; do command -v "$program" >/dev/null || missing+=("$program"); done
   ((${#missing[@]} == 0)) ||
-    refuse "not installed: ${missing[*]} (Debian packages: platform/kind/packages.txt; Go: 1.24 or later)"
+    refuse "not installed: ${missing[*]}; \`make packages-kind\` installs those of platform/kind/packages.txt"
 }
 
 # timed NAME COMMAND...: run a command with its output in a log and print the duration; on failure, print the log's end.

@@ -1,0 +1,93 @@
+"""The scripts for a kind cluster with Docker, run against stand-ins that record their calls."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from chaosblink.environment import ROOT
+
+TOOLS = "bash cat cp cut dirname env find git grep mkdir rm sed sha256sum sort tail timeout touch xargs basename"
+
+
+class Laptop:
+    """A PATH with the usual tools, and stand-ins for Docker, kind, Go, kubectl and sysctl."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.programs = folder, folder / "bin"
+        self.programs.mkdir()
+        for tool in TOOLS.split():
+            (self.programs / tool).symlink_to(str(shutil.which(tool)))
+        self.has("docker")
+        self.has("kind")
+        self.has("kubectl", 'case "$*" in *"-f -") cat ;; esac')
+        self.has("sysctl", "echo 1000000")
+        self.has_go("1.24.1", "local")
+
+    def has(self, name: str, script: str = "") -> None:
+        (self.programs / name).write_text(f'#!/bin/sh\necho "{name} $*" >>"{self.folder}/calls"\n{script}\n')
+        (self.programs / name).chmod(0o755)
+
+    def has_go(self, version: str, toolchain: str) -> None:
+        self.has("go", f'case "$2" in GOVERSION) echo go{version} ;; GOTOOLCHAIN) echo {toolchain} ;; esac')
+
+    def run(self, script: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+        variables = {"PATH": str(self.programs), "CHAOSBLINK_CACHE": str(self.folder / "cache")}
+        return subprocess.run([ROOT / script, *arguments], env=variables, capture_output=True, text=True, check=False)
+
+    def calls(self, beginning: str) -> list[str]:
+        return [line for line in (self.folder / "calls").read_text().splitlines() if line.startswith(beginning)]
+
+
+@pytest.fixture
+def laptop(tmp_path: Path) -> Laptop:
+    return Laptop(tmp_path)
+
+
+def test_a_second_cluster_gets_the_images_that_were_built_for_the_first(laptop: Laptop) -> None:
+    for _ in range(2):
+        for command in ("scripts/create-kind-cluster.sh", "platform/images/build.sh redis", "platform/kind/delete.sh"):
+            done = laptop.run(*command.split())
+            assert done.returncode == 0, done.stderr
+    first, second = laptop.calls("kind load docker-image")
+    assert first == second
+    assert len(laptop.calls("docker build")) == 2, "the base and Redis are built once"
+
+
+def test_all_that_is_missing_is_named_before_anything_is_built(laptop: Laptop) -> None:
+    for name in ("go", "kubectl"):
+        (laptop.programs / name).unlink()
+    done = laptop.run("scripts/create-kind-cluster.sh")
+    (line,) = done.stderr.splitlines()
+    assert (done.returncode, "Go 1.24" in line, "kubectl" in line) == (2, True, True)
+    assert not laptop.calls("kind")
+
+
+@pytest.mark.parametrize(
+    ("version", "toolchain", "code"), [("1.19.8", "", 2), ("1.22.2", "local", 2), ("1.22.2", "auto", 0)]
+)
+def test_an_old_go_must_be_able_to_download_a_newer_one(
+    laptop: Laptop, version: str, toolchain: str, code: int
+) -> None:
+    laptop.has_go(version, toolchain)
+    assert laptop.run("scripts/create-kind-cluster.sh").returncode == code
+
+
+def test_low_inotify_limits_are_named_with_their_command(laptop: Laptop) -> None:
+    laptop.has("sysctl", 'case "$2" in *instances) echo 128 ;; *) echo 524288 ;; esac')
+    assert laptop.run("scripts/create-kind-cluster.sh").stderr.endswith("sysctl fs.inotify.max_user_instances=512\n")
+
+
+def test_a_docker_without_cpu_weights_still_makes_a_cluster(laptop: Laptop) -> None:
+    laptop.has("docker", '[ "$1" != update ]')
+    done = laptop.run("scripts/create-kind-cluster.sh")
+    assert (done.returncode, "cannot give the suite's node priority" in done.stdout) == (0, True)
+
+
+def test_missing_gnu_tools_are_named(laptop: Laptop) -> None:
+    (laptop.programs / "timeout").unlink()
+    done = laptop.run("platform/images/build.sh", "--build-only", "suite")
+    assert (done.returncode, "GNU coreutils" in done.stderr) == (2, True)
