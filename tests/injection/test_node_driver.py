@@ -341,3 +341,30 @@ def test_another_program_on_the_port_is_not_mistaken_for_the_driver(monkeypatch:
         with pytest.raises(PlatformError, match=f"port {launch.PORT} of 127.0.0.1 is taken"):
             launch._check_port("127.0.0.1")
     launch._check_port("127.0.0.1")
+
+
+@pytest.mark.parametrize(
+    ("told", "gateway", "why"),
+    [
+        ("Docker Desktop [name=seccomp]", "127.0.0.1", "with Docker Desktop"),
+        ("Ubuntu 24.04 [name=seccomp name=rootless]", "127.0.0.1", "with rootless Docker"),
+        ("Ubuntu 24.04 [name=seccomp]", "192.0.2.1", "192.0.2.1 is not this machine"),
+    ],
+)
+def test_a_run_goes_on_without_node_faults_if_docker_has_a_network_of_its_own(
+    told: str, gateway: str, why: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Engine, "_say", lambda *_: told)
+    monkeypatch.setattr(Engine, "gateway", lambda _: gateway)
+    monkeypatch.setattr(launch, "of_cluster", lambda name: Engine(name, "docker", {}))
+    said: list[str] = []
+    with launch.driver("kind-try", said.append) as address:
+        assert address == ""
+    (line,) = said
+    assert why in line
+
+
+def test_docker_as_a_service_of_this_machine_gets_a_driver(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Engine, "_say", lambda *_: "Ubuntu 24.04 [name=seccomp name=cgroupns]")
+    monkeypatch.setattr(Engine, "gateway", lambda _: "127.0.0.1")
+    assert launch._address(Engine("try", "docker", {})) == "127.0.0.1"

@@ -12,7 +12,7 @@ import filelock
 
 from chaosblink.clients.companion import Companion
 from chaosblink.injection.driver import undo_all
-from chaosblink.injection.node_driver.nodes import alone, of_cluster, open_nodes, state_name, state_of
+from chaosblink.injection.node_driver.nodes import Engine, alone, of_cluster, open_nodes, state_name, state_of
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import PORT
 from chaosblink.platforms.kubernetes.names import cluster_of, is_kind
@@ -35,11 +35,11 @@ def driver(context: str, progress: Callable[[str], None]) -> Iterator[str]:
         return
     try:
         engine = of_cluster(cluster_of(context))
+        address = _address(engine)
     except PlatformError as error:
         progress(f"whole nodes cannot be broken: {error}")
         yield ""
         return
-    address = engine.gateway()
     _check_port(address)
     log = state_of(engine.cluster) / "driver.log"
     serving = Companion("node driver", [sys.executable, "-P", "-m", "chaosblink.injection.node_driver", context], log)
@@ -62,6 +62,20 @@ def undo_left(context: str) -> list[str]:
             return undo_all(open_nodes(cluster_of(context)))
     except filelock.Timeout:
         raise PlatformError(f"a run breaks nodes of {context} from this machine; end it first") from None
+
+
+def _address(engine: Engine) -> str:
+    """Return this machine's address on the network of the nodes; PlatformError if it has none."""
+    if kind := engine.apart():
+        raise PlatformError(f"pods cannot reach this machine with {kind}; use Docker Engine as a service of Linux")
+    address = engine.gateway()
+    try:
+        socket.create_server((address, 0)).close()
+    except OSError:
+        raise PlatformError(
+            f"the nodes' gateway {address} is not this machine; run on {engine.program}'s host"
+        ) from None
+    return address
 
 
 def _check_port(address: str) -> None:

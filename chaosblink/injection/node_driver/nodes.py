@@ -65,6 +65,13 @@ class Engine:
         """Return the host's address on the network of the nodes; empty while none of them runs."""
         return next((node.gateway for node in self.nodes() if node.gateway), "")
 
+    def apart(self) -> str:
+        """Return the kind of Docker whose nodes have a network that this machine is not on; empty for other engines."""
+        if self.program != "docker":
+            return ""
+        told = self._say("info", "--format", "{{.OperatingSystem}} {{.SecurityOptions}}")
+        return "Docker Desktop" if "Docker Desktop" in told else "rootless Docker" if "name=rootless" in told else ""
+
     def kill(self, name: str) -> None:
         """End every process of a node at once."""
         self._say("kill", "--signal", "KILL", name)
