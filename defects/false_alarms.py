@@ -17,6 +17,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import RUN, Run, read_run
 from chaosblink.judgement.verdicts import Verdict, judge_experiment
+from chaosblink.report.combining import SHARDS
 from defects.planting import PLANTED
 
 CONFIDENCE = 0.95
@@ -58,6 +59,8 @@ def sound_runs(folders: tuple[Path, ...]) -> Iterator[Run]:
             raise PlatformError(f"{run.folder}: {'; '.join(run.problems.values())}; name only complete runs")
         if (run.facts.get("options") or {}).get("weakened") or str(run.facts.get("commit")).endswith(PLANTED):
             click.echo(f"left out, broken on purpose: {run.folder}")
+        elif SHARDS in run.facts:
+            click.echo(f"left out, a copy of its shards: {run.folder}")
         elif identity not in seen:
             seen.add(identity)
             yield run

@@ -10,6 +10,7 @@ import click
 from chaosblink import __version__, environment
 from chaosblink.cli import (
     cluster_commands,
+    combine_command,
     completion,
     doctor,
     hunt_command,
@@ -54,5 +55,14 @@ def main() -> None:
     give_back_at_exit(RUNS.parents[1], RUNS.parent.name)
 
 
-_MODULES = (platform_commands, run_commands, hunt_command, signoff_commands, doctor, completion, cluster_commands)
+_MODULES = (
+    platform_commands,
+    run_commands,
+    hunt_command,
+    signoff_commands,
+    doctor,
+    completion,
+    cluster_commands,
+    combine_command,
+)
 main.add_by_task(each for module in _MODULES for each in vars(module).values() if isinstance(each, click.Command))

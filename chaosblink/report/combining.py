@@ -1,0 +1,208 @@
+"""Combines the folders of shards, which are runs of different experiments on like platforms, into one run folder."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import shutil
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from chaosblink import text_files
+from chaosblink.history import HistoryError, read_events
+from chaosblink.instances import PlatformError
+from chaosblink.judgement import promises
+from chaosblink.judgement.checkers.rounds import TIMELINE
+from chaosblink.judgement.recorded_run import PLAN, RUN, Run, check_folder, read_run
+from chaosblink.judgement.verdicts import CONFORMANCE
+from chaosblink.report.conditions import pairs
+from chaosblink.signoff.snapshot import NO_VERSION, started
+
+SHARDS = "shards"
+"""In the run.json of a combined run: the experiments, seed and machine of each shard."""
+ALIKE = ("commit", "target", "chaosblink", "records", "described", "values", "versions", "stand_ins")
+"""Keys of run.json that say what was tested, and so must be the same in all shards."""
+GENERATED = ("values.tls.caBundle", "values.tls.certificates")
+"""Values that every installation generates anew."""
+OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
+"""Keys of run.json that stay with their shard even if all shards agree."""
+SUITES = "conformance"
+"""Stands for the conformance suites in a list of experiments."""
+VERDICTS = "verdicts.json"
+
+
+@dataclass(frozen=True, slots=True)
+class Shard:
+    """A run that is to be combined; `ran` names the experiments that it planned or recorded."""
+
+    run: Run
+    ran: list[str]
+    conformance: list[dict[str, Any]]
+
+
+def read_shards(folders: Sequence[Path]) -> list[Shard]:
+    """Return the runs in the order in which they began; PlatformError unless they belong together."""
+    shards = sorted(map(_read, folders), key=lambda shard: started(str(shard.run.facts.get("wall"))))
+    seen: dict[str, Shard] = {}
+    for number, shard in enumerate(shards):
+        for other in shards[:number]:
+            _check_alike(other.run, shard.run)
+        for name in {*shard.ran, *(f"the test {verdict['promise']}" for verdict in shard.conformance)}:
+            if seen.setdefault(name, shard) is not shard:
+                both = f"{seen[name].run.folder} and {shard.run.folder}"
+                raise PlatformError(f"{both} both have {name}: leave out one of them")
+    return shards
+
+
+def missing(shards: Sequence[Shard], expected: Iterable[str]) -> list[str]:
+    """Return the expected experiments that no shard knows of."""
+    known = {each.name for shard in shards for each in shard.run.experiments}
+    known |= {SUITES for shard in shards if shard.conformance}
+    return [name for name in dict.fromkeys(expected) if name not in known]
+
+
+def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
+    """Fill an empty folder with copies of the recordings; an `absent` experiment gets a round without data."""
+    for shard in shards:
+        for name in shard.ran:
+            _copy(shard.run.folder / name, folder / name)
+    conformance = [verdict for shard in shards for verdict in shard.conformance]
+    if conformance or SUITES in absent:
+        _dump(folder / CONFORMANCE, conformance)
+    if (own := shards[0].run.folder / promises.OWN).exists():
+        shutil.copyfile(own, folder / promises.OWN)
+    else:  # the first release stored its bounds only with its verdicts
+        _dump(folder / VERDICTS, [verdict for shard in shards for verdict in _verdicts(shard.run.folder / VERDICTS)])
+    _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
+    _dump(folder / RUN, _facts(shards))
+
+
+def is_name(name: str) -> bool:
+    """Return whether a text can be the name of an experiment's folder inside a run."""
+    return name not in ("", "..") and Path(name).name == name
+
+
+def _read(folder: Path) -> Shard:
+    check_folder(folder)
+    run, step = read_run(folder), "run that shard again"
+    if run.problems:
+        raise PlatformError(f"{folder}: {'; '.join(run.problems.values())}; {step}")
+    for entry in run.plan["rounds"]:
+        place = Path(str(entry["folder"]))
+        if not (
+            is_name(str(entry["experiment"])) and is_name(place.name) and place.parent == Path(entry["experiment"])
+        ):
+            raise PlatformError(f"{folder / PLAN} names a round outside its experiment's folder, {place}; {step}")
+    conformance = _verdicts(folder / CONFORMANCE)
+    if not conformance and ((folder / CONFORMANCE).exists() or not run.experiments):
+        raise PlatformError(f"{folder} ended before it had a result; {step}")
+    return Shard(run, [each.name for each in run.experiments if each.rounds], conformance)
+
+
+def _verdicts(file: Path) -> list[dict[str, Any]]:
+    found = text_files.read_json(file) if file.exists() else []
+    if not isinstance(found, list) or not all(isinstance(each, dict) and "promise" in each for each in found):
+        raise PlatformError(f"{file} is not a list of verdicts: restore it")
+    return found
+
+
+def _check_alike(one: Run, other: Run) -> None:
+    step = "combine only runs of one commit, target and configuration"
+    ours, theirs = _tested(one), _tested(other)
+    for name in ours | theirs:
+        both = [each.get(name, NO_VERSION if name.startswith("versions.") else "nothing") for each in (ours, theirs)]
+        if both[0] != both[1] and NO_VERSION not in both:
+            told = f"{both[0][:60]!r} and {both[1][:60]!r}"
+            raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({told}): {step}")
+    if _promises(one) != _promises(other):
+        raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({promises.OWN}): {step}")
+
+
+def _tested(run: Run) -> dict[str, str]:
+    found = pairs({key: run.facts[key] for key in ALIKE if key in run.facts})
+    return {name: value for name, value in found if name not in GENERATED}
+
+
+def _promises(run: Run) -> list[promises.Promise] | None:
+    return promises.read(run.folder / promises.OWN) if (run.folder / promises.OWN).exists() else None
+
+
+def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> dict[str, Any]:
+    rounds = [entry for shard in shards for entry in shard.run.plan["rounds"]]
+    where = "" if shards[0].run.target == "local" else " --target kind"
+    for name in absent:
+        command = f"chaosblink run {shlex.quote(name)}{where}"
+        rounds.append({"experiment": name, "round": 1, "folder": f"{name}/round-01", "command": command})
+    ran = {name for shard in shards for name in shard.ran}
+    left_out = {each.name: each.not_run for shard in shards for each in shard.run.experiments if each.name not in ran}
+    return {"seed": None, "rounds": rounds, "not_run": left_out}
+
+
+def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
+    """Return run.json: what all shards have in common, and the rest under `shards`."""
+    every = [shard.run.facts for shard in shards]
+    common = {
+        key: value
+        for key, value in every[0].items()
+        if key in ALIKE or (key not in OWN and all(facts.get(key) == value for facts in every))
+    }
+    options = [facts.get("options") or {} for facts in every]
+    each = {
+        str(number): {"folder": shard.run.folder.resolve().name, "experiments": shard.ran}
+        | {key: value for key, value in shard.run.facts.items() if key not in common}
+        for number, shard in enumerate(shards, 1)
+    }
+    return common | {
+        "wall": every[0].get("wall"),
+        "seed": [facts.get("seed") for facts in every],
+        "duration_s": round(sum(_seconds(shard.run) for shard in shards), 1),
+        "options": _joined(options)
+        | {flag: any(told.get(flag) for told in options) for flag in ("strict", "weakened")},
+        "versions": _joined([facts.get("versions") or {} for facts in every], ignored=NO_VERSION),
+        "machine": _joined([facts.get("machine") or {} for facts in every]),
+        SHARDS: each,
+    }
+
+
+def _joined(tables: Sequence[dict[str, Any]], ignored: Any = None) -> dict[str, Any]:
+    """Return one table with the value on which all agree, or else a list of the different values."""
+    joined = {}
+    for key in dict.fromkeys(key for table in tables for key in table):
+        told = [table[key] for table in tables if table.get(key, ignored) != ignored] or [ignored]
+        items = [item for value in told for item in (value if isinstance(value, list) else [value])]
+        different = [item for number, item in enumerate(items) if item not in items[:number]]
+        joined[key] = told[0] if all(value == told[0] for value in told) else different
+    return joined
+
+
+def _seconds(run: Run) -> float:
+    """Return how long a shard took by its own clock, which cannot be compared with that of another shard."""
+    told, began = run.facts.get("duration_s"), run.facts.get("monotonic_ns")
+    if isinstance(told, int | float):
+        return told
+    if not isinstance(began, int):
+        return 0
+    ended = began
+    for file in run.folder.glob(f"*/round-*/{TIMELINE}"):
+        with suppress(HistoryError, OSError):  # the round's verdicts report it
+            ended = max([ended, *(event.at for event in read_events(file))])
+    return (ended - began) / 1e9
+
+
+def _copy(source: Path, copy: Path) -> None:
+    """Copy a folder without its permissions, which may be read-only; links inside it stay links."""
+    if not source.is_dir():
+        return
+    copy.mkdir()
+    for entry in source.iterdir():
+        if entry.is_dir() and not entry.is_symlink():
+            _copy(entry, copy / entry.name)
+        else:
+            shutil.copyfile(entry, copy / entry.name, follow_symlinks=False)
+
+
+def _dump(file: Path, content: Any) -> None:
+    text_files.write_text(file, json.dumps(content, indent=1) + "\n")
