@@ -10,6 +10,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 TYPED = [
+    ".ci/shards.py",
     "chaosblink",
     "conftest.py",
     "defects",

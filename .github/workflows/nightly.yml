@@ -1,74 +1,100 @@
-# Every night: kill every leader twenty times on the local target, run on a kind cluster, and keep the reports.
+# Every night: each leader is killed twenty times, the staged experiments run, each store is hunted, and so on.
+# On Sundays, every experiment also runs on both targets. No job waits for another, so a failure skips nothing.
+# Containers need --privileged for a network namespace per instance, and --init to reap orphaned processes.
 name: nightly
 on:
   schedule:
-    - cron: "17 2 * * *"
+    - cron: "17 2 * * 1-6"
+    - cron: "17 2 * * 0"
   workflow_dispatch:
     inputs:
       rounds:
-        description: Rounds of each experiment
+        description: Rounds of each default experiment
         default: "20"
+      everything:
+        description: Also run every experiment on both targets
+        type: boolean
+        default: false
 permissions:
   contents: read
 concurrency: nightly
 jobs:
-  chaos:
+  openbao:
+    uses: ./.github/workflows/shards.yml
+    with:
+      report: openbao
+      shards: "[1, 2, 3]"
+      rounds: ${{ inputs.rounds || '20' }}
+      artifact: report
+  vault:
+    uses: ./.github/workflows/shards.yml
+    with:
+      report: vault
+      shards: "[1, 2, 3]"
+      rounds: ${{ inputs.rounds || '20' }}
+      artifact: report-with-vault
+  staged:
+    uses: ./.github/workflows/shards.yml
+    with:
+      report: staged
+      shards: "[1, 2, 3]"
+      artifact: report-of-staged-experiments
+  all-local:
+    if: inputs.everything || github.event.schedule == '17 2 * * 0'
+    uses: ./.github/workflows/shards.yml
+    with:
+      report: all-local
+      shards: "[1, 2, 3, 4, 5, 6, 7, 8]"
+      artifact: report-of-all-local-experiments
+  all-kind:
+    if: inputs.everything || github.event.schedule == '17 2 * * 0'
+    uses: ./.github/workflows/shards.yml
+    with:
+      report: all-kind
+      shards: "[1, 2, 3, 4, 5, 6, 7, 8, 9, 10]"
+      artifact: report-of-all-cluster-experiments
+  hunt:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
-        product: [openbao, vault]
+        store: [postgresql, redis, vault]
     container:
       image: debian:12
-      options: --privileged # a network namespace per instance
+      options: --init --privileged
     steps:
-      - name: What a fresh machine lacks
-        run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git make openssh-client procps python3-venv
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
       - uses: actions/checkout@v4
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: matrix.product == 'openbao'
-        run: make test test-long
-      - if: matrix.product == 'vault'
-        uses: mamba-org/setup-micromamba@v2
-      - if: matrix.product == 'vault'
-        run: .ci/install-vault.sh /opt/vault && ln -s /opt/vault/bin/vault /usr/local/bin/vault
-      - uses: actions/cache/restore@v4
-        with:
-          path: reports/trend.jsonl
-          key: trend-${{ matrix.product }}-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: trend-${{ matrix.product }}-
-      - name: Run, and compare with the last signed run (docs/guides/sign-off.md)
-        env:
-          ROUNDS: ${{ inputs.rounds || '20' }}
-          SIGNED: ${{ matrix.product == 'vault' && 'reports/signed-vault' || 'reports/signed' }}
-        run: |
-          options="--strict --set vault.product=${{ matrix.product }} --history reports/trend.jsonl"
-          if [ -d "$SIGNED" ]; then
-            options="$options --baseline $SIGNED"
-          else
-            echo "::warning::$SIGNED does not exist, so this run is not compared with a signed one"
-          fi
-          make chaos ROUNDS="$ROUNDS" OPTIONS="$options"
-      - run: .venv/bin/tox run -q -e false-alarms
-        if: ${{ !cancelled() }}
-      - uses: actions/cache/save@v4
-        if: always()
-        with:
-          path: reports/trend.jsonl
-          key: trend-${{ matrix.product }}-${{ github.run_id }}-${{ github.run_attempt }}
+      - run: .ci/nightly.sh install packages
+      - run: .ci/nightly.sh hunt ${{ matrix.store }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: ${{ matrix.product == 'vault' && 'report-with-vault' || 'report' }}
-          path: reports/runs/
+          name: hunt-${{ matrix.store }}
+          path: reports/
           retention-days: 90
+  tests:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test, test-long]
+    container:
+      image: debian:12
+      options: --init --privileged
+    steps:
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git make openssh-client procps python3-venv
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make ${{ matrix.target }}
   track-record:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
       image: debian:12
-      options: --privileged
+      options: --init --privileged
     steps:
       - name: What a fresh machine lacks
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
@@ -84,7 +110,7 @@ jobs:
     timeout-minutes: 120
     container:
       image: debian:12
-      options: --privileged
+      options: --init --privileged
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
       - uses: actions/checkout@v4
@@ -100,17 +126,20 @@ jobs:
     timeout-minutes: 30
     container:
       image: debian:12
-      options: --privileged
+      options: --init --privileged
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory '*' && .ci/ordinary-user.sh
   cluster:
     runs-on: ubuntu-latest # it has Docker, so kind uses its stock node image
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
       - run: sudo --preserve-env make kind
+      - name: Once more, with the cache that the first run left
+        if: ${{ !cancelled() }}
+        run: sudo --preserve-env make kind
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -129,12 +158,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/install-vault.sh "$RUNNER_TEMP/vault" && sudo ln -sf "$RUNNER_TEMP/vault/bin/vault" /usr/local/bin/vault
-      - name: Pull the pinned vault-helm chart
-        run: |
-          pinned() { yq ".releases[] | select(.name == \"vault\") | .$1" platform/upstream/releases.yaml; }
-          helm pull vault --untar --untardir "$RUNNER_TEMP/charts" --repo "$(pinned repository)" --version "$(pinned version)"
+      - run: .ci/nightly.sh vault "$RUNNER_TEMP/vault"
+      - run: .ci/nightly.sh charts "$RUNNER_TEMP/charts"
       - run: sudo --preserve-env CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" make test-your-platform
       - name: The platform's own chart with HashiCorp Vault
         if: ${{ !cancelled() }}
-        run: sudo --preserve-env .venv/bin/tox run -q -e chaos -- --target kind --set vault.product=vault --rounds 2 vault-leader-kill
+        run: sudo --preserve-env make packages-kind chaos ROUNDS=2 OPTIONS="--target kind --set vault.product=vault vault-leader-kill"

@@ -1,0 +1,66 @@
+"""The nightly's shards cover every experiment and fit into GitHub's jobs, and no failed job skips a run."""
+
+from __future__ import annotations
+
+import json
+import runpy
+from dataclasses import replace
+
+import pytest
+import yaml
+
+from chaosblink.environment import ROOT
+from chaosblink.runs import experiment
+
+SHARDS = runpy.run_path(str(ROOT / ".ci" / "shards.py"))
+JOBS = {
+    f"{file.stem}/{name}": job
+    for file in (ROOT / ".github" / "workflows").glob("*.yml")
+    for name, job in yaml.safe_load(file.read_text())["jobs"].items()
+}
+CALLS = {job["with"]["report"]: job["with"] for job in JOBS.values() if "uses" in job}
+
+
+def shards_of(report: str) -> tuple[list[list[experiment.Experiment]], int | None]:
+    numbers, rounds = json.loads(CALLS[report]["shards"]), 20 if "rounds" in CALLS[report] else None
+    assert numbers == list(range(1, len(numbers) + 1))
+    return SHARDS["split"](SHARDS["chosen"](report), len(numbers), rounds), rounds
+
+
+@pytest.mark.parametrize("report", SHARDS["REPORTS"])
+def test_each_experiment_is_in_one_shard_that_ends_in_time(report: str) -> None:
+    shards, rounds = shards_of(report)
+    assert sorted(each.name for shard in shards for each in shard) == [each.name for each in SHARDS["chosen"](report)]
+    longest = max(SHARDS["seconds"](shard, rounds) for shard in shards)
+    assert longest <= SHARDS["LONGEST_S"], f"add a shard to {report} in .github/workflows/nightly.yml"
+
+
+def test_the_weekly_reports_cover_every_experiment() -> None:
+    local, kind = ({each.name for each in SHARDS["chosen"](report)} for report in ("all-local", "all-kind"))
+    assert local | kind == set(experiment.known())
+    assert ("storm" in local - kind, "node-kill" in kind - local, "redis-master-kill" in local & kind) == (True,) * 3
+
+
+@pytest.mark.parametrize("report", ["openbao", "all-local", "all-kind"])
+def test_a_hand_over_runs_beside_the_crash_that_it_is_compared_with(report: str) -> None:
+    together = [{each.name for each in shard} for shard in shards_of(report)[0]]
+    assert any({"postgresql-switchover", "postgresql-primary-kill"} <= names for names in together)
+
+
+def test_shards_are_balanced_by_time() -> None:
+    one = experiment.find("edge-kill")
+    every = [replace(one, name=f"takes-{seconds}", seconds=seconds) for seconds in (10, 20, 30, 60)]
+    assert [[each.seconds for each in shard] for shard in SHARDS["split"](every, 2, 1)] == [[60], [30, 20, 10]]
+
+
+def test_no_run_waits_for_another_job() -> None:
+    assert {name for name, job in JOBS.items() if "needs" in job} == {"shards/combine", "image/join"}
+    assert all(
+        job["strategy"]["fail-fast"] is False
+        for name, job in JOBS.items()
+        if "strategy" in job and name != "image/build"
+    )
+
+
+def test_every_container_reaps_orphans() -> None:
+    assert {"--init" in job["container"]["options"] for job in JOBS.values() if "container" in job} == {True}
