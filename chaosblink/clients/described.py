@@ -82,7 +82,9 @@ class Postgresql(Rows):
                 raise PlatformError(f"a commit did not end within {COMMIT_WITHIN_S:g} s; {remedy}") from None
 
     def clean(self, _leader: Instance) -> None:
-        self._through_service("SET LOCAL lock_timeout = '5s'; DROP TABLE IF EXISTS chaos_ops, chaos_accounts")
+        """Drop the tables without waiting for a standby, which may be missing."""
+        impatient = "SET LOCAL lock_timeout = '5s'; SET LOCAL synchronous_commit = local"
+        self._through_service(f"{impatient}; DROP TABLE IF EXISTS chaos_ops, chaos_accounts")
 
     def _through_service(self, statement: str) -> None:
         route = self._spec.postgresql

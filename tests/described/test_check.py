@@ -5,10 +5,12 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import httpx
 import psycopg
@@ -19,11 +21,13 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.clients import described as clients
+from chaosblink.clients.companion import Companion
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.redis import RedisPath
 from chaosblink.components import https, tls
 from chaosblink.components.server import Page
 from chaosblink.components.vault import Vault
+from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms.kubernetes import lease, names, platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
@@ -285,3 +289,17 @@ def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, sho
     facts = json.loads((folder / "run.json").read_text())
     assert (facts["settings"]["postgresql"]["replication"], len(rounds)) == ("asynchronous", 1)
     assert facts["versions"]["postgresql"]
+
+
+def test_patient_writers_reach_the_primary_and_are_not_timed(check, orders, shop, tmp_path):
+    check(0, postgresql=orders)
+    target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+    planned = SimpleNamespace(folder=".", round=1, delay_ms=0)
+    this = run.DescribedRound(target, "postgresql", 2, tmp_path, planned, print)
+    assert list(this.about["paths"]) == ["postgresql/persistent", "postgresql/fresh"]
+    command = [sys.executable, "-m", "chaosblink.clients", str(this._spec.write(tmp_path / "workload.json"))]
+    with Companion("clients", command, tmp_path / "log") as writers:
+        until(lambda: all(map(writers.succeeded, this.about["patient_paths"])), 90, "the patient writers work")
+    acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
+    this._clean()
+    assert acknowledged == {("postgresql/patient", "orders-rw"), ("postgresql/patient-direct", "orders-rw")}

@@ -19,7 +19,7 @@ from chaosblink.clients.companion import Companion
 from chaosblink.clients.described import SERVERS, Identity, Redis
 from chaosblink.clients.final_reads import read_servers
 from chaosblink.faults.effect import Effect, FaultError
-from chaosblink.history import Event, read_operations, write_lines
+from chaosblink.history import PATIENT, Event, Operation, read_operations, write_lines
 from chaosblink.injection import journal
 from chaosblink.injection.by_agents import AgentFault
 from chaosblink.instances import Instance, PlatformError
@@ -61,11 +61,13 @@ class DescribedRound:
         self._folder, self._store = run / planned.folder, routes.store(kind)
         self._spec = routes.clients(target, kind, f"{run.name}-{planned.round}", self._folder)
         self._servers = SERVERS[kind](self._spec, self._store)
-        self._focus = {path.path: path.path != "login" or kind == "identity" for path in self._spec.paths}
+        timed = [path for path in self._spec.paths if not path.patient]
+        self._focus = {path.path: path.path != "login" or kind == "identity" for path in timed}
         self.about: dict[str, Any] = {"described": True, "residue": [], "redundant_ms": None}
+        self.about["patient_paths"] = [path.path for path in self._spec.paths if path.patient]
         self.about["paths"] = {
             path.path: {"interval_ms": path.interval_ms, "deadline_ms": path.deadline_ms, "focus": focus}
-            for path, focus in zip(self._spec.paths, self._focus.values(), strict=True)
+            for path, focus in zip(timed, self._focus.values(), strict=True)
         }
 
     def check(self) -> str:
@@ -115,12 +117,13 @@ class DescribedRound:
     def _baseline(self, clients: Companion) -> None:
         def late() -> list[str]:
             self._look()
-            return [path for path, focus in self._focus.items() if clients.succeeded(path) < (NEEDED if focus else FEW)]
+            paths = [*self._focus, *self.about["patient_paths"]]
+            return [path for path in paths if clients.succeeded(path) < (NEEDED if self._focus.get(path) else FEW)]
 
         with suppress(Timeout):
             until(lambda: clients.ended or not late(), SETTLES_WITHIN_S, "every path works", every=1.0)
         if paths := late():
-            errors = [op.reason for op in read_operations(self._folder / HISTORY) if op.path == paths[0] and op.reason]
+            errors = [op.reason for op in self._operations() if op.path == paths[0] and op.reason]
             raise PlatformError(f"{paths[0]} does not work before the fault ({errors[-1] if errors else 'too slow'})")
         self._mark("baseline", event="reached")
         threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
@@ -173,9 +176,12 @@ class DescribedRound:
             with suppress(Away):  # without reads, the verdict is unknown
                 reads = read_servers(self._store, self._servers, roles.steady(self._look).roles)
         write_lines(self._folder / FINAL_READS, reads)
-        copies = durability(read_operations(self._folder / HISTORY), reads, self._store)
+        copies = durability(self._operations(), reads, self._store)
         if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
             (self._folder / "lost.json").write_text(json.dumps(lost, indent=1))
+
+    def _operations(self) -> list[Operation]:
+        return read_operations(self._folder / HISTORY) + read_operations(self._folder / PATIENT)
 
     def _clean(self) -> None:
         def cleaned() -> bool:

@@ -30,6 +30,8 @@ def store(kind: str) -> str:
 def clients(target: DescribedTarget, kind: str, run: str, folder: Path) -> spec.Spec:
     """Return the settings of writers to one store, and of logins if the file has an identity."""
     paths = [path for path in spec.focus_paths(kind, 1) if not path.path.endswith("/read")]
+    if kind != "redis":  # its patient writers need WAIT, which an application's account may lack
+        paths += spec.patient_paths(paths)
     routes = {} if kind == "identity" else {kind: _route(target, kind)}
     if "identity" in target.parts:
         paths.append(spec.login_path())
