@@ -1,4 +1,4 @@
-"""Checks docs/coverage.md and docs/findings.md against the suites, experiments and promises."""
+"""Checks the coverage table, docs/platform.md and docs/findings.md against the suites, experiments and promises."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ FINDINGS = 20
 """Contradictions in the owner's document."""
 
 
-def test_the_page_matches_the_suites_experiments_and_promises() -> None:
-    page = (coverage.ROOT / "docs" / "coverage.md").read_text()
-    assert page == coverage.text(), "regenerate it: python -m chaosblink.conformance.coverage >docs/coverage.md"
+def test_the_platforms_page_names_the_suites_of_every_row() -> None:
+    page = (coverage.ROOT / "docs" / "platform.md").read_text()
+    last_cells = "".join(re.findall(r"\| (`[^|]*) \|$", page, re.MULTILINE))
+    assert set(re.findall(r"\w+", last_cells)) == {suite for row in coverage.ROWS for suite in row.suites}
 
 
 @pytest.fixture
@@ -56,24 +57,9 @@ def test_a_test_for_one_target_counts_there_alone(checkout: Path) -> None:
     assert counted["test_databases.py::test_10_one_address_follows_the_master"] == ("local", "kubernetes")
 
 
-def entries() -> dict[int, str]:
-    """Text of each entry of docs/findings.md by its number."""
+def test_every_finding_has_a_complete_row_and_tests() -> None:
     page = (coverage.ROOT / "docs" / "findings.md").read_text()
-    parts = re.split(r"^## (\d+)\. ", page, flags=re.MULTILINE)
-    return {int(number): body for number, body in zip(parts[1::2], parts[2::2], strict=True)}
-
-
-def test_every_contradiction_has_an_entry() -> None:
-    assert sorted(entries()) == list(range(1, FINDINGS + 1))
-
-
-@pytest.mark.parametrize("number", range(1, FINDINGS + 1))
-def test_an_entry_says_all_four_things_and_names_its_tests(number: int) -> None:
-    body = entries()[number]
-    for part in ("The document", "What happens", "The platform"):
-        assert f"- **{part}**" in body, part
-    named = set(re.findall(r"`(test_\w+\.py::test_\w+)`", body))
-    written = {name for name, _ in coverage.tests(coverage.ROOT, "findings")}
-    assert named, "no test is named"
-    assert named <= written, named - written
-    assert {name for name in written if f"::test_{number}_" in name} == named
+    rows = re.findall(r"^\| (\d+) \| [^|]+ \| [^|]+ \| [^|]+ \|$", page, re.MULTILINE)
+    assert rows == [str(number) for number in range(1, FINDINGS + 1)]
+    names = " ".join(name for name, _ in coverage.tests(coverage.ROOT, "findings"))
+    assert set(re.findall(r"::test_(\d+)_", names)) == set(rows)

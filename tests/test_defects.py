@@ -26,7 +26,7 @@ def experiments_of() -> dict[str, tuple[str, ...]]:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_defect_still_applies_and_is_documented(name: str, experiments_of: dict[str, tuple[str, ...]]) -> None:
+def test_a_defect_still_applies(name: str, experiments_of: dict[str, tuple[str, ...]]) -> None:
     defect = catalog.load([name])[name]  # tries its patches
     for file, text in catalog.patched([planting.NO_REPEATS, *defect.patches]).items():
         assert text != (ROOT / file).read_text()
@@ -40,8 +40,11 @@ def test_a_defect_still_applies_and_is_documented(name: str, experiments_of: dic
         files = [ROOT / defect.test] if defect.test else (SUITES / defect.suite).glob("*.py")
         function = defect.breaks.rpartition("/")[2].replace("-", "_")
         assert any(f"{function}(" in file.read_text() for file in files)
-    [row] = [line for line in (ROOT / "docs/defects.md").read_text().splitlines() if f"/{name}.yaml" in line]
-    assert f"`{defect.breaks}`" in row
+
+
+def test_the_manual_explains_every_key_of_a_defect() -> None:
+    page = (ROOT / "docs/defects.md").read_text()
+    assert [key for key in catalog.Defect.__struct_fields__ if f"`{key}`" not in page] == []
 
 
 def test_every_day_has_three_defects_and_each_gets_its_turn() -> None:
