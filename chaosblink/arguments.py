@@ -137,7 +137,7 @@ def _steps(experiment: dict[str, Any]) -> Iterator[dict[str, Any]]:
 
 def _known(values: dict[str, Any], configuration: dict[str, Any], later: Collection[str]) -> dict[str, Any]:
     """Return the values that are known now, with their references replaced; PlatformError for one that never is."""
-    found = {}
+    found: dict[str, Any] = {}
     for name, value in values.items():
         missing = [each for each in Template(str(value)).get_identifiers() if each not in configuration]
         if unset := [each for each in missing if each not in later and f"${{{each}}}" in str(value)]:
