@@ -32,6 +32,11 @@ sys.addaudithook(skip_at_a_program)
 multiprocessing.util.spawnv_passfds = spawn
 
 
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(items):
+    items.sort(key=lambda item: item.path.name != LINTERS)  # mypy takes longest, so it starts first
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_setup(item):
     running[:] = [item] if item.path.name != LINTERS else []
