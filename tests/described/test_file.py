@@ -33,8 +33,7 @@ def written(folder: Path, text: str) -> Path:
 def test_the_guide_shows_every_kind_and_key(tmp_path: Path) -> None:
     assert platform_file.read(written(tmp_path, blocks("yaml"))).keys() == platform_file.KINDS.keys()
     first_cells = "".join(re.findall(r"^\| (`.*?) \|", TEXT, re.MULTILINE))
-    elsewhere = {"keys", *platform_file.IN_THE_FILE, platform_file.LOSS}  # these need not be in the table
-    assert set(re.findall(r"\w+", first_cells)) - elsewhere == set(platform_file.KEYS) - elsewhere
+    assert set(re.findall(r"\w+", first_cells)) == {*platform_file.KEYS, "keys"}
 
 
 def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:
