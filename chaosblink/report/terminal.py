@@ -128,7 +128,7 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
 
 def _table(fault: Fault, heading: bool) -> Table:
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="dim", show_header=heading)
-    for name, width in zip(HEADINGS, (16, 20, 16, 22), strict=True):
+    for name, width in zip(HEADINGS, (17, 20, 16, 21), strict=True):
         table.add_column(name, width=width, overflow="fold")
     table.add_row(Text(fault.title), *map(_cell, (fault.writes, fault.logins, fault.data)))
     return table
