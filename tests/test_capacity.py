@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import os
 from pathlib import Path
 
 import pytest
@@ -108,7 +109,8 @@ def test_the_tightest_nested_limit_counts_and_unlimited_groups_are_ignored(tmp_p
     found = machine(tmp_path, "0::/a/b\n", files | {"a/b/cpu.max": "max 100000\n"})
     assert found.processes == 400
     assert found.memory_gib > 1
-    assert machine(tmp_path / "none", "0::/\n", {"cpu.max": "max 100000\n"}).processes == math.inf
+    unlimited = machine(tmp_path / "none", "0::/\n", {"cpu.max": "max 100000\n"}).processes
+    assert unlimited == math.inf if os.geteuid() == 0 else unlimited > 500  # other users have a ulimit
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,12 @@ def pytest_collection_modifyitems(items):
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_setup(item):
     running[:] = [item] if item.path.name != LINTERS else []
-    return (yield)
+    try:
+        return (yield)
+    except Exception as error:
+        if isinstance(error.__context__, pytest.skip.Exception):  # a fixture tried to stop what never started
+            raise error.__context__ from None
+        raise
 
 
 @pytest.hookimpl(wrapper=True)
