@@ -74,7 +74,7 @@ class Promise:
         """Return the promise for runs on `local` or `kubernetes`, with the bound in s in its sentence."""
         local = target == "local"
         bound = self.bound if local or self.in_cluster is None else self.in_cluster
-        said = "" if bound is None else f"{bound / 1000:g} s"
+        said = "" if bound is None else f"{bound:g} ms" if 0 < bound < 100 else f"{bound / 1000:g} s"
         name = self.case_name if local else self.case_name_in_cluster or self.case_name
         return replace(self, bound=bound, sentence=self.sentence.replace("{bound}", said), case_name=name)
 

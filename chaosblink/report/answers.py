@@ -161,10 +161,10 @@ def _redis_losses(rounds: Measured, kind: str) -> str:
 
 
 def seconds(ms: Any) -> str:
-    """Write a time as `4.3 s`, rounded up so that it never looks equal to a bound it exceeds."""
+    """Write a time as `4.3 s` or `24 ms`, rounded up so that it never looks equal to a bound it exceeds."""
     if isinstance(ms, bool) or not isinstance(ms, int | float):
         return "no limit"
-    return f"{math.ceil(ms / 100 - 1e-6) / 10:g} s"
+    return f"{math.ceil(ms)} ms" if 0 < ms < 100 else f"{math.ceil(ms / 100 - 1e-6) / 10:g} s"
 
 
 def _allowed(verdict: dict[str, Any]) -> str:
