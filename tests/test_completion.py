@@ -40,7 +40,7 @@ def completed(state: Path, words: str) -> list[str]:
 
 
 def test_commands(state: Path) -> None:
-    assert completed(state, "chaosblink co") == ["compare", "completion", "conformance"]
+    assert completed(state, "chaosblink co") == ["combine", "compare", "completion", "conformance"]
 
 
 def test_instances_of_the_platform_that_is_named(state: Path) -> None:
