@@ -145,6 +145,7 @@ class Session:
         self, target: Target, chosen: list[Experiment], options: Options, progress: Progress, folder: Path | None
     ) -> None:
         self._target, self._weakened, self._progress = target, options.weakened, progress
+        self._repeats = 0 if options.slow_machine else verdicts.TIMING_REPEATS  # repeats only serve the times
         self._chosen = {each.name: each for each in chosen}
         self._not_run = {each.name: why for each in chosen if (why := each.refused_by(target))}
         possible = [each for each in chosen if each.name not in self._not_run]
@@ -180,7 +181,7 @@ class Session:
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
         """Run the rounds, then repeat at most twice those with late clients or other load, whatever they found."""
         due, done = planned, 0
-        for _ in range(1 + verdicts.TIMING_REPEATS):
+        for _ in range(1 + self._repeats):
             try:
                 if not self._finish(chosen, due):
                     return

@@ -109,6 +109,15 @@ def test_a_disturbed_round_is_run_again_at_most_twice(
     assert repeats == [2, 2]
 
 
+def test_a_slow_machine_repeats_no_round(
+    session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [2])
+    slow = run.Session(session._target, CHOSEN, Options(rounds=2, seed=5, slow_machine=True), print, tmp_path / "slow")
+    slow.recording("edge-kill")
+    assert rounds.done == [("edge-kill", 1), ("edge-kill", 2)]
+
+
 def test_a_round_that_cannot_begin_leaves_its_reason(session: run.Session, rounds: Rounds) -> None:
     rounds.refused = "no steady state"
     judged = session.recording("edge-kill").verdicts
