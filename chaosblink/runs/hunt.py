@@ -179,7 +179,7 @@ def _result(outcome: Outcome) -> str:
 def summary(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[str]:
     """Yield the lines that end a hunt: what was not tried, what a sweep saw, and each find with its command."""
     found = [each for each in outcomes if each.finds]
-    yield f"\n{len(outcomes)} attempts, {len(found)} with a find"
+    yield f"\nattempts: {len(outcomes)}, finds: {len(found)}"
     tried = {replace(each.attempt, delay_s=0.0) for each in outcomes}
     every = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
     if left := [str(attempt) for attempt in every if attempt not in tried]:

@@ -54,5 +54,5 @@ def test_the_summary_has_each_find_with_its_command_and_what_was_not_tried():
     lost = SimpleNamespace(verdict="fail", promise="nothing-is-lost", why="3 lost", reproduce="chaosblink run x")
     outcomes = [Outcome(Attempt("x", "promoting", 0.2), [lost], True, Path("01-x"))]
     said = "\n".join(hunt.summary(outcomes, [SimpleNamespace(name="x", hunt_at=("detected", "promoting"))]))
-    for line in ("1 with a find", "not tried: x at detected\n", "x at promoting + 0.2 s", "replay: chaosblink run x"):
+    for line in ("finds: 1", "not tried: x at detected\n", "x at promoting + 0.2 s", "replay: chaosblink run x"):
         assert line in said
