@@ -141,7 +141,7 @@ def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     named = zip(("lost", "refused but stored", "stored twice"), numbers.values(), strict=True)
     said = ", ".join(f"{count:,.0f} {what}" for what, count in named if count)
     kinds = {kind for one in rounds for kind in one.redis_writes}
-    with_wait = " with WAIT" * ("confirmed" in kinds)
+    with_wait = " with WAIT" * any(one.only_confirmed for one in rounds)
     nothing = "none" + with_wait * ("plain" not in kinds)
     return Answer(
         said or (NOT_MEASURED if word_of(verdict) in (UNKNOWN, FAIL, NOT_RUN) else nothing),

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from chaosblink.judgement.checkers.coverage import disturbance
-from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, redis_writes
+from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, only_confirmed_count, redis_writes
 from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage
@@ -71,6 +71,8 @@ class RoundFigures:
     only_restarted: bool = False
     hits: list[Hit] = field(default_factory=list)
     redis_writes: dict[str, Tally] = field(default_factory=dict)
+    only_confirmed: bool = False
+    """Whether the promises cover only the Redis writes that WAIT confirmed."""
 
     @property
     def name(self) -> str:
@@ -155,6 +157,7 @@ def figures(recorded: Round) -> RoundFigures:
         t0 is not None and has_leader(recorded) and only_restarted(recorded),
         hits(recorded),
         redis_writes(recorded),
+        recorded.led == "redis" and only_confirmed_count(recorded),
     )
 
 

@@ -130,7 +130,7 @@ def redis_writes(recorded: Round) -> dict[str, Tally]:
         return {}
     copies = durability(recorded.written, recorded.final_reads, recorded.store)
     lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
-    read, all_wait = any(copy.role in LEADERS for copy in copies), _all_wait(recorded)
+    read, all_wait = any(copy.role in LEADERS for copy in copies), only_confirmed_count(recorded)
     kinds: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
     for op in recorded.written:
         if op.outcome == "ok" and store_of(op.path) == recorded.store:
@@ -139,7 +139,7 @@ def redis_writes(recorded: Round) -> dict[str, Tally]:
     return {kind: Tally(len(ids), len(ids & lost) if read else None) for kind, ids in kinds.items() if ids}
 
 
-def _all_wait(recorded: Round) -> bool:
+def only_confirmed_count(recorded: Round) -> bool:
     """Return whether the timed writers used WAIT, which the clients' settings record in every release that has it."""
     try:
         return bool(json.loads((recorded.folder / "workload.json").read_text(encoding="utf-8"))["redis"]["wait"])
