@@ -41,7 +41,7 @@ def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = Non
         return chart, data | {"marks": marks}
 
     meanings = ". ".join(f"{stage.capitalize()}: {MEANINGS[stage]}" for stage in STAGES)
-    note = f"A step reached before the one drawn last has no segment. {meanings}."
+    note = f"{meanings}. A step that finished before the previous one has no segment."
     note += f" Triangle: {moments}." * bool(marks)
     return figure("Where the time went", "; ".join(long.values()), draw, note)
 
@@ -72,14 +72,14 @@ def outage_strip(outages: dict[str, list[float | None]], bounds: dict[str, float
         chart = alt.layer(rules.encode(x), dots.encode(x, y, colour, shape), _names(y), height=alt.Step(32))
         return chart, {"dots": rows, "bounds": [{"ms": ms} for ms in bounds.values()], "labels": _labels(labels)}
 
-    named = " and ".join(f"{name} {ms:,.0f} ms" for name, ms in sorted(bounds.items(), key=lambda bound: bound[1]))
+    named = ", ".join(f"{name} {ms:,.0f} ms" for name, ms in sorted(bounds.items(), key=lambda bound: bound[1]))
     note = f"Each mark is a round; a dashed line is a bound ({named}), and a cross is a round beyond it."
     title = "Outage of every path, in every round"
     return figure(title, "; ".join([*labels.values(), named]), draw, note if bounds else "Each mark is a round.")
 
 
 def _segments(name: str, blame: Blame) -> Rows:
-    """Return the segments from stage to stage; a stage that came before the one drawn last has none."""
+    """Return the segments from stage to stage; a stage that came before the previous one has none."""
     rows, reached = [], 0.0
     for stage in blame.stages:
         if stage.ms is not None and stage.ms > reached:

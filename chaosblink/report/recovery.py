@@ -13,10 +13,10 @@ from chaosblink.judgement.checkers.rounds import Round
 STAGES = ("noticed", "new leader", "proxy follows", "login succeeds")
 NO_LEADER = "no leader"
 MEANINGS = {
-    "noticed": "a peer, Sentinel or proxy first stops treating the victim as leader",
-    "new leader": "the instance that leads in the end first says so",
-    "proxy follows": "the first fresh connection after that succeeds",
-    "login succeeds": "the first login invoked after the fault from which logins stay up",
+    "noticed": "a peer, Sentinel or proxy stops treating the victim as the leader",
+    "new leader": "the new leader reports its role",
+    "proxy follows": "a new connection succeeds",
+    "login succeeds": "logins succeed again and stay up",
 }
 
 

@@ -30,7 +30,7 @@ _CONFIG = {
     "aria": False,
     "view": {"stroke": None},
     "axis": _TEXT | _LINES | {"labelColor": TOKENS["muted"]},
-    "legend": _TEXT | {"labelColor": TOKENS["ink"], "orient": "top", "symbolStrokeWidth": 2, "columnPadding": 18},
+    "legend": _TEXT | {"labelColor": TOKENS["ink"], "orient": "top", "symbolStrokeWidth": 2, "columnPadding": 32},
 }
 _PADDING = {"left": 0, "right": 8, "top": 2, "bottom": 0}
 _ids = itertools.count(1)
