@@ -170,7 +170,7 @@ def procedures(name: str, only: str) -> None:
 @click.option("--step-s", default=None, type=Duration(5), help="Time per step [with --find-knee: 12s].")
 @click.option("--mix", default="everyday", help="What users do: everyday, or logins alone (loadtests/mix.py).")
 @click.option("--workers", default="", metavar="N[,N...]", help="In a cluster: use N Locust pods, each number in turn.")
-@click.argument("options", nargs=-1, type=click.UNPROCESSED)
+@click.argument("options", nargs=-1, type=click.UNPROCESSED, metavar="[LOCUST_OPTIONS]...")
 @clear_errors
 def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: str, options: tuple[str, ...]) -> None:
     """Put load on a platform that is up, from Locust's web page or headless, or search for the platform's knee.
