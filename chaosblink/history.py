@@ -168,6 +168,7 @@ class EventRead:
 
 
 Record = TypeVar("Record", Operation, Event, FinalRead, EventRead, Transfer)
+_ENCODER = json.JSONEncoder(separators=(",", ":"), default=asdict)
 
 
 def write_lines(path: Path, records: Iterable[Any]) -> None:
@@ -181,7 +182,7 @@ def to_line(record: Any) -> str:
     """One record (a dataclass of this module) as one JSON line."""
     # asdict() copies deeply and cost most of a writer's time; it is left for dataclasses inside an event's data
     fields = {name: getattr(record, name) for name in record.__slots__}
-    return json.dumps(fields, separators=(",", ":"), default=asdict) + "\n"
+    return _ENCODER.encode(fields) + "\n"
 
 
 def read_operations(path: Path) -> list[Operation]:

@@ -11,6 +11,7 @@ import re
 import sys
 from collections.abc import Collection, Iterator
 from difflib import get_close_matches
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -233,13 +234,7 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
     The hint is the `description` in the schema, or else the library's message. With `partial`, required keys may be
     missing.
     """
-    from jsonschema import Draft4Validator, Draft7Validator, validators  # imported on demand: takes 0.2 s
-
-    # as in draft 4, 8.0 is not an integer, because a user who writes 8.000 means 8000
-    kind = validators.extend(
-        Draft7Validator, {"additionalProperties": _others}, type_checker=Draft4Validator.TYPE_CHECKER
-    )
-    for error in kind(schema).iter_errors(content):
+    for error in _validator()(schema).iter_errors(content):
         place = ".".join(str(key) if str(key).isprintable() else repr(key) for key in error.absolute_path)
         if error.validator == "additionalProperties":
             yield f"there is no {place}{did_you_mean(place, list(keys(schema, schema)))}"
@@ -252,6 +247,17 @@ def problems(content: Any, schema: Schema, partial: bool = False) -> Iterator[st
             yield f"{place}={told}: {f'it takes {right}' if right else ' '.join(error.message.split())}"
         else:
             yield " ".join(error.message.split())
+
+
+@cache
+def _validator() -> Any:
+    """Return the class that checks a schema; building it takes longer than most checks."""
+    from jsonschema import Draft4Validator, Draft7Validator, validators  # imported on demand: takes 0.2 s
+
+    # as in draft 4, 8.0 is not an integer, because a user who writes 8.000 means 8000
+    return validators.extend(
+        Draft7Validator, {"additionalProperties": _others}, type_checker=Draft4Validator.TYPE_CHECKER
+    )
 
 
 def keys(node: Schema, schema: Schema, before: str = "") -> Iterator[str]:

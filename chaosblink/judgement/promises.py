@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import json
 from collections.abc import Iterator
+from copy import deepcopy
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -42,6 +43,8 @@ ENTRY: Schema = {
         "arguments": {"type": "object", "description": "the checker's arguments, as in {paths: [login]}"},
     },
 }
+_CHECKED: dict[str, list[dict[str, Any]]] = {}
+"""The entries of each valid file by its text, because a report reads the same promises several times."""
 
 
 class PromiseError(text_files.FileError):
@@ -151,7 +154,13 @@ def _promises(path: Path, known: kinds.Tags | None) -> list[Promise]:
 
 def _entries(path: Path) -> list[dict[str, Any]]:
     """Return the entries of a file as written; PromiseError for an invalid one."""
-    content = text_files.read_yaml(path)
+    text = text_files.read_text(path)
+    if text not in _CHECKED:
+        _CHECKED[text] = _checked(text_files.parsed(text, path), path)
+    return deepcopy(_CHECKED[text])
+
+
+def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
         raise PromiseError(f"{path}: it has no list `promises`")
     found: dict[str, dict[str, Any]] = {}
