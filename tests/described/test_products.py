@@ -92,6 +92,23 @@ def test_zalandos_service_for_writes_has_no_selector(shop, endpoints):
     assert shop.comment("dbname") == "a guess"
 
 
+@pytest.mark.parametrize("user", ["clerk", "postgres"])
+def test_patronis_superuser_is_proposed_only_without_an_applications_secret(shop, user):
+    own = {"application": "patroni", "cluster-name": "orders"}
+    pool = own | {"application": "pgbouncer"}
+    env = {"PATRONI_SUPERUSER_USERNAME": "postgres", "PATRONI_SUPERUSER_PASSWORD": ("orders", "superuser-password")}
+    at = shop.three("orders", own, box("patroni", 8008, 5432, env=env))
+    shop.pod("pooler-x", "ReplicaSet pooler", pool, box("pgbouncer", 6432))
+    shop.service("orders", None, SQL, labels=own, endpoint=at[1])
+    shop.service("orders-pooler", pool, {5432: 6432})
+    shop.secret("orders", "superuser-password")
+    if user == "clerk":
+        shop.secret("orders-app", "password", "dbname", username=user)
+    assert shop.describe()["postgresql"]["service"] == "orders-pooler:5432"
+    boxes, account = shop.used("postgresql")
+    assert (boxes, account["username"]) == (servers("orders", "patroni"), user)
+
+
 def test_crunchys_statefulsets_are_one_entry(shop):
     own, at = {f"{CRUNCHY}cluster": "orders"}, []
     for tag, role in (("a", "replica"), ("b", "master")):
@@ -202,6 +219,18 @@ def test_keycloak_needs_only_a_test_user(shop, env, port, issuer):
     assert "a guess" in shop.comment("issuer")
     shop.secret(entry["secret"], "username", "password", "client_id")
     assert shop.used("identity")[0] == servers("a", "keycloak")
+
+
+@pytest.mark.parametrize(
+    ("place", "file", "realm"),
+    [("import/shop-realm.json", "", "shop"), ("import", "shop-realm.json", "shop"), ("old", "a-realm.json", "master")],
+)
+def test_keycloaks_issuer_names_the_imported_realm(shop, place, file, realm):
+    mount = {"name": "realm", "mountPath": f"/opt/keycloak/data/{place}"}
+    volume = {"name": "realm", "configMap": {"items": [{"key": "realm", "path": file}] if file else []}}
+    shop.three("a", {"app": "keycloak"}, box("keycloak", 8080, mounts=[mount]), volumes=[volume])
+    shop.service("a", {"app": "keycloak"}, {80: 8080})
+    assert shop.describe()["identity"]["issuer"] == f"http://a.shop.svc:80/realms/{realm}"
 
 
 def test_zitadels_issuer_comes_from_its_probe(shop):

@@ -74,6 +74,8 @@ def _account(found: Found, box: Json, held: dict[str, Key]) -> tuple[str, str]:
             if len(ranked) > 1:
                 return ranked[0], f"a guess: there is also {', '.join(ranked[1:])}"
             return ranked[0], "a guess: the servers load it" if pattern in loaded else ""
+    if "password" in held:
+        return held["password"].secret, ""
     if found.kind == "sentinel" or (found.kind == "redis" and found.product.name):
         return "", ""
     remove = ", or remove this line if there is none" if found.kind == "redis" else ""
@@ -124,5 +126,18 @@ def _issuer(found: Found, box: Json, plain: dict[str, str], service: str) -> str
     inside = f"{'https' if found.port == 8443 else 'http'}://{name or 'service'}.{found.namespace}.svc:{port or 80}"
     base = (host if "://" in host else f"https://{host}").rstrip("/")
     path = f"/{plain.get('path', '').strip('/')}".rstrip("/")
-    issuer = f"{base.removesuffix(path)}{path}{found.product.issuer_path}"
-    return issuer if host and re.fullmatch(ISSUER, issuer) else f"{inside}{path}{found.product.issuer_path}"
+    own = found.product.issuer_path.format(realm=min(_imported_realms(found, box), default="master"))
+    issuer = f"{base.removesuffix(path)}{path}{own}"
+    return issuer if host and re.fullmatch(ISSUER, issuer) else f"{inside}{path}{own}"
+
+
+def _imported_realms(found: Found, box: Json) -> set[str]:
+    """Return the realms, besides `master`, whose files the pod's definition names in the folder for imports."""
+    volumes = {each["name"]: each for each in found.pods[0]["spec"].get("volumes") or []}
+    files = []
+    for mount in box.get("volumeMounts") or []:
+        place, volume = PurePosixPath(mount["mountPath"]), volumes.get(mount["name"], {})
+        items = (volume.get("configMap") or volume.get("secret") or {}).get("items") or []
+        files += [place, *(place / item["path"] for item in items)]
+    names = [file.name for file in files if str(file.parent) == found.product.imports]
+    return {fit[1] for name in names if (fit := re.fullmatch(r"(?a)([\w.-]+)-realm\.json", name))} - {"master"}

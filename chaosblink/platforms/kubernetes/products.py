@@ -93,6 +93,9 @@ class Product:
     master: str = ""
     """The Sentinels' usual name of the master, if it is not mymaster."""
     issuer_path: str = ""
+    """The issuer's path; `{realm}` is the realm that the servers import, or else `master`."""
+    imports: str = ""
+    """The folder from which the servers import files named REALM-realm.json."""
     account: tuple[str, ...] = ()
     """Further keys that the test user's Secret needs."""
     advice: str = ""
@@ -115,6 +118,14 @@ PRODUCTS = (
         # Its Secrets name no database, and only the superuser can write to every one.
         secrets=("postgres.{name}.credentials*",),
         advice="the superuser; you may name an application's Secret and its dbname instead",
+    ),
+    Product(
+        "Patroni",
+        "application=patroni,cluster-name",
+        ("cluster-name",),
+        ("application",),
+        # Its example has only the superuser, whom the variables name and a pooler may not admit.
+        secrets=("{name}-app*",),
     ),
     Product(
         "Crunchy's operator",
@@ -147,7 +158,8 @@ PRODUCTS = (
             (COMPONENT,),
             "identity",
             (8080, 8443),
-            issuer_path="/realms/master",
+            issuer_path="/realms/{realm}",
+            imports="/opt/keycloak/data/import",
             advice="the client must allow direct access grants",
         )
         for label, marks in (("app", "app=keycloak"), (NAME, f"{NAME} in (keycloak,keycloakx)"))
