@@ -22,12 +22,18 @@ fi
 NAME=blinkchamber
 BUILD_ONLY=
 ONLY=()
+# Other images, given as FOLDER/NAME.Containerfile. The folder is the context; a line `# Base: IMAGE` sets BASE.
+declare -A RECIPES=()
 
 while (($#)); do
   case $1 in
   --name) NAME=${2:?--name needs a name} && shift ;;
   --build-only) BUILD_ONLY=yes ;;
   -*) echo "usage: build.sh [--name CLUSTER | --build-only] [IMAGE...]   images: ${ALL[*]}" >&2 && exit 2 ;;
+  *.Containerfile)
+    ONLY+=("$(basename "$1" .Containerfile)")
+    RECIPES[${ONLY[-1]}]=$1
+    ;;
   *) ONLY+=("$1") ;;
   esac
   shift
@@ -65,7 +71,7 @@ BUILDS=()
 
 # image NAME CONTEXT INPUTS... -- ARGUMENT...: build the image unless its inputs and its base are unchanged.
 image() {
-  local name=$1 context=$2 inputs=() arguments=() content recipe=$HERE/${1#backup-}.Containerfile
+  local name=$1 context=$2 inputs=() arguments=() content recipe=${RECIPES[$1]:-$HERE/${1#backup-}.Containerfile}
   [[ -e $recipe ]] || recipe=$HERE/server.Containerfile
   shift 2
   while [[ $1 != -- ]]; do inputs+=("$1") && shift; done
@@ -168,7 +174,19 @@ one() {
   esac
 }
 
-need() { [[ -v TAG[$1] ]] || one "$1"; }
+from_recipe() {
+  local recipe=${RECIPES[$1]} base
+  base=$(sed -n 's/^# Base: //p' "$recipe" 2>/dev/null) && [[ -n $base ]] ||
+    refuse "$recipe must be a file with a line that names its base, such as: # Base: python"
+  need "$base"
+  [[ $BASES == *" $base "* ]] || until_fewer_than 1
+  image "$1" "$(dirname "$recipe")" "$(dirname "$recipe")" -- BASE="${TAG[$base]}"
+}
+
+need() {
+  if [[ -v TAG[$1] ]]; then return; fi
+  if [[ -v RECIPES[$1] ]]; then from_recipe "$1"; else one "$1"; fi
+}
 
 # Add the images to the store for new clusters, so that four nodes on two cores need not pull 400 MB each.
 store_images() {

@@ -57,6 +57,20 @@ def test_a_second_cluster_gets_the_images_that_were_built_for_the_first(laptop: 
     assert len(laptop.calls("docker build")) == 2, "the base and Redis are built once"
 
 
+def test_another_containerfile_is_built_on_the_base_that_it_names(laptop: Laptop) -> None:
+    recipe = laptop.folder / "context/mine.Containerfile"
+    recipe.parent.mkdir()
+    recipe.write_text("FROM scratch\n")
+    refused = laptop.run("platform/images/build.sh", str(recipe))
+    assert (refused.returncode, "# Base:" in refused.stderr) == (2, True)
+    recipe.write_text("# Base: redis\n")
+    assert [laptop.run("platform/images/build.sh", str(recipe)).returncode for _ in range(2)] == [0, 0]
+    _, _, mine = laptop.calls("docker build")
+    assert "BASE=blinkchamber.test/redis:" in mine
+    assert mine.endswith(str(recipe.parent))
+    assert "blinkchamber.test/mine:" in laptop.calls("kind load")[-1]
+
+
 def test_all_that_is_missing_is_named_before_anything_is_built(laptop: Laptop) -> None:
     for name in ("go", "kubectl"):
         (laptop.programs / name).unlink()
