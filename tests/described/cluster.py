@@ -22,7 +22,6 @@ from tests.described.guide import ROOT, blocks
 
 NAME, VAULT = "products", "blinkchamber"
 """The cluster, and the namespace that platform/upstream/vault.yaml is written for."""
-USED = ("postgresql", "redis", "identity", "vault", "suite")
 ENTRYPOINT = '#!/bin/sh\ncd /tmp\nSECRETS=/kms exec python3 /kms/kms.py "$@"\n'
 """The chart calls this script of HashiCorp's image. Ours adds the KMS stand-in, so that a killed server unseals."""
 
@@ -43,15 +42,17 @@ def images() -> dict[str, str]:
     return dict(line.split("=") for line in (names.kept() / "images.env").read_text().split())
 
 
+def build(*wanted: str | Path, **variables: str) -> None:
+    """Build images, given by name or by folder, unless they are cached, and hand them to the cluster."""
+    call(ROOT / "platform/images/build.sh", "--name", NAME, *wanted, **variables)
+
+
 def create() -> None:
-    """Create the cluster with the context `mine` in KUBECONFIG."""
-    program = shutil.which("vault")
-    assert program, "HashiCorp's `vault` must be on the PATH: .ci/install-vault.sh"
-    assert (CHARTS / "vault").is_dir(), "CHAOSBLINK_CHARTS must name a folder with the chart `vault`"
-    others = {"openbao", "injector", *(each.name for each in (ROOT / "platform/chart/files").iterdir())} - set(USED)
-    chosen = {"HASHICORP_VAULT": program, "LEFT_OUT": " ".join(others)}
-    call(ROOT / "scripts/create-kind-cluster.sh", "--name", NAME, "--one-node", **chosen)
-    call(ROOT / "platform/images/build.sh", "--name", NAME, *USED, **chosen)
+    """Create the cluster with the context `mine` in KUBECONFIG, and with the suite's image."""
+    servers = (each.name for each in (ROOT / "platform/chart/files").iterdir())
+    others = " ".join({"openbao", "injector", "identity", "postgresql", "redis", *servers})
+    call(ROOT / "scripts/create-kind-cluster.sh", "--name", NAME, "--one-node", LEFT_OUT=others, HASHICORP_VAULT="")
+    build("suite")
     call("kubectl", "config", "rename-context", f"kind-{NAME}", "mine")
     kubectl("kube-system", "scale", "deployment/coredns", "--replicas=1")  # leaves room on two cores
     kubectl("kube-system", "delete", "apiservice/v1beta1.metrics.k8s.io", "deployment/metrics-server")
@@ -68,17 +69,23 @@ def secret(namespace: str, name: str, key: str) -> str:
     return base64.b64decode(kubectl(namespace, "get", "secret", name, f"-ojsonpath={{.data.{key}}}")).decode()
 
 
+def apply(namespace: str, manifest: Path, **values: str) -> None:
+    """Apply a manifest in which each @NAME@ stands for one of these values, or for an image."""
+    text = manifest.read_text()
+    for name, value in (images() | values).items():
+        text = text.replace(f"@{name}@", value)
+    kubectl(namespace, "apply", "-f-", given=text)
+
+
 def install_shop() -> None:
+    build("postgresql", "redis", "identity")
     kubectl("shop", "create", "namespace", "shop")
     put("shop", "orders-app", {"username": "clerk", "dbname": "orders", "password": secrets.token_hex(16)})
     put("shop", "cache", {"password": secrets.token_hex(16)})
     user = {"username": "user-0@blinkchamber.test", "password": secrets.token_hex(16)}
     user |= {"client_id": "blinkchamber-login", "redirect_uri": "https://app.blinkchamber.test/callback"}
     put("shop", "test-user", user | {"login_client_id": "tester", "login_client_token": secrets.token_hex(16)})
-    text = Path(__file__).with_name("shop.yaml").read_text()
-    for name, image in images().items():
-        text = text.replace(f"@{name}@", image)
-    kubectl("shop", "create", "-f-", given=text)
+    apply("shop", Path(__file__).with_name("shop.yaml"))
     for workload in ("statefulset/orders", "statefulset/cache", "deployment/accounts"):
         kubectl("shop", "rollout", "status", workload, "--timeout=240s")
 
@@ -95,6 +102,10 @@ def vault(command: str, given: str = "") -> str:
 
 
 def install_vault(folder: Path) -> None:
+    program = shutil.which("vault")
+    assert program, "HashiCorp's `vault` must be on the PATH: .ci/install-vault.sh"
+    assert (CHARTS / "vault").is_dir(), "CHAOSBLINK_CHARTS must name a folder with the chart `vault`"
+    build("vault", HASHICORP_VAULT=program)
     kubectl(VAULT, "create", "namespace", VAULT)
     kubectl(VAULT, "label", "namespace", VAULT, "pod-security.kubernetes.io/enforce=restricted")
     hosts = f"IP:127.0.0.1,DNS:vault-active.{VAULT}.svc,DNS:*.vault-internal.{VAULT}.svc.cluster.local"
