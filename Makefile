@@ -32,7 +32,7 @@ kind: packages-kind $(TOX) ## `make chaos` on a kind cluster: built, deployed, c
 test-kind: packages-kind $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
 	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm --slow-machine $(KIND_TESTS:%=--experiment %)
 
-test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs vault, ssh-keygen and CHAOSBLINK_CHARTS
+test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs vault, mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
 	$(TOX) run -q -e your-platform
 
 load: packages $(TOX) ## Login load with Locust's web UI on a platform that is up

@@ -160,6 +160,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/nightly.sh vault "$RUNNER_TEMP/vault"
       - run: .ci/nightly.sh charts "$RUNNER_TEMP/charts"
+      - run: sudo ln -s "$(command -v micromamba)" /usr/local/bin/micromamba # sudo has its own PATH
       - run: sudo --preserve-env CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" make test-your-platform
       - name: The platform's own chart with HashiCorp Vault
         if: ${{ !cancelled() }}
