@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 from dataclasses import asdict
 from pathlib import Path
 
@@ -65,10 +66,15 @@ def test_ci_systems_find_every_released_name(target):
     assert {name: today[name].case_name or today[name].sentence for name in released} == released
 
 
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    return build(tmp_path_factory.mktemp("original"), ["redis-master-kill"], rounds=1)
+
+
 @pytest.fixture
-def run(tmp_path):
+def run(original, tmp_path):
     """A good run of one experiment, judged."""
-    return build(tmp_path / "run", ["redis-master-kill"], rounds=1)
+    return shutil.copytree(original, tmp_path / "run")
 
 
 @pytest.fixture
