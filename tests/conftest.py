@@ -1,7 +1,11 @@
-"""The tests' own processes print plain text, whatever a CI job sets for all its steps, and collect garbage rarely."""
+"""What all tests share: plain output whatever a CI job sets, rare garbage collection, and a recorded run."""
 
 import gc
 import os
+import tarfile
+from pathlib import Path
+
+import pytest
 
 from chaosblink.environment import ENCODING
 
@@ -13,3 +17,12 @@ gc.set_threshold(50_000)  # a recorded round is tens of thousands of objects wit
 
 def pytest_collection_finish():
     gc.freeze()  # modules and collected tests stay to the end, so the collector need not visit them again
+
+
+@pytest.fixture
+def earlier_run(tmp_path):
+    """Five rounds of a run of release ebb8547, one of them a repeat, and the verdicts on them that it gave."""
+    with tarfile.open(Path(__file__).with_name("data") / "run-ebb8547.tar.xz") as archive:
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12's Python 3.11.2 has no filters
+        archive.extractall(tmp_path / "earlier")
+    return tmp_path / "earlier" / "run"

@@ -1,8 +1,6 @@
 """An earlier release's data still opens and gets the same verdicts; a newer release's data is refused in one line."""
 
 import json
-import tarfile
-from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
@@ -12,14 +10,9 @@ from chaosblink.injection.journal import Entry, FaultError, load
 from chaosblink.judgement.verdicts import judge
 from chaosblink.platforms import DEFAULT_NAME
 
-RECORDED = Path(__file__).with_name("data") / "run-ebb8547.tar.xz"
-"""Five rounds of a run of release ebb8547, one of them a repeat, and the verdicts on them that it gave."""
 
-
-def test_a_run_of_an_earlier_release_is_judged_as_it_was_then(tmp_path):
-    with tarfile.open(RECORDED) as archive:
-        archive.extractall(tmp_path, filter="data")
-    run = tmp_path / "run"
+def test_a_run_of_an_earlier_release_is_judged_as_it_was_then(earlier_run):
+    run = earlier_run
     then = json.loads((run / "verdicts.json").read_text())
     assert "format" not in json.loads((run / "run.json").read_text())
     now = [

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 import subprocess
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -140,10 +139,8 @@ def test_bad_arguments_change_nothing(more: str) -> None:
     assert digests(Path()) == before
 
 
-def test_a_run_of_the_first_release_keeps_the_bounds_of_its_verdicts() -> None:
-    with tarfile.open(Path(__file__).parents[1] / "data" / "run-ebb8547.tar.xz") as archive:
-        archive.extractall("old")
-    (old,) = (file.parent for file in Path("old").rglob("run.json"))
+def test_a_run_of_the_first_release_keeps_the_bounds_of_its_verdicts(earlier_run: Path) -> None:
+    old = earlier_run
     plan = stored(old / "plan.json")["rounds"]
     change(old / "plan.json", rounds=plan[:1])
     for entry in plan[1:]:  # one round is enough, and quicker

@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import subprocess
-import tarfile
 import weakref
 from contextlib import nullcontext
 from dataclasses import replace
@@ -260,14 +259,12 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     assert "not a run's folder" in call(2, "run", "--baseline", runs)
 
 
-def test_a_run_of_an_earlier_release_is_compared_and_signed(tmp_path, keys):
-    with tarfile.open(Path(__file__).parents[1] / "data/run-ebb8547.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
-    copy = shutil.copytree(tmp_path / "run", tmp_path / "copy")
+def test_a_run_of_an_earlier_release_is_compared_and_signed(earlier_run, tmp_path, keys):
+    copy = shutil.copytree(earlier_run, tmp_path / "copy")
     before = signature.digests(copy)
-    call(0, "sign", tmp_path / "run", "--key", keys / "own")
-    call(0, "verify", tmp_path / "run")
-    assert "Since the signed run" in call(0, "compare", tmp_path / "run", copy)
+    call(0, "sign", earlier_run, "--key", keys / "own")
+    call(0, "verify", earlier_run)
+    assert "Since the signed run" in call(0, "compare", earlier_run, copy)
     assert signature.digests(copy) == before
 
 
