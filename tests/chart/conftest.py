@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Iterator
+from copy import deepcopy
+from functools import cache
 from typing import Any
 
 import helm_python as helm
@@ -46,7 +48,8 @@ def chart() -> Iterator[helm.Chart]:
 def render(chart: helm.Chart) -> Callable[[str], Objects]:
     """`render("a.b=1,c=2")`: every object of the chart, in no order."""
 
-    def rendered(sets: str = "") -> Objects:
+    @cache
+    def rendered(sets: str) -> Objects:
         values = helm.parse_set_string(sets) if sets else {}
         values.setdefault("tls", {})["caBundle"] = CA
         chart.validate_schema(values)
@@ -54,7 +57,7 @@ def render(chart: helm.Chart) -> Callable[[str], Objects]:
         documents = [d for name, text in texts.items() if not name.endswith(".txt") for d in text_files.load_all(text)]
         return [document for document in documents if document]
 
-    return rendered
+    return lambda sets: deepcopy(rendered(sets))
 
 
 @pytest.fixture(scope="session", params=list(VARIANTS.values()), ids=list(VARIANTS))

@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+from functools import cache
 from pathlib import Path
+
+import pytest
 
 from chaosblink.runs import experiment, plan
 from chaosblink.runs.options import Options
 
 ALL = [experiment.read(file) for file in experiment.known().values()]
+
+
+@pytest.fixture(autouse=True)
+def listed_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """List the folder of experiments once, and not for each of thousands of planned rounds."""
+    monkeypatch.setattr(experiment, "known", cache(experiment.known))
 
 
 def test_only_the_same_seed_gives_the_same_plan() -> None:
