@@ -81,7 +81,7 @@ def duration(run: Run) -> str:
         told = (max(events) - (began if isinstance(began, int) else min(events))) / 1e9
     minutes, seconds = divmod(round(told), 60)
     hours, minutes = divmod(minutes, 60)
-    return f"{hours} h {minutes} min" if hours else f"{minutes} min {seconds} s"
+    return f"{hours} h {minutes} min" if hours else f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
 
 
 def pairs(value: Any, prefix: str = "") -> Pairs:
