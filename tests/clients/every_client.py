@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sys
+import zlib
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -127,11 +128,12 @@ def clients(folder: Path) -> Iterator[tuple[str, str, Callable[[], None]]]:
         (of_final_read, ["postgresql/fresh", "vault/fresh", "redis-1/fresh"]),
         (of_login, ["probe"]),
     ]
+    network = zlib.crc32(bytes(folder)) % 256  # two test runs on one machine get different addresses
     number = 0
     for call, names in kinds:
         for name in names:
             number += 1
-            address = f"127.62.0.{number}"
+            address = f"127.62.{network}.{number}"
             yield f"{call.__name__} {name}", address, partial(call, folder, name, address)
 
 
