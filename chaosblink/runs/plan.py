@@ -9,8 +9,11 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
+import click
+
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
+from chaosblink.runs.run_folder import SECRET
 
 REDIS_SETS = 3
 LONGEST_DELAY_MS = 1000
@@ -78,8 +81,20 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
         seed=chance.randrange(2**31),
         set=experiment.redis_set or (first_set + number - 1) % REDIS_SETS + 1,
         delay_ms=chance.randrange(LONGEST_DELAY_MS),
-        command=f"chaosblink run {shlex.join(again.arguments())} {platform}".rstrip(),
+        command=f"chaosblink run {shlex.join([*again.arguments(), *_values()])} {platform}".rstrip(),
     )
+
+
+def _values() -> list[str]:
+    """Return the running command's options for values, which a repeat needs unless the platform stays up."""
+    context = click.get_current_context(silent=True)
+    given = context.params if context and not context.params.get("keep") else {}
+    return [
+        word
+        for name, flag in (("files", "--values"), ("sets", "--set"), ("texts", "--set-string"))
+        for value in map(str, given.get(name, ()))
+        for word in (flag, f"{value.partition('=')[0]}=..." if "=" in value and SECRET.search(value) else value)
+    ]
 
 
 def repeat(planned: PlannedRound, number: int) -> PlannedRound:

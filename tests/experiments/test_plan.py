@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from chaosblink.cli.run_commands import run
 from chaosblink.runs import experiment, plan
 from chaosblink.runs.options import Options
 
@@ -44,3 +45,17 @@ def test_a_set_that_the_experiment_names_is_the_one_that_is_watched(tmp_path: Pa
 def test_the_command_of_a_round_repeats_it_alone() -> None:
     [second] = plan.make([experiment.find("edge-kill")], Options(only_round=2, seed=7, weakened=True), "--name mine")
     assert second.command == "chaosblink run --experiment edge-kill --round 2 --seed 7 --weakened --name mine"
+
+
+@pytest.mark.parametrize(
+    ("given", "repeated"),
+    [
+        ("--set a=1,c=2 -f mine.yaml --set-string d=1.10", " --values mine.yaml --set a=1,c=2 --set-string d=1.10"),
+        ("--set a.password=mine", " --set a.password=..."),
+        ("--set a.b=off --keep", ""),
+    ],
+)
+def test_a_round_is_repeated_with_the_values_of_a_platform_that_is_removed(given: str, repeated: str) -> None:
+    with run.make_context("run", given.split()):
+        [planned] = plan.make([experiment.find("vault-leader-kill")], Options(rounds=1, seed=7))
+    assert planned.command == f"chaosblink run --experiment vault-leader-kill --round 1 --seed 7{repeated}"
