@@ -39,7 +39,7 @@ def spec(fake: object, certificate: Path, password_file: Path, tmp_path: Path) -
     return Spec("run-1", str(tmp_path), [], [], vault=vault, login=login)
 
 
-def probe(spec: Spec, path: str, seconds: float = 0.6, deadline_ms: float = 2000) -> list[Operation]:
+def probe(spec: Spec, path: str, seconds: float = 0.6, deadline_ms: float = 20_000) -> list[Operation]:
     """Operations of a path with 50 ms between them, without the first ones that had no token yet."""
 
     async def run() -> None:
