@@ -20,7 +20,7 @@ from chaosblink.runs.suites import SESSION
 
 if TYPE_CHECKING:
     from chaosblink.runs.run import Recording, Session
-    from chaosblink.runs.soak_clients import Sent
+    from chaosblink.conformance.soak_clients import Sent
 
 BAD_INPUT = 2
 TARGET = pytest.StashKey[Target]()
@@ -222,7 +222,7 @@ def told(request: pytest.FixtureRequest) -> Callable[[str], None]:
 @pytest.fixture(scope="class")
 def sent(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, told: Callable[[str], None]) -> Sent:
     """Send the class's mails or films (`sent_are`) during a series of kills, once for all its tests."""
-    from chaosblink.runs.soak_clients import soak_clients  # no other run needs its imports
+    from chaosblink.conformance.soak_clients import soak_clients  # no other run needs its imports
 
     option, folder = request.config.getoption, tmp_path_factory.mktemp("soak")
     target, seed = open_target(option("--platform")), option("--seed") or 1

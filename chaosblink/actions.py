@@ -85,11 +85,12 @@ def staged(
     delay_s: float = 0.0,
     ttl: float = TTL_S,
 ) -> dict[str, Any]:
-    """Break the leader `victim` names, and act again `delay_s` after its failover reaches `stage`; local only.
+    """Break the leader `victim` names, and act again `delay_s` after its failover reaches `stage`.
 
     `fault` is kill, pause or isolate. `stage` is detected, promoting, first-write, rejoining, or elapsed, which counts
     from the fault. `then` is revert, or a second fault for `whom`: the candidate or a follower.
-    Returns the first fault's effect; fails if the stage is not reached within a minute.
+    A cluster has only the stages elapsed and promoting, which there is when another server answers as leader.
+    Returns the first fault's effect; fails if the stage is not reached within a minute, in a cluster within `ttl`.
     """
     with _breaking() as target:
         return carry_through(target, Staging(victim, fault, stage, then, whom, delay_s), ttl).report()

@@ -175,19 +175,19 @@ def _impossible(fault: str, given: dict[str, Any]) -> str:
     if fault in (*faults.IN_NAMESPACES, "isolate"):
         faults.of(fault, None, **{name: given[name] for name in LIMITED if name in given})
     for name in [*given.get("components", ()), *([given["component"]] if "component" in given else ())]:
-        if name not in components.ALL:
-            hint = did_you_mean(name, components.ALL) or f"; there are {', '.join(components.ALL)}"
+        if name not in components.KNOWN:
+            hint = did_you_mean(name, components.KNOWN) or f"; there are {', '.join(components.KNOWN)}"
             return f"no component {name!r}{hint}"
-        if fault == "becomes-led" and not components.ALL[name].leading:
+        if fault == "becomes-led" and not components.KNOWN[name].leading:
             return f"{name} has no leader"
     parts = selectors.PATTERN.fullmatch(victim := given.get("victim", ""))
-    if not parts or not (kind := components.ALL.get(parts["component"])):
+    if not parts or not (kind := components.KNOWN.get(parts["component"])):
         return ""
     if parts["set"] and not (kind.has_sets and int(parts["set"])):
         return f"{victim}: {'sets are counted from 1' if kind.has_sets else f'{kind.name} has no sets'}"
     if parts["role"] == kind.leading and int(parts["count"] or 1) > 1 and (parts["set"] or not kind.has_sets):
         return f"{victim}: there is only one {kind.leading}"
     if fault == "switchover" and parts["role"] != kind.leading:
-        leaders = ", ".join(f"{name}/{each.leading}" for name, each in components.ALL.items() if each.leading)
+        leaders = ", ".join(f"{name}/{each.leading}" for name, each in components.KNOWN.items() if each.leading)
         return f"{victim} cannot hand over; choose from {leaders}"
     return ""

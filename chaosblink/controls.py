@@ -61,7 +61,7 @@ def configure_control(experiment: Experiment, secrets: Secrets | None = None, **
 
     The component under fault, which is the first among the tags, must be redundant, and a login must succeed.
     """
-    component = next((tag for tag in experiment.get("tags") or () if tag in components.ALL), None)
+    component = next((tag for tag in experiment.get("tags") or () if tag in components.KNOWN), None)
     if component and "steady-state-hypothesis" not in experiment:
         title = f"{component} is redundant, logins succeed"
         provider = {"type": "python", "module": "chaosblink.probes", "func": "steady"}

@@ -37,6 +37,8 @@ EXPERIMENTS = ROOT / "experiments"
 SUITES = ROOT / "suites"
 LOADTESTS = ROOT / "loadtests"
 SCRIPTS = ROOT / "scripts"
+DESCRIPTION = "CHAOSBLINK_DESCRIPTION"
+"""Variable in a run's pod: the platform file. The user's other files are in the same folder."""
 RUNS = (ROOT if IN_CHECKOUT else Path()) / "reports" / "runs"
 """Where run folders are made: in the checkout, or in the folder from which an installed `chaosblink` is called."""
 

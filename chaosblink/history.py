@@ -12,14 +12,20 @@ Outcome = Literal["ok", "fail", "unknown"]
 
 
 BEHIND = {
-    "pgpool": "postgresql",
+    **dict.fromkeys(("pgpool", "pooler"), "postgresql"),
     "sentinel": "redis",
     **dict.fromkeys(("mailfront", "postfix", "webmail"), "dovecot"),
     **dict.fromkeys(("replica", "volume", "fileservice"), "videoapp"),
 }
 """The store behind a component without its own data. Faults in the component are judged by writes to that store."""
+IN_SETS = "redis"
+"""The store that has several sets, each with its own leader."""
 EDGE_REDIS = "redis-master"
 """The edge's Redis entrance (`redis-master/fresh`) leads to the master of set 1."""
+OWN_PATH = "http-"
+"""The prefix of a path of the user's own application: `http-checkout/read`. It stores nothing."""
+OWN_LOAD = f"{OWN_PATH}locustfile/read"
+"""The path with the requests of the user's own locustfile. They have no fixed interval."""
 APPLICATIONS = "applications.jsonl"
 """Writes of stock clients, one per line; missing in runs of early releases."""
 SESSIONS = "sessions.jsonl"

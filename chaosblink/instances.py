@@ -1,9 +1,10 @@
-"""A platform's instances, and the error for requests that the platform cannot fulfil."""
+"""What describes a platform, its instances and services, and the error for requests that the platform cannot fulfil."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from pathlib import Path
 
 
 class PlatformError(Exception):
@@ -24,6 +25,32 @@ class Instance:
     def is_at(self, host: str) -> bool:
         """Whether `host` means this instance: its address, its name, or a DNS name that begins with its name."""
         return host == self.address or host.split(".")[0] == self.name
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    """How clients reach one component, and with which account. `address` may list several, separated by commas."""
+
+    address: str = ""
+    port: int = 0
+    settings: dict[str, str] = field(default_factory=dict)
+    files: dict[str, str] = field(default_factory=dict)
+    """The private file of each secret and certificate: `password`, `token`, `ca.crt`."""
+
+    def value(self, name: str, default: str = "") -> str:
+        """Return a setting, or the content of a secret's file; OSError if that cannot be read."""
+        if name in self.files:
+            return Path(self.files[name]).read_text(encoding="utf-8").strip("\n")
+        return self.settings.get(name, default)
+
+    @property
+    def ca_file(self) -> str:
+        """The file of the CA that signed the servers' certificates; empty if there is none."""
+        return self.files.get("ca.crt", "")
+
+
+Services = dict[str, Service]
+"""By component."""
 
 
 def authority(address: str, port: int) -> str:

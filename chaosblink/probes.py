@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import time
@@ -17,13 +18,15 @@ from chaosblink.clients import credentials
 from chaosblink.clients.final_reads import read_restored, stores
 from chaosblink.clients.login import LoginFailed
 from chaosblink.clients.login_path import login_once
+from chaosblink.clients.openid import OpenIdPath
 from chaosblink.clients.restore import PORTS as RESTORED_PORTS
 from chaosblink.clients.restore import Backups
-from chaosblink.clients.spec import LoginRoute, read_spec
+from chaosblink.clients.routes import openid_route
+from chaosblink.clients.spec import LoginRoute, OpenIdRoute, read_spec
 from chaosblink.components.receiver import Receiver
 from chaosblink.faults import FaultError
 from chaosblink.history import RESTORED, write_lines
-from chaosblink.injection import driver
+from chaosblink.injection import driver, journal
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target, in_cluster, open_target
@@ -35,10 +38,13 @@ logger = logging.getLogger("chaostoolkit")
 STEADY_WITHIN_S, STEADY_IN_CLUSTER_S = 15.0, 45.0
 """Seconds for a steady state to show: longer than two logins' deadline, shorter than a user would wait. In a cluster on
 two cores, a Sentinel in a new pod reports every master as down for over 17 s."""
+BACK_OFF_S = 330.0
+"""A kubelet waits for up to five minutes before it restarts a container that has died again."""
 
 __all__ = [
     "alert_comes",
     "alert_ends",
+    "another_leads",
     "backed_up",
     "becomes_led",
     "becomes_redundant",
@@ -48,6 +54,7 @@ __all__ = [
     "on_a_worker",
     "redundant",
     "restored",
+    "runs_again",
     "steady",
 ]
 
@@ -116,6 +123,36 @@ def becomes_led(component: str, within: float = 30.0) -> float:
     except Timeout as timeout:
         raise ActivityFailed(str(timeout)) from None
     mark("mark", {"text": f"{component} has one leader"})
+    return round(time.monotonic() - began, 3)
+
+
+def another_leads(component: str, within: float = 30.0) -> bool:
+    """Wait until a server that no open fault has hit leads `component`; return False if none does in time.
+
+    Use it to hold a fault for as long as a failover takes.
+    """
+    target, asked = _target(), _component(component)
+    hit = {victim.instance for place in journal.open_faults(target) for victim in journal.load(place).victims}
+
+    def led() -> bool:
+        return any(asked.role(each) == asked.leading for each in asked.instances() if each.name not in hit)
+
+    try:
+        until(led, within, f"another server leads {component}", every=0.5)
+    except Timeout as timeout:
+        mark("mark", {"text": str(timeout)})
+        return False
+    return True
+
+
+def runs_again(within: float = BACK_OFF_S) -> float:
+    """Wait until a kubelet has restarted every killed server; return how many seconds that took."""
+    target, began = _target(), time.monotonic()
+    kills = [entry for entry in map(journal.load, journal.open_faults(target)) if entry.fault == "kill"]
+    try:
+        until(lambda: not any(driver.traces(target, each) for each in kills), within, "the victim runs", every=0.5)
+    except Timeout as timeout:
+        raise ActivityFailed(str(timeout)) from None
     return round(time.monotonic() - began, 3)
 
 
@@ -211,11 +248,12 @@ def on_a_worker(victim: str) -> bool:
 def login_succeeds(within: float | None = None) -> bool:
     """Return whether a full login through the edge (authorize, session, password, code, token, userinfo) succeeds.
 
-    It is retried for `within` seconds (as `redundant`); every failure is logged.
+    It is retried for `within` seconds (as `redundant`); every failure is logged. True without an identity.
     """
-    route = credentials.login_route(_target())
+    target = _target()
+    route = credentials.login_route(target) if target.ours else openid_route(target.services())
     try:
-        return until(lambda: _logged_in(route), _patience(within), "a login succeeds", every=0.5)
+        return not route or until(lambda: _logged_in(route), _patience(within), "a login succeeds", every=0.5)
     except Timeout:
         return False
 
@@ -231,9 +269,9 @@ def nothing_left() -> bool:
     return not left
 
 
-def _logged_in(route: LoginRoute) -> bool:
+def _logged_in(route: LoginRoute | OpenIdRoute) -> bool:
     try:
-        login_once(route)
+        login_once(route) if isinstance(route, LoginRoute) else asyncio.run(OpenIdPath(route).try_each(5.0, most=1))
     except (LoginFailed, aiohttp.ClientError, OSError, TimeoutError) as error:
         logger.warning(f"the login failed: {str(error) or type(error).__name__}")
         return False

@@ -16,7 +16,7 @@ from geventhttpclient.client import HTTPClientPool
 from locust import FastHttpUser
 from locust.exception import StopTest
 
-from chaosblink.clients.login import Answer, LoginFailed, Person, Request, Tokens, login
+from chaosblink.clients.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
 
 NETWORK_TIMEOUT_S = 10.0
 T = TypeVar("T")
@@ -61,9 +61,12 @@ class IdentityUser(FastHttpUser):
         self._context = gevent.ssl.create_default_context(cafile=setting("LOGIN_CA_FILE"))
         self._host = setting("LOGIN_HOST", "identity.blinkchamber.test")
 
+    def _steps(self) -> Login:
+        return login(self._person)
+
     def _login(self) -> Tokens | None:
         """Log in and return the tokens; None on failure, after reporting the failed step."""
-        steps = login(self._person)
+        steps = self._steps()
         request = next(steps)
         while True:
             with self._send(request) as verdict:
@@ -104,7 +107,8 @@ class IdentityUser(FastHttpUser):
 
     def _new_browser(self) -> None:
         """Drop connection and cookies. The Host header is also used for SNI and the certificate check."""
-        self._context.load_verify_locations(setting("LOGIN_CA_FILE"))  # it may have changed
+        if ca_file := os.environ.get("LOGIN_CA_FILE"):  # it may have changed
+            self._context.load_verify_locations(ca_file)
         agent = self.client.client
         agent.clientpool.close()
         agent.clientpool = HTTPClientPool(

@@ -15,6 +15,7 @@ the same fields. LOGIN_APPLICATION_ID, LOGIN_API_ID and LOGIN_CLIENT_USER_ID are
 
 from __future__ import annotations
 
+import os
 from argparse import ArgumentParser
 from typing import Any
 
@@ -24,9 +25,10 @@ from login_log import LoginLog
 from login_user import LoginUser
 from mix import MIXES
 from mixed_user import MixedUser
+from openid_user import OpenIdUser
 from shapes import SHAPES, Load
 
-__all__ = ["ChosenShape", "LoginUser", "MixedUser"]
+__all__ = ["ChosenShape", "LoginUser", "MixedUser", "OpenIdUser"]
 
 
 @events.init_command_line_parser.add_listener
@@ -42,7 +44,8 @@ def _add_arguments(parser: ArgumentParser) -> None:
 @events.init.add_listener
 def _choose_users(environment: Any, **_: Any) -> None:
     """Choose between users who only log in and those of a mix."""
-    environment.user_classes = [LoginUser if environment.parsed_options.mix == "logins" else MixedUser]
+    ours = LoginUser if environment.parsed_options.mix == "logins" else MixedUser
+    environment.user_classes = [OpenIdUser if "LOGIN_ISSUER" in os.environ else ours]
 
 
 @events.test_start.add_listener

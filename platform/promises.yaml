@@ -12,6 +12,8 @@
 #                first tag is one of the `components` (if given), and whose name and tags are not in `except`.
 #                `every` stands for all experiments that have another promise
 #   experiments  names of experiments in which it is judged, instead of `applies_to` or in addition
+#   anywhere     the same as `applies_to`, for the platform of a platform file. Its `bound` names the key of that file
+#                which replaces the promise's own. Entries with only this key are at the end
 #   checker      a checker of chaosblink/judgement/checkers
 #   arguments    of the checker; {store} is the store under fault (postgresql, vault, redis-2), {set} the Redis set
 #   bound, unit  the largest value that keeps the promise; null: the one computed from the live configuration
@@ -285,6 +287,7 @@ promises:
       tags: [one-component, down-until-alert]
       components: [vault, postgresql, redis, pgpool, sentinel]
       except: [redis-master-isolate]
+    anywhere: {tags: [of-a-store], except: [may-lose]}
     checker: durability
     arguments: {stores: under-fault, copies: {postgresql: 3, vault: 3, redis: 2}}
     bound: 0
@@ -301,6 +304,7 @@ promises:
     case_name: No acknowledged write on any other store is lost, refused yet there, or there twice
     component: bystanders
     applies_to: {tags: [one-component]}
+    anywhere: {tags: [with-bystanders]}
     checker: durability
     arguments: {stores: bystanders, copies: {postgresql: 3, vault: 3, redis: 2}}
     bound: 0
@@ -315,6 +319,7 @@ promises:
     applies_to:
       tags: [leader-goes-once, leader-returns, leader-impaired, leader-untouched, ended-at-a-stage]
       components: [vault, postgresql, redis, pgpool]
+    anywhere: {tags: [leader-goes-once, leader-returns, leader-untouched, ended-at-a-stage], except: [nameless]}
     checker: single_leader
     bound: 0
     unit: writes
@@ -331,6 +336,7 @@ promises:
       components: [postgresql, pgpool]
       except: [every-pod-replaced, every-pod-replaced-twice]
     experiments: [storm]
+    anywhere: {tags: [in-postgresql], except: [may-lose, every-pod-replaced, storm]}
     checker: reads_in_order
     bound: 0
     unit: contradicting reads and writes
@@ -347,6 +353,7 @@ promises:
       components: [postgresql, pgpool]
       except: [every-pod-replaced, every-pod-replaced-twice]
     experiments: [storm]
+    anywhere: {tags: [in-postgresql], except: [may-lose, every-pod-replaced, storm]}
     checker: transfers
     bound: 0
     unit: contradicting transfers
@@ -359,6 +366,7 @@ promises:
     case_name: One fault causes one leader change, by failover or by restart in place, and no second
     component: "{component}"
     applies_to: {tags: [leader-goes-once]}
+    anywhere: {tags: [leader-goes-once]}
     checker: failover
     bound: 1
     unit: leader changes
@@ -372,6 +380,7 @@ promises:
     case_name: A leader that is frozen or cut off is replaced once, and leads no more when it is back
     component: "{component}"
     applies_to: {tags: [leader-returns]}
+    anywhere: {tags: [leader-returns]}
     checker: failover
     arguments: {returns: true}
     bound: 1
@@ -386,6 +395,7 @@ promises:
     case_name: A leader that was replaced stops saying that it leads within 15 s after it is back
     component: "{component}"
     applies_to: {tags: [leader-returns, ended-at-a-stage], except: [node-kill]}
+    anywhere: {tags: [leader-returns, ended-at-a-stage], bound: back_within}
     checker: steps_down
     bound: 15000
     unit: ms after the fault
@@ -400,10 +410,14 @@ promises:
     sentence: The fault ends, or the second one hits, within {bound} after the failover reaches the chosen stage
     component: "{component}"
     applies_to: {tags: [staged]}
+    anywhere: {tags: [staged]}
     checker: stage_hit
     bound: 50
+    in_cluster: 3000
     unit: ms
-    reason: A promotion lasts a few hundred milliseconds, so a later fault would test another stage than it says.
+    reason: >-
+      A promotion lasts a few hundred milliseconds, so a later fault would test another stage than it says. In a cluster
+      the stage is the new leader's first answer, and the figure includes the agent's checks and its proof.
     source: docs/measuring.md rule 18
 
   - id: vault-writes-back-after-a-second-kill
@@ -583,6 +597,7 @@ promises:
     sentence: Two servers of a store never accept writes side by side in a storm
     component: "{component}"
     experiments: [storm]
+    anywhere: {tags: [storm], except: [nameless]}
     checker: storm_leaders
     bound: 0
     unit: alternations
@@ -594,6 +609,7 @@ promises:
     sentence: Logins succeed again within {bound} after each wave of a storm
     component: identity
     experiments: [storm]
+    anywhere: {tags: [logins-in-a-storm], bound: back_within}
     checker: storm_logins
     bound: 20000
     unit: ms after the fault
@@ -605,6 +621,7 @@ promises:
     sentence: Full redundancy is back within {bound} after each wave of a storm
     component: "{component}"
     experiments: [storm]
+    anywhere: {tags: [storm], bound: redundant_within}
     checker: storm_redundancy
     bound: 60000
     unit: ms after the fault
@@ -791,6 +808,7 @@ promises:
     case_name: Writes on stores not under fault go on without one failure
     component: bystanders
     applies_to: {tags: [one-component]}
+    anywhere: {tags: [with-bystanders], except: [own-file]}
     checker: bystanders
     bound: 0
     unit: writes
@@ -990,6 +1008,7 @@ promises:
     case_name: A fault that hits no leader changes none
     component: "{component}"
     applies_to: {tags: [leader-untouched]}
+    anywhere: {tags: [leader-untouched]}
     checker: leader_stays
     bound: 0
     unit: leader changes
@@ -1095,6 +1114,7 @@ promises:
     component: "{component}"
     applies_to: {tags: [second-at-a-stage]}
     experiments: [vault-kill-again, postgresql-kill-again]
+    anywhere: {tags: [second-at-a-stage], except: [nameless]}
     checker: single_leader
     arguments: {changes: 2}
     bound: 0
@@ -1107,6 +1127,7 @@ promises:
     case_name: Nothing is acknowledged by two leaders in turn while every pod is replaced
     component: "{component}"
     applies_to: {tags: [every-pod-replaced], components: [vault, postgresql, redis]}
+    anywhere: {tags: [every-pod-replaced], except: [nameless]}
     checker: single_leader
     arguments: {changes: 3}
     bound: 0
@@ -1982,6 +2003,7 @@ promises:
     case_name: The fault hit every victim, and that is proven
     component: "{component}"
     applies_to: every
+    anywhere: every
     checker: proof
     bound: 0
     unit: unproven victims
@@ -1993,6 +2015,7 @@ promises:
     case_name: Nothing of the fault is left
     component: "{component}"
     applies_to: every
+    anywhere: every
     checker: residue
     bound: 0
     unit: things left
@@ -2004,6 +2027,7 @@ promises:
     case_name: Who was logged in before the fault still is after it, and what was revoked or replaced stays refused
     component: identity
     applies_to: every
+    anywhere: {tags: [with-logins]}
     checker: sessions
     bound: 0
     unit: wrong answers
@@ -2017,6 +2041,7 @@ promises:
     case_name: The clients watched closely enough for the round to count
     component: clients
     applies_to: every
+    anywhere: every
     checker: recording
     bound: 20
     unit: "% of due operations not issued"
@@ -2024,3 +2049,157 @@ promises:
       At least 80 % of the due operations must have been issued, and at least 100 must have succeeded both before the
       fault and after recovery; with fewer, an outage can hide between two probes.
     source: docs/measuring.md rule 10
+
+  # Only for the platform of a platform file. `$event` is what happens, and `$suffix` is empty for the default kills.
+  # chaosblink/runs/subjects.py has the other words, and the tags for what the file contains.
+  - id: $component-writes-within$suffix
+    sentence: Writes succeed again within {bound} after $event
+    case_name: Writes succeed again in time after $event
+    component: $component
+    anywhere: {tags: [of-a-store], except: [storm, own-file, restarted, every-pod-replaced], bound: back_within}
+    checker: outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: null
+    unit: ms
+    reason: $component.back_within
+    source: the platform file
+
+  - id: $component-logins-within$suffix
+    sentence: Logins succeed again within {bound} after $event
+    case_name: Logins succeed again in time after $event
+    component: $component
+    anywhere: {tags: [with-logins], except: [storm, own-file, restarted, every-pod-replaced], bound: back_within}
+    checker: outage
+    arguments: {paths: [login]}
+    bound: null
+    unit: ms
+    reason: $component.back_within
+    source: the platform file
+
+  - id: $component-applications-within$suffix
+    sentence: Applications write again within {bound} after $event, without a restart
+    case_name: Applications write again in time after $event
+    component: $component
+    anywhere: {tags: [with-applications], except: [storm, own-file, restarted, every-pod-replaced], bound: back_within}
+    checker: applications
+    bound: null
+    unit: ms
+    reason: $component.back_within
+    source: the platform file
+
+  - id: $component-writes-after-a-restart
+    sentence: Writes succeed again within {bound} after the kubelet has restarted the leader
+    case_name: Writes succeed again in time after a restart in place
+    component: $component
+    anywhere: {tags: [restarted], bound: back_within}
+    checker: after_heal
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: null
+    unit: ms after the fault
+    reason: $component.back_within. A kubelet waits longer before each further restart, which does not count.
+    source: the platform file
+
+  - id: $component-logins-after-a-restart
+    sentence: Logins succeed again within {bound} after the kubelet has restarted the leader
+    case_name: Logins succeed again in time after a restart in place
+    component: $component
+    anywhere: {tags: [logins-while-restarted], bound: back_within}
+    checker: after_heal
+    arguments: {paths: [login]}
+    bound: null
+    unit: ms after the fault
+    reason: $component.back_within
+    source: the platform file
+
+  - id: $component-writes-while-replaced
+    sentence: Writes never stop for more than {bound} while $event
+    case_name: Writes never stop for long while $event
+    component: $component
+    anywhere: {tags: [every-pod-replaced], except: [storeless], bound: back_within}
+    checker: each_outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: null
+    unit: ms at a time
+    reason: $component.back_within
+    source: the platform file
+
+  - id: $component-logins-while-replaced
+    sentence: Logins never stop for more than {bound} while $event
+    case_name: Logins never stop for long while $event
+    component: $component
+    anywhere: {tags: [logins-while-replaced], bound: back_within}
+    checker: each_outage
+    arguments: {paths: [login]}
+    bound: null
+    unit: ms at a time
+    reason: $component.back_within
+    source: the platform file
+
+  - id: $component-redundant-within$suffix
+    sentence: Every server is back in service within {bound} after $event
+    case_name: Every server is back in service in time after $event
+    component: $component
+    anywhere: {tags: [held-then-undone, heals-itself], except: [every-pod-replaced], bound: redundant_within}
+    checker: redundancy
+    arguments: {since: $since}
+    bound: null
+    unit: ms
+    reason: $component.redundant_within. If the fault is held, the time counts from its end.
+    source: the platform file
+
+  - id: $component-loss-is-bounded$suffix
+    sentence: When $event, only writes acknowledged within {bound} $side that are lost
+    case_name: When $event, only the last writes are lost
+    component: $component
+    anywhere: {tags: [may-lose], except: [second-at-a-stage, every-pod-replaced], bound: may_lose}
+    checker: bounded_loss
+    arguments: {stores: under-fault, side: $side, copies: {}}
+    bound: null
+    unit: ms $side the fault
+    reason: $store.may_lose
+    source: the platform file
+
+  - id: storm-loses-nothing
+    sentence: No acknowledged write is lost in a storm, except by a store that may lose some
+    component: "{component}"
+    anywhere: {tags: [safe-in-a-storm]}
+    checker: durability
+    arguments: {stores: $safe_stores, copies: {}}
+    bound: 0
+    unit: writes
+    reason: Each wave hits only one server of a store.
+    source: the platform file
+
+  - id: $name-within-$component$suffix
+    sentence: The path $name answers again within {bound} after $event
+    case_name: The path $name answers again in time after $event
+    component: $name
+    anywhere: {tags: [own-path], bound: back_within}
+    checker: outage
+    arguments: {paths: [$path]}
+    bound: null
+    unit: ms
+    reason: back_within
+    source: the platform file
+
+  - id: $name-within-$component$suffix-each
+    sentence: The path $name never stops answering for more than {bound}
+    case_name: The path $name never stops answering for long
+    component: $name
+    anywhere: {tags: [own-path-in-waves], bound: back_within}
+    checker: each_outage
+    arguments: {paths: [$path]}
+    bound: null
+    unit: ms at a time
+    reason: back_within
+    source: the platform file
+
+  - id: own-steady-state
+    sentence: The experiment runs to its end, and its steady state holds
+    component: "{component}"
+    anywhere: {tags: [own-file]}
+    checker: steady_state
+    bound: 0
+    unit: probes outside their tolerance
+    reason: A user's own experiment states its expectation itself.
+    source: the platform file

@@ -14,6 +14,7 @@ TYPED = [
     "chaosblink",
     "conftest.py",
     "defects",
+    "examples/etcd",
     "loadtests",
     "measurements",
     "platform/identity/zitadel_standin",

@@ -11,7 +11,7 @@ import click
 
 from chaosblink.cli.options import clear_errors, name_option, platform_option, progress
 from chaosblink.environment import SCRIPTS
-from chaosblink.platforms import PlatformError
+from chaosblink.platforms import TARGET, PlatformError, open_target
 
 
 @click.command()
@@ -22,9 +22,17 @@ from chaosblink.platforms import PlatformError
 @click.option(
     "--pull-secret", default="", metavar="NAMESPACE/NAME", help="With --platform: a Secret to pull the image."
 )
+@click.option(
+    "--also",
+    multiple=True,
+    type=click.Choice(["pod-delete", "drain", "hand-over"]),
+    help="With --platform: also grant the rights for these faults (repeatable).",
+)
 @click.option("--yes", is_flag=True, help="With --platform: grant the listed rights without asking.")
 @clear_errors
-def allow(name: str, image: str, nightly: str, file: Path | None, yes: bool, pull_secret: str = "") -> None:
+def allow(
+    name: str, image: str, nightly: str, file: Path | None, yes: bool, pull_secret: str = "", also: tuple[str, ...] = ()
+) -> None:
     """Allow chaos in a cluster: label the platform's namespaces, install the agents and what a run needs.
 
     An agent has root's rights on its node. It acts only on pods of labelled namespaces, only for the run that holds the
@@ -33,14 +41,14 @@ def allow(name: str, image: str, nightly: str, file: Path | None, yes: bool, pul
     from chaosblink.platforms.kubernetes import allowing, described_rights, platform_file, values
     from chaosblink.platforms.kubernetes.api import connect
 
-    if pull_secret and not file:
-        raise PlatformError("--pull-secret needs --platform")
+    if (pull_secret or also) and not file:
+        raise PlatformError(f"{'--also' if also else '--pull-secret'} needs --platform")
     api = connect(name)
     if file:
         parts = platform_file.read(file)
         if nightly or not image:
             raise PlatformError("--platform needs --image with the suite's image, and has no --nightly")
-        objects = described_rights.needed(api, parts, image, pull_secret)
+        objects = described_rights.needed(api, parts, image, pull_secret, also)
         click.echo("\n".join(described_rights.listed(objects)))
         if not yes and not (sys.stdin.isatty() and click.confirm("Grant these rights?")):
             raise PlatformError("nothing was changed; --yes grants these rights")
@@ -67,17 +75,21 @@ def disallow(name: str) -> None:
 
 @click.command()
 @name_option
+@click.option("--own", is_flag=True, help="Print the description of the BlinkChamber there [default for a local one].")
 @clear_errors
-def describe(name: str) -> None:
+def describe(name: str, own: bool = False) -> None:
     """Print a first file for --platform with the PostgreSQL, Redis, Vault and identity servers of a cluster.
 
     It changes nothing and needs the right to list pods and services in all namespaces. If it may also list Secrets and
     EndpointSlices, it guesses less. It prints the names and keys of Secrets, never their values.
     """
+    from chaosblink.platforms import description
     from chaosblink.platforms.kubernetes.api import connect
     from chaosblink.platforms.kubernetes.inventory import described
+    from chaosblink.platforms.local.target import standing
 
-    click.echo(described(connect(name)))
+    own = own or (os.environ.get(TARGET, "local") == "local" and name in standing())
+    click.echo(description.printed(open_target(name)) if own else described(connect(name)))
 
 
 @click.command()
@@ -92,9 +104,9 @@ def check(name: str, file: Path | None) -> None:
     """
     if not file:
         raise PlatformError("name the file with --platform FILE; `chaosblink describe` prints a first one")
-    from chaosblink.runs.described import run
+    from chaosblink.runs import from_file
 
-    sys.exit(run.check(name, file, progress()))
+    sys.exit(from_file.check(name, file, progress()))
 
 
 @click.command()

@@ -83,9 +83,9 @@ def run(
 
     file = choices.pop("file")
     if file:
-        from chaosblink.runs.described import run as described
+        from chaosblink.runs import from_file
     if listing:
-        click.echo(described.table(file) if file else experiment.table(partial(click.echo, err=True)))
+        click.echo(from_file.table(file) if file else experiment.table(partial(click.echo, err=True)))
         return
     choices["experiments"] += named
     promises.load()  # report its mistakes now, not after minutes of kills
@@ -95,7 +95,7 @@ def run(
     if file and (keep or overrides):
         raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
     if file:
-        sys.exit(described.run(name, file, Options(**choices), progress(), earlier))
+        sys.exit(from_file.run(name, file, Options(**choices), progress(), earlier))
     sys.exit(run_chaos(name, Options(**choices), keep, overrides, progress(), earlier))
 
 

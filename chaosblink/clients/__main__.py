@@ -16,48 +16,42 @@ from pathlib import Path as File
 
 import uvloop
 
+from chaosblink.clients import stores
 from chaosblink.clients.companion import quieten, take_precedence, watch
 from chaosblink.clients.connections import Path
 from chaosblink.clients.events import EventrelayPath
+from chaosblink.clients.http_path import HttpPath
 from chaosblink.clients.login_path import LoginPath
 from chaosblink.clients.mail import MailPath
 from chaosblink.clients.openid import OpenIdPath
-from chaosblink.clients.patient import PatientProber, patient_client
-from chaosblink.clients.postgresql import PostgresqlPath
+from chaosblink.clients.patient import PatientProber
 from chaosblink.clients.prober import Prober, Recorder, watchdog
-from chaosblink.clients.redis import RedisPath, RedisReadPath
 from chaosblink.clients.spec import PathSpec, Spec, follow, read_spec, update_instances
 from chaosblink.clients.sweeper import Sweeper
-from chaosblink.clients.vault import VaultPath
 from chaosblink.clients.videoapp import VideoappPath
+from chaosblink.history import store_of
 
 FLUSH_S = 0.2
 """At most this much of a history is lost when the process is killed."""
 
 
 PATHS: dict[str, type[Path]] = {
-    "postgresql": PostgresqlPath,
-    "vault": VaultPath,
-    "redis": RedisPath,
+    "http": HttpPath,
     "login": LoginPath,
     "eventrelay": EventrelayPath,
     "dovecot": MailPath,
     "videoapp": VideoappPath,
 }
-"""The client of each path, by the prefix of its name."""
+"""The client of each path that is not a `Store`'s, by the prefix of its name."""
 
 
 def path_of(spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
     """Return the client of a path; ValueError when its name is unknown or its route is missing."""
     component = path.path.split("/", maxsplit=1)[0].split("-", maxsplit=1)[0]
     if component not in PATHS:
-        raise ValueError(f"unknown path {path.path!r}")
-    if path.patient:
-        return patient_client(spec, path, sweeper)
-    if component == "postgresql":
-        return PostgresqlPath(spec, path, sweeper)
-    if component == "redis" and path.path.endswith("/read"):
-        return RedisReadPath(spec, path)
+        if not stores.kind(component):
+            raise ValueError(f"unknown path {path.path!r}")
+        return stores.of(spec, store_of(path.path)).writer(path, sweeper)
     if component == "login" and spec.openid:
         return OpenIdPath(spec.openid)
     return PATHS[component](spec, path)  # type: ignore[call-arg]

@@ -15,7 +15,9 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from itertools import count, repeat
 from pathlib import Path
+from typing import Any
 
 import hvac
 import psycopg
@@ -24,15 +26,20 @@ import redis
 import sqlalchemy
 from redis.sentinel import Sentinel
 
+from chaosblink.clients import stores
 from chaosblink.clients.companion import watch
 from chaosblink.clients.connections import Refused
 from chaosblink.clients.postgresql import TABLE
 from chaosblink.clients.prober import Recorder
+from chaosblink.clients.redis import key
 from chaosblink.clients.spec import Spec, read_spec, secret
 from chaosblink.clients.sweeper import HAS_ROOM, Sweeper
+from chaosblink.clients.vault import folder
 from chaosblink.components.https import Named
+from chaosblink.components.libpq import secured
 from chaosblink.components.tls import for_libpq, for_redis
-from chaosblink.history import APPLICATIONS, Operation, Outcome
+from chaosblink.history import APPLICATIONS, Operation, Outcome, store_of
+from chaosblink.instances import authority
 
 Write = Callable[[], object]
 """One write; any exception means that it failed."""
@@ -51,7 +58,7 @@ def psycopg_pool_client(spec: Spec) -> Write:
 
     def write() -> None:
         with pool.connection() as connection:
-            _written(connection.execute(INSERT).rowcount)
+            _written(connection.execute(_sql(spec, INSERT).encode()).rowcount)
 
     return write
 
@@ -62,7 +69,7 @@ def sqlalchemy_client(spec: Spec) -> Write:
 
     def write() -> None:
         with engine.begin() as connection:
-            _written(connection.execute(sqlalchemy.text(INSERT)).rowcount)
+            _written(connection.execute(sqlalchemy.text(_sql(spec, INSERT))).rowcount)
 
     return write
 
@@ -77,25 +84,38 @@ def redis_client(spec: Spec) -> Write:
 
 def sentinel_client(spec: Spec, number: int) -> Write:
     """Return a write through redis-py to the master that the Sentinels name for a set."""
-    assert spec.redis is not None
+    route = spec.redis
+    assert route is not None
     sentinels = [(each.address, each.port) for each in spec.of("sentinel")]
-    client = Sentinel(sentinels, sentinel_kwargs=for_redis(), **for_redis()).master_for(
-        f"set-{number}", password=secret(spec.redis.password_file)
+    asking = _account(route.sentinel_username, route.sentinel_password_file)
+    client = Sentinel(sentinels, sentinel_kwargs=asking, **for_redis()).master_for(
+        route.master or f"set-{number}", **_account(route.username, route.password_file)
     )
+    if spec.tidy:
+        return lambda: client.rpush(key(spec.run, "applications"), "written")
     return lambda: client.set(REDIS_KEY, "written")
+
+
+def _account(username: str, password_file: str) -> dict[str, Any]:
+    return {"username": username or None, "password": (password_file and secret(password_file)) or None, **for_redis()}
 
 
 def hvac_client(spec: Spec) -> Write:
     """Return a write through one hvac session, with the token of its first login."""
     route = spec.vault
     assert route is not None
-    address = route.address.split(",")[0]
-    client = hvac.Client(f"https://{address}:{route.port}", token="", cert=(), verify=route.ca_file)
+    url = f"{'https' if route.ca_file else 'http'}://{authority(route.address.split(',')[0], route.port)}"
+    client = hvac.Client(
+        url, token=route.token_file and secret(route.token_file), cert=(), verify=route.ca_file or True
+    )
     client.session.headers["Host"] = route.host
     client.session.mount("https://", Named(route.host))
-    client.auth.approle.login(secret(route.role_id_file), secret(route.secret_id_file))
+    if not route.token_file:
+        client.auth.approle.login(secret(route.role_id_file), secret(route.secret_id_file))
     kept = client.secrets.kv.v2
-    return lambda: kept.create_or_update_secret("chaos/applications", {"chaos": "1"})
+    # A guest's token may create secrets, but not update them.
+    paths = (f"{folder(spec.run)}/{number}" for number in count()) if spec.tidy else repeat("chaos/applications")
+    return lambda: kept.create_or_update_secret(next(paths), {"chaos": "1"}, mount_point=route.mount)
 
 
 CLIENTS: dict[str, Callable[[Spec], Write]] = {
@@ -108,6 +128,19 @@ CLIENTS: dict[str, Callable[[Spec], Write]] = {
 """Every application by the store it writes to and the client it uses."""
 
 
+def clients_of(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
+    """Return the applications whose stores and entrances the platform has."""
+    there = stores.written_to(spec)
+    found = {name: client for name, client in CLIENTS.items() if store_of(name) in there}
+    entrance = spec.redis and spec.redis.edge_address
+    return {name: client for name, client in found.items() if entrance or client is not redis_client}
+
+
+def _sql(spec: Spec, statement: str) -> str:
+    assert spec.postgresql is not None
+    return spec.postgresql.sql(statement)
+
+
 def _written(rows: int) -> None:
     if not rows:
         raise Refused("too-many-waiting")
@@ -117,14 +150,17 @@ def _database(spec: Spec) -> dict[str, object]:
     route = spec.postgresql
     assert route is not None
     place = {"host": route.address, "port": route.port, "dbname": route.database, "application_name": SWEEPER.name}
-    return {**place, "user": route.user, "password": secret(route.password_file), **for_libpq()}
+    account = {"user": route.user, "password": secret(route.password_file)}
+    # Before version 1.21, PgBouncer breaks prepared statements even without a fault.
+    pooled = {"prepare_threshold": None} if spec.tidy else {}
+    return {**place, **account, **for_libpq(), **secured(route.sslmode, route.ca_file), **pooled}
 
 
 def work(name: str, write: Write, record: Callable[[Operation], object], stopping: threading.Event) -> None:
     """Write sequentially until `stopping` is set, and record each write."""
-    count = failed = 0
+    number = failed = 0
     while not stopping.wait(pause(failed)):
-        count += 1
+        number += 1
         start = time.monotonic_ns()
         try:
             write()
@@ -132,7 +168,7 @@ def work(name: str, write: Write, record: Callable[[Operation], object], stoppin
         except Exception as error:  # an application would get any of these; the message may quote values
             reason, failed = type(error).__name__, failed + 1
         outcome: Outcome = "fail" if reason else "ok"
-        record(Operation(name, "write", f"{name}-{count}", start, start, time.monotonic_ns(), outcome, reason))
+        record(Operation(name, "write", f"{name}-{number}", start, start, time.monotonic_ns(), outcome, reason))
 
 
 def pause(failed: int) -> float:
@@ -143,12 +179,12 @@ def pause(failed: int) -> float:
 async def run(spec: Spec) -> None:
     """Run every application until this process is told to stop."""
     over, stopping, loop = asyncio.Event(), threading.Event(), asyncio.get_running_loop()
-    recorder = Recorder(Path(spec.folder), list(CLIENTS), APPLICATIONS)
+    recorder = Recorder(Path(spec.folder), list(clients_of(spec)), APPLICATIONS)
 
     def record(operation: Operation) -> None:
         loop.call_soon_threadsafe(recorder.operation, operation)
 
-    for name, client in CLIENTS.items():
+    for name, client in clients_of(spec).items():
         told = (name, await asyncio.to_thread(client, spec), record, stopping)
         threading.Thread(target=work, args=told, daemon=True).start()
     watching = asyncio.create_task(watch(over))
@@ -165,14 +201,15 @@ async def run(spec: Spec) -> None:
 def make_table(spec: Spec) -> None:
     """Create the table for the writes to PostgreSQL if it is missing."""
     with psycopg.connect(**_database(spec)) as connection:  # type: ignore[arg-type]
-        connection.execute(TABLE)
+        connection.execute(_sql(spec, TABLE).encode())
 
 
 def main() -> None:
     """Run the applications of a spec; a write that hangs does not keep the process alive."""
     spec = read_spec(Path(sys.argv[1]))
     with SWEEPER.running(spec):
-        make_table(spec)
+        if spec.postgresql:
+            make_table(spec)
         asyncio.run(run(spec))
     os._exit(0)
 

@@ -15,17 +15,13 @@ from chaosblink.clients.login import FORM, Answer, Login, Person, Request, Token
 from chaosblink.clients.login_path import LoginPath
 from chaosblink.clients.spec import OpenIdRoute, secret
 from chaosblink.components.asking import NO_TLS
+from chaosblink.components.identity import discovery
 from chaosblink.instances import authority
 
 CLIENT = {"client_id", "client_secret"}
 REVOKERS = 8
 REVOKE_WITHIN_S = 3.0
 """Seconds for revoking a round's tokens, well within the time that the clients get to stop."""
-
-
-def discovery(issuer: str) -> str:
-    """Return the path of a provider's configuration."""
-    return f"{urlsplit(issuer).path.rstrip('/')}/.well-known/openid-configuration"
 
 
 def password_grant(issuer: str, account: dict[str, str]) -> Login:
@@ -38,6 +34,7 @@ def password_grant(issuer: str, account: dict[str, str]) -> Login:
     access = value_of("token", granted, "access_token")
     answer = yield Request("userinfo", "GET", userinfo.path, {"authorization": f"Bearer {access}"})
     revocation = {"revoke_at": urlsplit(json.loads(found.body).get("revocation_endpoint", "")).path}
+    revocation |= {"token_at": token.path, "userinfo_at": userinfo.path}
     refresh = json.loads(granted.body).get("refresh_token", "")
     return Tokens(access, "", value_of("userinfo", answer, "sub"), refresh, revocation)
 
@@ -50,15 +47,42 @@ def accounts(held: dict[str, str]) -> list[dict[str, str]]:
     return [held | {"username": user, "password": password} for user, password in zip(users, passwords, strict=True)]
 
 
+def shared_out(every: list[dict[str, str]]) -> tuple[list[dict[str, str]], list[dict[str, str]]]:
+    """Return the accounts of the prober and those of Locust, which are separate ones if there are four or more."""
+    return (every[:-2], every[-2:]) if len(every) >= 4 else (every, every)
+
+
+def steps(issuer: str, account: dict[str, str]) -> Login:
+    """Return the login that fits an account."""
+    if "login_client_token" not in account:
+        return password_grant(issuer, account)
+    client = {key: account[key] for key in ("client_id", "redirect_uri", "login_client_id", "login_client_token")}
+    return login(Person(account["username"], account["password"], **client))
+
+
+def as_client(step: str, path: str, account: dict[str, str], **form: str) -> Request:
+    """Return a request that the account's client sends."""
+    return Request(
+        step, "POST", path, FORM, urlencode({k: account[k] for k in account.keys() & CLIENT} | form).encode()
+    )
+
+
+def revocation(account: dict[str, str], tokens: Tokens) -> Request | None:
+    """Return the request that ends a login; None if the provider offers none."""
+    if not (tokens.refresh_token and (path := tokens.session.get("revoke_at"))):
+        return None
+    return as_client("revoke", path, account, token=tokens.refresh_token, token_type_hint="refresh_token")
+
+
 class OpenIdPath(LoginPath):
     """`login` of the test users. Every request goes to the route's address, with the issuer as its host."""
 
     def __init__(self, route: OpenIdRoute) -> None:
         self._to, self._accounts = route, accounts(json.loads(secret(route.account_file)))
         self._tls = trust(route.ca_file) if route.ca_file else NO_TLS
-        self._busy = dict.fromkeys(range(len(self._accounts)), 0)
+        self._busy = dict.fromkeys(range(len(shared_out(self._accounts)[0])), 0)
         """Each user's logins under way; the user who waited longest is first."""
-        self._open: list[Tokens] = []
+        self._open: list[Request] = []
 
     async def operate(self, attempt: Attempt) -> None:
         """Log in over a new connection; LoginFailed names the step.
@@ -68,46 +92,49 @@ class OpenIdPath(LoginPath):
         user = min(self._busy, key=self._busy.__getitem__)
         self._busy[user] = self._busy.pop(user) + 1
         try:
-            await self._log_in(self._accounts[user], attempt)
+            await self.log_in(self._accounts[user], attempt)
         finally:
             self._busy[user] -= 1
 
-    async def try_each(self, within_s: float) -> None:
-        """Log each user in, one after the other."""
+    async def try_each(self, within_s: float, most: int | None = None) -> None:
+        """Log each user in, or the first `most`, one after the other."""
         try:
-            for _ in self._accounts:
-                await asyncio.wait_for(self.operate(Attempt("check", 0, 0, 0)), within_s)
+            for account in self._accounts[:most]:
+                await asyncio.wait_for(self.log_in(account, Attempt("check", 0, 0, 0)), within_s)
         finally:
             await self.close()
 
     async def close(self) -> None:
         """Revoke the refresh tokens, which ends Keycloak's sessions. Doing it last adds no load to a round."""
-        client = {key: self._accounts[0][key] for key in self._accounts[0].keys() & CLIENT}
 
         async def revoke(link: aiohttp.ClientSession) -> None:
             with suppress(aiohttp.ClientError, OSError):  # the remaining sessions expire
                 while self._open:
-                    tokens = self._open.pop()
-                    body = urlencode(client | {"token": tokens.refresh_token, "token_type_hint": "refresh_token"})
-                    await self._send(link, Request("revoke", "POST", tokens.session["revoke_at"], FORM, body.encode()))
+                    await self._send(link, self._open.pop())
 
         with suppress(TimeoutError):
             async with asyncio.timeout(REVOKE_WITHIN_S), session(self._to.address, self._tls, REVOKERS) as link:
                 await asyncio.gather(*(revoke(link) for _ in range(REVOKERS)))
 
-    async def _log_in(self, account: dict[str, str], attempt: Attempt) -> None:
-        steps = self._steps(account)
-        attempt.sent, request = True, next(steps)
+    async def log_in(self, account: dict[str, str], attempt: Attempt) -> Tokens:
+        """Log one user in; `close` ends that login."""
+        pending = steps(self._to.issuer, account)
+        attempt.sent, request = True, next(pending)
         async with session(self._to.address, self._tls, limit=1) as client:
             while True:
                 attempt.step = request.step
                 answer = await self._send(client, request)
                 try:
-                    request = steps.send(answer)
+                    request = pending.send(answer)
                 except StopIteration as done:
-                    if done.value.refresh_token and done.value.session.get("revoke_at"):
-                        self._open.append(done.value)
-                    return
+                    tokens: Tokens = done.value
+                    self._open += filter(None, [revocation(account, tokens)])
+                    return tokens
+
+    async def ask(self, request: Request) -> Answer:
+        """Send one request over a new connection."""
+        async with session(self._to.address, self._tls, limit=1) as client:
+            return await self._send(client, request)
 
     async def _send(self, client: aiohttp.ClientSession, request: Request) -> Answer:
         issuer = urlsplit(self._to.issuer)
@@ -120,9 +147,3 @@ class OpenIdPath(LoginPath):
             server_hostname=issuer.hostname if self._to.ca_file else None,
         ) as got:
             return Answer(got.status, got.headers, await got.read())
-
-    def _steps(self, account: dict[str, str]) -> Login:
-        if "login_client_token" not in account:
-            return password_grant(self._to.issuer, account)
-        client = {key: account[key] for key in ("client_id", "redirect_uri", "login_client_id", "login_client_token")}
-        return login(Person(account["username"], account["password"], **client))

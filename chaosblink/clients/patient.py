@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 import aiohttp
 from redis.asyncio import Connection as RedisConnection
 
-from chaosblink.clients.connections import Attempt, Kept, Path, Refused
+from chaosblink.clients.connections import Attempt, Kept, Refused
 from chaosblink.clients.postgresql import PostgresqlPath
 from chaosblink.clients.prober import Prober
 from chaosblink.clients.redis import RedisPath
@@ -158,14 +158,3 @@ class DirectVault(VaultPath):
                         unused.pop_all()
                         return client, server.port
         raise Refused("no-leader")
-
-
-def patient_client(spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
-    """Return the client of a patient path; ValueError if its store has none, or its route is missing."""
-    if path.path.startswith("postgresql/"):
-        return PatientPostgresql(spec, path, sweeper)
-    if path.path.startswith("redis-"):
-        return PatientRedis(spec, path)
-    if path.path.startswith("vault/"):
-        return DirectVault(spec, path) if kind_of(path.path) == DIRECT else VaultPath(spec, path)
-    raise ValueError(f"unknown path {path.path!r}")

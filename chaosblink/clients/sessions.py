@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import json
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
@@ -16,6 +17,7 @@ from urllib.parse import quote_plus, urlencode
 
 import aiohttp
 
+from chaosblink.clients import openid
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
 from chaosblink.clients.login import (
@@ -33,7 +35,7 @@ from chaosblink.clients.login import (
     value_of,
 )
 from chaosblink.clients.login_path import log_in, people, send
-from chaosblink.clients.spec import LoginRoute, secret
+from chaosblink.clients.spec import LoginRoute, OpenIdRoute, Spec, secret
 from chaosblink.history import Operation, Outcome
 
 API_CLIENT = "blinkchamber-api"
@@ -61,20 +63,20 @@ def introspect(person: Person, tokens: Tokens, api: str = API_CLIENT, api_secret
     return Request("introspection", "POST", "/oauth/v2/introspect", headers, form)
 
 
-class Sessions:
-    """The three logins of one round."""
+def of(spec: Spec) -> Checks:
+    """Return the checks that fit the platform's identity; without one, they do nothing."""
+    return OpenIdSessions(spec.openid) if spec.openid else Sessions(spec.login) if spec.login else Checks()
 
-    def __init__(self, route: LoginRoute) -> None:
-        """OSError when a secret file or the CA cannot be read."""
-        self._route, self._context = route, route.trust()
-        self._people = [replace(each, scope=f"{each.scope} offline_access") for each in people(route)[:3]]
-        self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
+
+class Checks:
+    """Logins from before a fault, and what was tried with them afterwards."""
+
+    def __init__(self) -> None:
         self._tokens: list[Tokens] = []
-        self._spent = Tokens("", "")
         self._tried: list[Operation] = []
 
     def begin(self) -> None:
-        """Log in the three users; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
+        """Log in the users; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
         asyncio.run(self._begin())
 
     def look_back(self) -> list[Operation]:
@@ -82,6 +84,79 @@ class Sessions:
         if self._tokens:
             asyncio.run(self._look_back())
         return self._tried
+
+    async def _begin(self) -> None:
+        """Log in, and keep the tokens."""
+
+    async def _look_back(self) -> None:
+        """Try the tokens."""
+
+    async def _try(self, whose: str, what: str, act: Callable[[], Awaitable[Any]]) -> None:
+        start, outcome, reason = time.monotonic_ns(), "ok", ""
+        try:
+            async with asyncio.timeout(WITHIN_S):
+                await act()
+        except IdentityAway as error:
+            outcome, reason = "unknown", str(error)
+        except LoginFailed as error:
+            outcome, reason = "fail", str(error)
+        except (aiohttp.ClientError, OSError, TimeoutError) as error:
+            outcome, reason = "unknown", type(error).__name__
+        known: Outcome = outcome  # type: ignore[assignment]
+        self._tried.append(Operation(whose, what, f"{whose}, {what}", start, start, time.monotonic_ns(), known, reason))
+
+
+class OpenIdSessions(Checks):
+    """Two logins at any OpenID provider: one is kept, and one is revoked if the provider allows that."""
+
+    def __init__(self, route: OpenIdRoute) -> None:
+        super().__init__()
+        self._provider = openid.OpenIdPath(route)
+        self._account = openid.accounts(json.loads(secret(route.account_file)))[0]
+
+    async def _begin(self) -> None:
+        async with asyncio.timeout(2 * WITHIN_S):
+            kept, ended = [await self._provider.log_in(self._account, Attempt("session", 0, 0, 0)) for _ in range(2)]
+            if request := openid.revocation(self._account, ended):
+                check(request.step, await self._provider.ask(request))
+        self._tokens = [kept, ended] if request else [kept]
+
+    async def _look_back(self) -> None:
+        kept, *ended = self._tokens
+
+        async def works() -> None:
+            tokens = kept
+            if kept.refresh_token:  # the access token may have expired meanwhile
+                tokens = replace(kept, access_token=value_of("refresh", await self._refresh(kept), "access_token"))
+            request = userinfo(tokens)
+            request = replace(request, target=kept.session.get("userinfo_at", request.target))
+            check(request.step, await self._provider.ask(request))
+
+        async def is_refused() -> None:
+            check_available("refresh", answer := await self._refresh(ended[0]))
+            if answer.status not in (400, 401):
+                raise LoginFailed(f"refresh:{'accepted' if answer.status == 200 else answer.status}")
+
+        await self._try("a session", "userinfo", works)
+        if ended:
+            await self._try("a revoked login", "refresh", is_refused)
+        await self._provider.close()
+
+    async def _refresh(self, tokens: Tokens) -> Answer:
+        form = {"grant_type": "refresh_token", "refresh_token": tokens.refresh_token}
+        return await self._provider.ask(openid.as_client("refresh", tokens.session["token_at"], self._account, **form))
+
+
+class Sessions(Checks):
+    """The three logins of one round at ZITADEL."""
+
+    def __init__(self, route: LoginRoute) -> None:
+        """OSError when a secret file or the CA cannot be read."""
+        super().__init__()
+        self._route, self._context = route, route.trust()
+        self._people = [replace(each, scope=f"{each.scope} offline_access") for each in people(route)[:3]]
+        self._api = route.api_client_id, secret(route.api_secret_file) if route.api_secret_file else ""
+        self._spent = Tokens("", "")
 
     async def _begin(self) -> None:
         tokens = [await self._log_in(person) for person in self._people]
@@ -127,20 +202,6 @@ class Sessions:
         await self._try(whose, "userinfo", lambda: self._must_be_refused(userinfo(tokens)))
         await self._try(whose, "introspection", introspection)
         await self._try(whose, "refresh", lambda: self._must_be_refused(refresh(person, tokens)))
-
-    async def _try(self, whose: str, what: str, act: Callable[[], Awaitable[Any]]) -> None:
-        start, outcome, reason = time.monotonic_ns(), "ok", ""
-        try:
-            async with asyncio.timeout(WITHIN_S):
-                await act()
-        except IdentityAway as error:
-            outcome, reason = "unknown", str(error)
-        except LoginFailed as error:
-            outcome, reason = "fail", str(error)
-        except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            outcome, reason = "unknown", type(error).__name__
-        known: Outcome = outcome  # type: ignore[assignment]
-        self._tried.append(Operation(whose, what, f"{whose}, {what}", start, start, time.monotonic_ns(), known, reason))
 
     async def _log_in(self, person: Person, earlier: Tokens | None = None) -> Tokens:
         attempt = Attempt("session", 0, 0, WITHIN_S)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable, Iterable
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +13,7 @@ from chaosblink import components
 from chaosblink.components import libpq, tls
 from chaosblink.components.server import Known
 from chaosblink.history import BEHIND, DIRECT, EDGE_REDIS, PATIENT_KINDS, PLAIN, THROUGH_EDGE, kind_of, store_of
-from chaosblink.instances import Instance, name_at
+from chaosblink.instances import Instance, Service, Services, name_at
 from chaosblink.platforms import Target
 
 LOOK_EVERY_S = 0.2
@@ -97,6 +97,7 @@ class PostgresqlRoute:
     """The prefix of the tables' names."""
     sslmode: str = ""
     """libpq's parameter; empty for the platform's own setting."""
+    ca_file: str = ""
 
     def sql(self, statement: str) -> str:
         """Return a statement with this route's tables."""
@@ -105,7 +106,7 @@ class PostgresqlRoute:
     def options(self, address: str, port: int) -> dict[str, Any]:
         """Return the connection parameters for one server; OSError when the password cannot be read."""
         given = libpq.parameters(address, port, self.user, self.database, secret(self.password_file))
-        return given | {"sslmode": self.sslmode} if self.sslmode else given
+        return given | libpq.secured(self.sslmode, self.ca_file)
 
 
 @dataclass(frozen=True, slots=True)
@@ -231,6 +232,10 @@ class Spec:
     """Folder with the platform's secrets, one file each."""
     openid: OpenIdRoute | None = None
     """If given, the path `login` uses it instead of `login`."""
+    services: Services = field(default_factory=dict)
+    """The platform's description, from which the routes were made."""
+    tidy: bool = False
+    """Whether the clients are an application's guests: they use only its rights, and their data is removed."""
 
     def of(self, component: str) -> list[Instance]:
         """The instances of one component, in the order given."""
@@ -243,7 +248,7 @@ class Spec:
     @property
     def known(self) -> Known:
         """Return what the components' queries need."""
-        return Known(lambda: self.vault.ca_file if self.vault else "", self.secret, self.of)
+        return Known(lambda: self.vault.ca_file if self.vault else "", self.secret, self.of, self.services)
 
     def secret(self, name: str) -> str:
         """Return a secret by its file's name (`redis-password`); OSError if there is none."""
@@ -277,7 +282,13 @@ def read_spec(path: Path) -> Spec:
             given[name] = route(**given[name])
     given["paths"] = [PathSpec(**item) for item in given["paths"]]
     given["instances"] = [Instance(**item) for item in given["instances"]]
+    given["services"] = read_services(given)
     return Spec(**given)
+
+
+def read_services(given: dict[str, Any]) -> Services:
+    """Return the services in the JSON of a spec; earlier releases wrote none."""
+    return {name: Service(**service) for name, service in given.get("services", {}).items()}
 
 
 def secret(path: str) -> str:
@@ -319,17 +330,21 @@ def focus_paths(component: str, redis_set: int, whole_node: bool = False) -> lis
     if component == "edge":
         through = {**EDGE_PATHS, f"{EDGE_REDIS}/fresh": 50}
         return [PathSpec(path, interval, DEADLINE) for path, interval in through.items()]
-    kind = components.ALL.get(BEHIND.get(component, component))
+    kind = components.KNOWN.get(BEHIND.get(component, component))
     if kind is None:
         return []
     store = f"{kind.name}-{redis_set}" if kind.has_sets else kind.name
     return [PathSpec(f"{store}/{client}", interval, kind.deadline_ms) for client, interval in kind.intervals.items()]
 
 
-def bystander_paths(focus: list[PathSpec], also_used: Iterable[str] = ()) -> list[PathSpec]:
+OUR_STORES = ("postgresql", "vault", "redis-1", "redis-2", "redis-3")
+
+
+def bystander_paths(
+    focus: list[PathSpec], also_used: Iterable[str] = (), stores: Iterable[str] = OUR_STORES
+) -> list[PathSpec]:
     """Return a slow writer for every store that is not under fault, and a slow client of each path in `also_used`."""
-    stores = {path.path.split("/")[0] for path in focus}
-    bystanders = [store for store in ("postgresql", "vault", "redis-1", "redis-2", "redis-3") if store not in stores]
+    bystanders = [store for store in stores if store not in {path.path.split("/")[0] for path in focus}]
     writers = [PathSpec(f"{store}/persistent", BYSTANDER, DEADLINE, connections=4) for store in bystanders]
     known = {path.path for path in (*focus, *writers)}
     return writers + [PathSpec(path, BYSTANDER, usable_paths()[path]) for path in also_used if path not in known]

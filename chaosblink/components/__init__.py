@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from importlib import import_module
 
+from chaosblink.components import plugins
 from chaosblink.components.deployment import Deployment
+from chaosblink.components.foreign import Foreign, Pooler
 from chaosblink.components.server import Bound, Component, Group, Redundancy, Server
 from chaosblink.environment import CHART
 from chaosblink.instances import PlatformError
@@ -19,11 +22,30 @@ LEADING = frozenset(kind.leading for kind in ALL.values()) - {""}
 """Roles that only one instance may have (in Redis: one of a set)."""
 
 
+class _Every(Mapping[str, type[Server]]):
+    """Loads another package's store only when it is needed."""
+
+    _shipped = ALL | {Pooler.name: Pooler}
+
+    def __getitem__(self, name: str) -> type[Server]:
+        return self._shipped.get(name) or plugins.store(name).server
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._shipped | plugins.installed())
+
+    def __len__(self) -> int:
+        return len(self._shipped | plugins.installed())
+
+
+KNOWN = _Every()
+"""The components of `ALL`, and those that only a platform file can describe."""
+
+
 def of(target: Deployment, name: str) -> Component:
     """Return the component of that name; PlatformError for an unknown name."""
-    if name not in ALL:
-        raise PlatformError(f"no component is called {name!r}; there are {', '.join(ALL)}")
-    return ALL[name](target)
+    if name not in KNOWN:
+        raise PlatformError(f"no component is called {name!r}; there are {', '.join(KNOWN)}")
+    return KNOWN[name](target) if getattr(target, "ours", True) else Foreign(target, KNOWN[name])
 
 
-__all__ = ["ALL", "LEADING", "Bound", "Component", "Group", "Redundancy", "Server", "of"]
+__all__ = ["ALL", "KNOWN", "LEADING", "Bound", "Component", "Group", "Redundancy", "Server", "of"]

@@ -13,7 +13,7 @@ from redis.asyncio import SSLConnection
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from chaosblink.components.libpq import Connection, connect_async, cut, parameters
+from chaosblink.components.libpq import Connection, connect_async, cut, parameters, secured
 from chaosblink.components.server import Answer, Commands, Http, Known, Line, Page, Question, Sql
 from chaosblink.components.tls import for_redis, trust
 from chaosblink.instances import Instance, authority
@@ -81,6 +81,23 @@ def reply_once(question: Question, instance: Instance, known: Known, within_s: f
     return asyncio.run(ask())
 
 
+def reply_or_raise(question: Question, instance: Instance, known: Known, within_s: float) -> Any:
+    """Like `reply_once`, but raise the client library's error, or TimeoutError."""
+
+    async def ask() -> Any:
+        asked = link(question, instance, known)
+        pending = asyncio.ensure_future(asked.reply())
+        try:
+            if not (await asyncio.wait({pending}, timeout=within_s))[0]:
+                _give_up(asked, pending)
+                raise TimeoutError("timed out")
+            return pending.result()
+        finally:
+            await asked.close()
+
+    return asyncio.run(ask())
+
+
 def answer(kind: type[Server], instance: Instance, known: Known, within_s: float) -> Answer:
     """Return the instance's current role and views; the role is "" if it does not answer."""
     return kind.understood(reply_once(kind.asks(known), instance, known, within_s), instance, known)
@@ -102,16 +119,20 @@ class HttpLink:
         self.abort: Callable[[], None] | None = None
         scheme, self._host = ("https" if question.host else "http"), question.host or None
         self._url = f"{scheme}://{authority(instance.address, instance.port)}{question.path}"
-        self._context = trust(known.ca_file()) if question.host else NO_TLS
+        self._question, service = question, known.services.get(instance.component)
+        self._context = trust(service.ca_file if service else known.ca_file()) if question.host else NO_TLS
         self._client: aiohttp.ClientSession | None = None
 
     async def reply(self) -> Page:
         """A redirect is an answer too."""
         if self._client is None:
-            headers = {"host": self._host} if self._host else {}
+            headers = ({"host": self._host} if self._host else {}) | dict(self._question.headers)
             connector = aiohttp.TCPConnector(limit=1, ssl=self._context)
             self._client = aiohttp.ClientSession(connector=connector, headers=headers)
-        async with self._client.get(self._url, server_hostname=self._host, allow_redirects=False) as answer:
+        body = self._question.body
+        async with self._client.request(
+            "GET" if body is None else "POST", self._url, data=body, server_hostname=self._host, allow_redirects=False
+        ) as answer:
             return Page(answer.status, await answer.read())
 
     async def close(self) -> None:
@@ -127,7 +148,12 @@ class SqlLink:
     def __init__(self, question: Sql, instance: Instance, known: Known) -> None:
         self.abort: Callable[[], None] | None = None
         self._query = question.query
-        self._parameters = parameters(instance.address, instance.port, "chaos", "chaos", known.secret("chaos-password"))
+        if service := known.services.get(instance.component):
+            account = map(service.value, ("username", "dbname", "password"))
+            own = secured(service.value("sslmode"), service.ca_file)
+        else:
+            account, own = map(str, ("chaos", "chaos", known.secret("chaos-password"))), {}
+        self._parameters = parameters(instance.address, instance.port, *account) | own
         self._link: Connection | None = None
 
     async def reply(self) -> list[dict[str, Any]]:
@@ -156,13 +182,16 @@ class CommandLink:
     def __init__(self, question: Commands, instance: Instance, known: Known) -> None:
         self.abort: Callable[[], None] | None = None
         self._commands, self._instance = question.commands, instance
-        self._password = known.secret(question.needs[0]) if question.needs else ""
+        if service := known.services.get(instance.component):
+            self._username, self._password = service.value("username"), service.value("password")
+        else:
+            self._username, self._password = "", known.secret(question.needs[0]) if question.needs else ""
         self._link: RedisConnection | None = None
 
     async def reply(self) -> list[Any]:
         """RedisError or OSError when there is no answer."""
         if self._link is None:
-            made = connection(self._instance.address, self._instance.port, self._password, TIMEOUT_S)
+            made = connection(self._instance.address, self._instance.port, self._password, TIMEOUT_S, self._username)
             await made.connect()
             self._link = made
         return [await command(self._link, *words) for words in self._commands]

@@ -5,12 +5,13 @@ from __future__ import annotations
 import os
 import re
 from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
 
 from chaosblink.components import edge
 from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Bound, Group, Http, Known, Library, Page, Server
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, Service
 
 if TYPE_CHECKING:
     import httpx
@@ -20,6 +21,11 @@ else:
     httpx, https = Library("httpx"), Library("chaosblink.components.https")
 
 HOST = "identity.blinkchamber.test"
+
+
+def discovery(issuer: str) -> str:
+    """Return the path of a provider's configuration."""
+    return f"{urlsplit(issuer).path.rstrip('/')}/.well-known/openid-configuration"
 
 
 class Identity(Server):
@@ -32,8 +38,13 @@ class Identity(Server):
     uses_edge = True
 
     @classmethod
-    def asks(cls, _known: Known) -> Http:
-        """Over TLS with `tls.everywhere`."""
+    def asks(cls, known: Known) -> Http:
+        """Over TLS with `tls.everywhere`. Any other OpenID provider is asked for its configuration."""
+        service = known.services.get(cls.name, Service())
+        if service.value("issuer"):
+            issuer = urlsplit(service.value("issuer"))
+            headers = (("host", issuer.netloc), ("x-forwarded-proto", issuer.scheme))
+            return Http(discovery(issuer.geturl()), (issuer.hostname or "") * bool(service.ca_file), None, headers)
         return Http(cls.question.path, HOST if os.environ.get(TRUSTED_CA) else "")
 
     @classmethod

@@ -38,6 +38,11 @@ def parameters(address: str, port: int, user: str, database: str, password: str)
     }
 
 
+def secured(sslmode: str, ca_file: str) -> dict[str, str]:
+    """Return the TLS parameters of a service; none without `sslmode`, so that the platform's own setting holds."""
+    return {"sslmode": sslmode, "sslrootcert": ca_file} if sslmode else {}
+
+
 @contextmanager
 def own_settings() -> Iterator[None]:
     """Hide the caller's PG* variables from connections that are opened in this block.

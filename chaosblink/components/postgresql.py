@@ -28,6 +28,7 @@ class Postgresql(Server):
     """Queried over SQL, as `chaos` for its role and as `postgres` for the state of replication."""
 
     name = "postgresql"
+    title = "PostgreSQL"
     port = 5432
     groups = (
         Group(
@@ -40,7 +41,7 @@ class Postgresql(Server):
             databases=DATABASES,
         ),
     )
-    question = Sql(b"SELECT pg_is_in_recovery() AS standby")
+    question = Sql(b"SELECT pg_is_in_recovery() AS standby, (pg_stat_get_wal_receiver()).pid IS NOT NULL AS attached")
     leading = "primary"
     working = ("primary", "standby")
     intervals: ClassVar = {"persistent": 40, "fresh": 100}  # a commit is flushed by two servers
@@ -67,7 +68,7 @@ class Postgresql(Server):
     @classmethod
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
         """primary or standby."""
-        return Answer("standby" if reply[0]["standby"] else "primary")
+        return Answer("standby", attached=reply[0].get("attached", True)) if reply[0]["standby"] else Answer("primary")
 
     def healthy(self, instance: Instance) -> bool:
         """Whether the server answers and, as a standby, receives a primary's log and replays it."""

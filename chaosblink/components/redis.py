@@ -23,6 +23,7 @@ class Redis(Server):
     """Queried with ROLE; a set's members and the Sentinels show whether the set is complete."""
 
     name = "redis"
+    title = "Redis"
     port = 6379
     groups = (
         Group("redis-master", 60, "redis.master.replicaCount", "redis.env", ("redis-password",), "redis"),
@@ -56,7 +57,8 @@ class Redis(Server):
         """master or replica, and the master that a replica follows."""
         said = reply[0]
         leader = instance.name if said[0] == "master" else known.name_of(cls.name, str(said[1]))
-        return Answer(ROLES[said[0]], {f"set-{instance.ordinal + 1}": leader})
+        attached = said[0] == "master" or "connected" in said[3:]
+        return Answer(ROLES[said[0]], {f"set-{instance.ordinal + 1}": leader}, attached=attached)
 
     def healthy(self, instance: Instance) -> bool:
         """Whether the server answers and, as a replica, is connected to its master."""

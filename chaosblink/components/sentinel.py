@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.redis import Redis, connection, version
 from chaosblink.components.server import Answer, Commands, Group, Known, Library, Redundancy, Server
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, Service
 
 if TYPE_CHECKING:
     import redis
@@ -20,6 +20,7 @@ class Sentinel(Server):
     """Queried for the master of each set."""
 
     name = "sentinel"
+    title = "Sentinel"
     port = 26379
     groups = (Group("sentinel", 80, "redis.sentinel.replicaCount", "redis.sentinel.env", ("redis-password",), "redis"),)
     question = Commands((), needs=())
@@ -34,7 +35,8 @@ class Sentinel(Server):
     def asks(cls, known: Known) -> Commands:
         """A question for each set."""
         sets = sorted({instance.ordinal + 1 for instance in known.instances("redis")})
-        return Commands(tuple(("SENTINEL", "GET-MASTER-ADDR-BY-NAME", f"set-{number}") for number in sets), needs=())
+        named = known.services.get(cls.name, Service()).value("master")
+        return Commands(tuple(("SENTINEL", "GET-MASTER-ADDR-BY-NAME", named or f"set-{n}") for n in sets), needs=())
 
     @classmethod
     def read(cls, reply: list[Any], _instance: Instance, known: Known) -> Answer:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import importlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from chaosblink.components.deployment import Deployment, LocalPlan
-from chaosblink.instances import Instance, PlatformError, name_at
+from chaosblink.instances import Instance, PlatformError, Service, name_at
 
 CA = "ca.crt"
 
@@ -21,6 +21,8 @@ class Answer:
     views: dict[str, str] = field(default_factory=dict)
     version: str = ""
     """Set if the answer includes it."""
+    attached: bool = True
+    """False for a follower that is not connected to a leader."""
 
 
 class Page(NamedTuple):
@@ -32,10 +34,15 @@ class Page(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Http:
-    """GET a path; the reply is a `Page` with any status. With `host`, over TLS with a certificate for that name."""
+    """GET a path, or POST a `body`; the reply is a `Page` with any status.
+
+    With `host`, it uses TLS and demands a certificate for that name.
+    """
 
     path: str
     host: str = ""
+    body: bytes | None = None
+    headers: tuple[tuple[str, str], ...] = ()
 
     @property
     def needs(self) -> tuple[str, ...]:
@@ -45,7 +52,7 @@ class Http:
 
 @dataclass(frozen=True, slots=True)
 class Sql:
-    """A query as user `chaos`; the reply is a list of rows, each a dict."""
+    """A query with the account of the component's service, by default as `chaos`; the reply is a list of dicts."""
 
     query: bytes
     needs: tuple[str, ...] = ("chaos-password",)
@@ -80,6 +87,8 @@ class Known:
     ca_file: Callable[[], str]
     secret: Callable[[str], str]
     instances: Callable[[str], Iterable[Instance]]
+    services: Mapping[str, Service] = field(default_factory=dict)
+    """A component without one is queried with the chart's accounts."""
 
     def name_of(self, component: str, host: str) -> str:
         """Return the component's instance at this address or host name, or the host itself if there is none."""
@@ -146,6 +155,8 @@ class Server:
 
     name: str
     port: int
+    title: str = ""
+    """Its name in a sentence; by default its `name`."""
     groups: tuple[Group, ...] = ()
     """By default one group, defined by the component's entry in `servers` of the chart's values."""
     question: Question = Line()
@@ -168,6 +179,8 @@ class Server:
     """
     elected_by: str = ""
     """The component that decides about its failovers; empty if its own servers do."""
+    takes_clock_jumps: bool = False
+    """Whether a storm may set its clock ahead. Events are ordered by PostgreSQL's clock, and leases end by Redis's."""
     deadline_ms: int = 2000
     """Time for one operation of these clients."""
     certificate: tuple[str, ...] = ()
@@ -179,6 +192,7 @@ class Server:
 
     def __init_subclass__(cls) -> None:
         cls.groups = cls.groups or (Group(cls.name, user="nobody"),)
+        cls.title = cls.title or cls.name
         cls._kinds[cls.name] = cls
 
     def __init__(self, target: Deployment) -> None:

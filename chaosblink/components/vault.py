@@ -44,6 +44,7 @@ class Vault(Server):
     """Querying the leader needs no token; querying the voters needs the role `chaos`."""
 
     name = "vault"
+    title = "Vault"
     port = 8200
     groups = (Group("vault", 30, "vault.server.ha.replicas", "vault.env", ("seal-key",)),)
     question = Http("/v1/sys/leader", HOST)
@@ -57,6 +58,7 @@ class Vault(Server):
         REJOINING: (r"pipelining replication: .*Voter {old} ",),
     }
     certificate = (HOST,)
+    takes_clock_jumps = True
 
     def __init__(self, target: Deployment) -> None:
         super().__init__(target)
@@ -68,6 +70,12 @@ class Vault(Server):
         return {"VAULT_PRODUCT": "vault" if is_hashicorp(layout.values) else "openbao"}
 
     @classmethod
+    def asks(cls, known: Known) -> Http:
+        """Under the name in its certificates; in plain text if its service has no CA."""
+        service = known.services.get(cls.name)
+        return Http(cls.question.path, service.value("host") * bool(service.ca_file)) if service else cls.question
+
+    @classmethod
     def read(cls, reply: Page, _instance: Instance, known: Known) -> Answer:
         """leader, standby or sealed, and the leader that it follows."""
         if reply.status == 503:
@@ -75,7 +83,9 @@ class Vault(Server):
         told = json.loads(reply.body)
         leader = urlsplit(told.get("leader_address") or "").hostname or ""
         sees = known.name_of(cls.name, leader) if leader else ""
-        return Answer("leader" if told.get("is_self") else "standby", {cls.name: sees})
+        if told.get("is_self"):
+            return Answer("leader", {cls.name: sees})
+        return Answer("standby", {cls.name: sees}, attached=bool(leader))
 
     def redundant(self) -> Redundancy:
         """One leader, every server unsealed, and every server a voter Raft's autopilot calls healthy."""

@@ -7,9 +7,9 @@ import signal
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import Any
 
 from chaosblink import components
+from chaosblink.components.clocks import CLOCKS
 from chaosblink.faults import vdso
 from chaosblink.faults.effect import Effect, FaultError, Victim, instances_of, pairs, whole_number
 from chaosblink.platforms import Instance, processes
@@ -19,25 +19,7 @@ from chaosblink.waiting import until
 WITHIN_S = 15.0
 YEAR_S = 365 * 86400
 TOLERANCE_S = 2
-"""Vault tells its time in whole seconds, and its answer takes a moment."""
-
-
-def _vault(client: Any) -> float:
-    return float(client.sys.read_health_status(method="GET", standby_ok=True)["server_time_utc"])
-
-
-def _postgresql(client: Any) -> float:
-    with client:
-        return float(client.execute("SELECT extract(epoch FROM clock_timestamp())").fetchone()[0])
-
-
-def _redis(client: Any) -> float:
-    with client:
-        return float(client.time()[0])
-
-
-CLOCKS = {"postgresql": _postgresql, "redis": _redis, "vault": _vault}
-"""How to ask a server for its time, in seconds since 1970."""
+"""Some servers tell their time in whole seconds, and an answer takes a moment."""
 
 
 class ClockJump:

@@ -32,8 +32,8 @@ class Drain(PodFault):
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return all instances on the selected instance's node; if there are several nodes, on the first by name.
 
-        `vault/* without pgpool/*, edge/*` is a node of a Vault server that carries neither PgPool nor edge. FaultError
-        for the suite's node and for one that is already cordoned, because reverting would undo someone else's cordon.
+        `identity/* without edge/*` is a node of an identity server that carries no edge. FaultError for the suite's
+        node and for one that is already cordoned, because reverting would undo someone else's cordon.
         """
         from chaosblink.platforms.selectors import resolve
 
@@ -47,7 +47,8 @@ class Drain(PodFault):
             raise FaultError(f"{nodes[0]} hosts the suite itself and is never a victim")
         if changes.cordoned(found):
             raise FaultError(f"{nodes[0]} is already cordoned")
-        return [snapshot(self._target, each) for each in self._target.instances() if each.node == nodes[0]]
+        there = {each.name: each for each in self._target.instances() if each.node == nodes[0]}  # once for each pod
+        return [snapshot(self._target, each) for each in there.values()]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Cordon the victims' node, evict everything of the platform there, and return once it is empty."""
@@ -74,7 +75,7 @@ class Drain(PodFault):
     def _others(self, node: str, victims: list[Victim]) -> list[Victim]:
         """Return the platform's other pods there, such as the injector's, which are evicted too."""
         known, found = {victim.place["uid"] for victim in victims}, []
-        for namespace in self._target.api.namespaces:
+        for namespace in self._target.namespaces:
             for pod in self._target.api.pods(namespace):
                 name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
                 if pod["spec"].get("nodeName") == node and uid not in known and _moves(pod):

@@ -17,7 +17,9 @@ from chaosblink.waiting import until
 Workload = tuple[str, str, str]
 """Kind, namespace and name."""
 GONE_S = 60.0
-"""A pod has 30 s to terminate; the kubelet reports its end afterwards."""
+"""A pod usually has 30 s to terminate; the kubelet reports its end afterwards."""
+LONGEST_GRACE_S = 270
+"""The most that is waited for a longer grace period. An operator's smart shutdown takes 180 s."""
 
 
 def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
@@ -30,14 +32,18 @@ def snapshot(target: KubernetesTarget, instance: Instance) -> Victim:
         "name": instance.name,
         "uid": member.pod["metadata"]["uid"],
         "node": instance.node,
-        "workload": [member.workload["kind"], member.namespace, member.workload["metadata"]["name"]],
+        "component": instance.component,
+        "grace_s": member.pod.get("spec", {}).get("terminationGracePeriodSeconds", 0),
     }
+    if member.workload:  # a platform file names pods, whatever controls them
+        place["workload"] = [member.workload["kind"], member.namespace, member.workload["metadata"]["name"]]
     return Victim(instance.name, life.pid, life.started, {}, place)
 
 
 def workloads(victims: list[Victim]) -> list[Workload]:
     """Return the victims' workloads, in order of name."""
-    found = {(kind, namespace, name) for kind, namespace, name in (victim.place["workload"] for victim in victims)}
+    named = [victim.place["workload"] for victim in victims if "workload" in victim.place]
+    found = {(kind, namespace, name) for kind, namespace, name in named}
     return sorted(found, key=lambda workload: workload[2])
 
 
@@ -78,8 +84,10 @@ class Departures:
         return len(self._gone) == len(self._victims)
 
     def until_gone(self) -> None:
-        """Return when all are gone; Timeout after GONE_S."""
-        until(self.poll, GONE_S, f"{', '.join(v.instance for v in self._victims)} is gone", every=0.05)
+        """Return when all are gone; Timeout if their grace period has long passed."""
+        grace = min(max(victim.place.get("grace_s", 0) for victim in self._victims), LONGEST_GRACE_S)
+        what = f"{', '.join(victim.instance for victim in self._victims)} is gone"
+        until(self.poll, max(GONE_S, grace + GONE_S / 2), what, every=0.05)
 
     def staying(self) -> list[Victim]:
         """Return the pods that were not terminating at the last poll."""

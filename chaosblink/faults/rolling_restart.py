@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 
+from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim
-from chaosblink.faults.pods import Departures, PodFault, Workload, workloads
+from chaosblink.faults.pods import LONGEST_GRACE_S, Departures, PodFault, Workload, delete, workloads
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.listing import workload as progress
 from chaosblink.waiting import Timeout, until
@@ -20,6 +21,8 @@ class RollingRestart(PodFault):
     def inject(self, victims: list[Victim]) -> Effect:
         """Restart the victims' workloads one after another and return once all their pods are new and ready."""
         seen = Departures(self._target, victims)
+        if not workloads(victims):
+            self._delete_each(victims, seen)
         for workload in workloads(victims):
             changes.restart(self._target.api, *workload)
             what = f"{workload[2]} is rolled out"
@@ -36,6 +39,20 @@ class RollingRestart(PodFault):
         """Return incomplete rollouts, what they lack, and pods that are still terminating."""
         behind = [f"{each[2]} is not rolled out" for each in workloads(victims) if not self._whole(each)]
         return behind + super().residue(victims)
+
+    def _delete_each(self, victims: list[Victim], seen: Departures) -> None:
+        """Delete the pods as an operator does: the leader last, and each when all servers are back in service."""
+        instances = {each.name: each for each in self._target.instances(victims[0].place["component"])}
+        component = components.of(self._target, victims[0].place["component"])
+        for victim in sorted(victims, key=lambda each: component.role(instances[each.instance]) == component.leading):
+            seen.poll()
+            delete(self._target, victim)
+
+            def replaced(name: str = victim.instance) -> bool:
+                seen.poll()
+                return name not in seen.left() and component.redundant().ok
+
+            until(replaced, LONGEST_GRACE_S + ROLLED_OUT_S, f"{victim.instance} is replaced", every=0.5)
 
     def _rolled_out(self, workload: Workload, seen: Departures) -> bool:
         seen.poll()

@@ -22,10 +22,10 @@ def check_successor(target: Target, selector: str) -> None:
         if not any(map(component.healthy, others)):
             why = f"no healthy server among {', '.join(each.name for each in others)}" if others else "it is alone"
             raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
-        if leader.component == "redis":
-            sentinel = components.of(target, "sentinel")
-            if 2 * sum(map(sentinel.healthy, sentinel.instances())) <= len(sentinel.instances()):
-                why = "a majority of the Sentinels must be up to promote a replica"
+        if name := components.KNOWN[leader.component].elected_by:
+            electors = components.of(target, name)
+            if 2 * sum(map(electors.healthy, electors.instances())) <= len(electors.instances()):
+                why = f"a majority of the {components.KNOWN[name].title}s must be up to promote a replica"
                 raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
 
 

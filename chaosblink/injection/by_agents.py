@@ -47,9 +47,9 @@ class AgentFault:
             if not node:
                 raise FaultError(f"{', '.join(i.name for i in instances if not i.node)} is on no node: already down")
             pods = [self._target.pod_reference(instance) for instance in instances if instance.node == node]
-            for content in self._target.agent(node).ask("lifetimes", {"pods": pods}).result:
-                victim = journal.victim_of(content)
-                found[victim.instance] = replace(victim, place={**victim.place, "node": node})
+            lives = self._target.agent(node).ask("lifetimes", {"pods": pods}).result
+            for pod, victim in zip(pods, map(journal.victim_of, lives), strict=True):
+                found[victim.instance] = replace(victim, place={**victim.place, **pod, "node": node})
         return [found[instance.name] for instance in instances]
 
     def inject(self, victims: list[Victim]) -> Effect:

@@ -30,6 +30,10 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
         return faults.of(name, target, **arguments)
     if name in faults.OF_CLUSTER:
         return faults.of(name, target, **arguments)
+    if name == "switchover" and not target.ours:
+        from chaosblink.faults.hand_over import HandOver
+
+        return faults.made(name, HandOver, target, arguments)
     if name in faults.OF_RELEASE:
         return faults.of(name, target, ttl=ttl, **arguments)
     from chaosblink.injection.by_agents import AgentFault, NodeFault, ReplacedCa

@@ -33,7 +33,7 @@ def inject(
     `arguments` are the fault's own (isolate: inbound, outbound). FaultError if the selector matches nothing, a victim
     is already down, or the fault has no effect. A partial injection is undone before the error is raised.
     """
-    if fault in faults.IN_NAMESPACES and (why := faults.refusal(fault, target)):
+    if (fault in faults.IN_NAMESPACES or not target.ours) and (why := faults.refusal(fault, target)):
         raise FaultError(why)
     prepared = driver.of(target, fault, arguments, ttl)
     try:

@@ -16,11 +16,11 @@ from chaosblink.faults.effect import Effect, FaultError, snapshot
 from chaosblink.history import DETECTED, ELAPSED, PROMOTING, STAGE
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.injection import carry_out, inject
-from chaosblink.injection.stages import Failover, Sighting, electors_of, peers_of
+from chaosblink.injection.stages import Failover, Sighting, electors_of, peers_of, promoted
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.platforms.local.target import LocalTarget
-from chaosblink.platforms.selectors import SEED, resolve
+from chaosblink.platforms.selectors import SEED, name_of, resolve
 
 NEEDS_LOCAL = "a fault at a stage of a failover needs a local platform"
 REVERT = "revert"
@@ -46,12 +46,12 @@ class Staging:
     def mistake(self) -> str:
         """Why this cannot work on any platform; empty if it can."""
         name, _, role = self.victim.partition("@")[0].partition("/")
-        kind = components.ALL.get(name)
+        kind = components.KNOWN.get(name)
         if kind is None or not kind.leading or role != kind.leading:
             return f"{self.victim} is not a leader: name one, as in postgresql/primary"
         choices = {
             "fault": [*FAULTS],
-            "stage": [*kind.stages, ELAPSED],
+            "stage": [*(kind.stages or [PROMOTING]), ELAPSED],
             "then": [REVERT, *FAULTS],
             "whom": [CANDIDATE, FOLLOWER],
         }
@@ -66,14 +66,18 @@ class Staging:
             return f"there is no candidate yet at the stage {self.stage}: choose a later stage"
         return ""
 
+    def refused_by(self, target: Target) -> str:
+        """Return why this cannot work on a platform; empty if it can."""
+        return "" if target.kind == "local" or self.stage in (PROMOTING, ELAPSED) else NEEDS_LOCAL
+
 
 def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
     """Inject the first fault, react at the stage and record that; return the first fault's effect."""
-    if not isinstance(target, LocalTarget):
-        raise FaultError(NEEDS_LOCAL)
-    if why := staging.mistake:
+    if why := staging.mistake or staging.refused_by(target):
         raise FaultError(why)
     (old,) = resolve(target, staging.victim)
+    if not isinstance(target, LocalTarget):
+        return _by_roles(target, staging, old, ttl)
     with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
         first = inject(target, staging.fault, staging.victim, ttl, **FAULTS[staging.fault])
         fault: Any = driver.of(target, staging.fault, first.arguments)
@@ -83,18 +87,48 @@ def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
                 sighting = Sighting(ELAPSED, old, "the fault", first.t0)
             else:
                 sighting = failover.until(staging.stage, WITHIN_S)
-            due = sighting.at + int(staging.delay_s * 1e9)
-            threading.Event().wait((due - time.monotonic_ns()) / 1e9)  # the planned delay, not a wait for an event
+            due = _delayed(sighting, staging)
             if end:
                 end()
                 hit, done = old, time.monotonic_ns()
             else:
-                hit = _second_victim(target, staging.whom, old, failover)
+                hit = _second_victim(target, staging.whom, old, failover.seen)
                 second = carry_out(target, planned[hit.name], arm=lambda _armed_already: None)
                 done = second.proof.get("signalled", second.t0)
+    _record(staging, sighting, hit, due, done)
+    if end:
+        driver.undo(target, journal.path(target, first.id))
+    return first
+
+
+def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Effect:
+    """The same in a cluster, where agents react and a stage is a change of role."""
+    held = {"stays_down": True} if staging.fault == "kill" else {}  # a restart could prevent the failover
+    first = inject(target, staging.fault, staging.victim, ttl, None, **FAULTS[staging.fault], **held)
+    elapsed = staging.stage == ELAPSED
+    sighting = Sighting(ELAPSED, old, "the fault", first.t0) if elapsed else promoted(target, old, ttl)
+    due = _delayed(sighting, staging)
+    if staging.then == REVERT:
+        driver.of(target, staging.fault, first.arguments).revert(first)
+        _record(staging, sighting, old, due, time.monotonic_ns())
+        driver.undo(target, journal.path(target, first.id))
+    else:
+        hit = _second_victim(target, staging.whom, old, {sighting.stage: sighting})
+        _record(staging, sighting, hit, due, inject(target, staging.then, name_of(hit), ttl, **FAULTS[staging.then]).t0)
+    return first
+
+
+def _delayed(sighting: Sighting, staging: Staging) -> int:
+    """Wait until the reaction is due, and return that moment."""
+    due = sighting.at + int(staging.delay_s * 1e9)
+    threading.Event().wait((due - time.monotonic_ns()) / 1e9)  # the planned delay, not a wait for an event
+    return due
+
+
+def _record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: int) -> None:
     told = {
         "stage": staging.stage,
-        "component": old.component,
+        "component": staging.victim.partition("/")[0],
         "instance": sighting.instance.name,
         "evidence": f"{staging.delay_s:g} s after {sighting.line}" if staging.delay_s else sighting.line,
         "then": staging.then,
@@ -102,9 +136,6 @@ def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
         "reaction_ms": round((done - due) / 1e6, 1),
     }
     journal.mark(STAGE, told, at=due)
-    if end:
-        driver.undo(target, journal.path(target, first.id))
-    return first
 
 
 @contextlib.contextmanager
@@ -129,15 +160,19 @@ def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -
                     journal.update(place, status="reverted", why="it was not needed")
 
 
-def _second_victim(target: LocalTarget, whom: str, old: Instance, failover: Failover) -> Instance:
+def _second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sighting]) -> Instance:
     """Return the candidate or another follower; if there is no other, the elector that detected the failure."""
-    candidate = failover.seen[PROMOTING].instance if PROMOTING in failover.seen else None
+    candidate = seen[PROMOTING].instance if PROMOTING in seen else None
     if candidate and whom == CANDIDATE:
         return candidate
     peers = peers_of(target, old)
-    if len(peers) == 1 and DETECTED in failover.seen:
-        return failover.seen[DETECTED].instance
-    others = [each for each in peers if each != candidate] if len(peers) > 1 else electors_of(target, old)
+    if len(peers) == 1 and DETECTED in seen:
+        return seen[DETECTED].instance
+    others = (
+        [each for each in peers if not candidate or each.name != candidate.name]
+        if len(peers) > 1
+        else electors_of(target, old)
+    )
     return random.Random(os.environ.get(SEED, "1")).choice(others)
 
 

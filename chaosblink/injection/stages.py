@@ -1,4 +1,4 @@
-"""Follows a failover in the servers' logs, and tells when it reaches a stage."""
+"""Follows a failover in the servers' logs or by their roles, and tells when it reaches a stage."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from chaosblink import components
 from chaosblink.history import DETECTED, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms import Target
 from chaosblink.platforms.local.target import LocalTarget
 from chaosblink.waiting import Timeout, until
 
@@ -34,16 +35,16 @@ class Sighting:
     at: int
 
 
-def peers_of(target: LocalTarget, leader: Instance) -> list[Instance]:
+def peers_of(target: Target, leader: Instance) -> list[Instance]:
     """Return the servers that could replace a leader."""
-    in_sets = components.ALL[leader.component].has_sets
-    others = [each for each in target.instances(leader.component) if each != leader]
+    in_sets = components.KNOWN[leader.component].has_sets
+    others = [each for each in target.instances(leader.component) if each.name != leader.name]
     return [each for each in others if not in_sets or each.ordinal == leader.ordinal]
 
 
-def electors_of(target: LocalTarget, leader: Instance) -> list[Instance]:
+def electors_of(target: Target, leader: Instance) -> list[Instance]:
     """Return the servers of another component that decide about a leader's failover; none if its peers decide."""
-    name = components.ALL[leader.component].elected_by
+    name = components.KNOWN[leader.component].elected_by
     return target.instances(name) if name else []
 
 
@@ -53,7 +54,7 @@ class Failover:
     def __init__(self, target: LocalTarget, old: Instance) -> None:
         self._target, self._old = target, old
         names = {"old": re.escape(old.name), "set": old.ordinal + 1}
-        signs = components.ALL[old.component].stages
+        signs = components.KNOWN[old.component].stages
         self._signs = {stage: [re.compile(sign.format(**names)) for sign in lines] for stage, lines in signs.items()}
         self._matched: Counter[tuple[str, str]] = Counter()
         self._unfinished: dict[str, bytes] = {}
@@ -106,6 +107,24 @@ class Failover:
         if stage in (DETECTED, PROMOTING):
             return instance != self._old
         return PROMOTING in self.seen and (stage == REJOINING or instance == self.seen[PROMOTING].instance)
+
+
+def promoted(target: Target, old: Instance, within: float) -> Sighting:
+    """Wait until a peer answers as the leader, which needs no log; PlatformError if none does `within` seconds."""
+    asked = components.of(target, old.component)
+
+    def leader() -> Sighting | None:
+        for each in peers_of(target, old):
+            if asked.role(each) == asked.leading:
+                return Sighting(PROMOTING, each, f"it answers as {asked.leading}", time.monotonic_ns())
+        return None
+
+    try:
+        found = until(leader, within, "another server leads", every=0.05)
+    except Timeout as timeout:
+        raise PlatformError(f"the failover did not reach the stage {PROMOTING}: {timeout}") from None
+    assert found
+    return found
 
 
 def logged_at(line: str) -> int:

@@ -6,10 +6,8 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import psycopg
-from redis.exceptions import RedisError
-
 from chaosblink import components
+from chaosblink.clients import mid_batch
 from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
@@ -23,12 +21,20 @@ LED_S = 30.0
 """Longer than any failure detector needs, in case the leader dies during the hand-over."""
 
 
+@contextmanager
+def consumer_mid_batch(target: Target) -> Iterator[None]:
+    """Keep a consumer in the middle of a batch for the duration of the block, and record that it was."""
+    with mid_batch.consumer_mid_batch(target):
+        yield
+    mark("mark", {"text": "hit mid-batch: the batch is in the processing list, and is not committed"})
+
+
 def leader_of(component: str) -> str:
-    """Return the selector of a component's leader: `postgresql`, or `redis@2` for a set's; PlatformError for others."""
+    """Return the selector of a component's leader, or with `@2` of its second set's; PlatformError for others."""
     name, _, number = component.partition("@")
-    kind = components.ALL.get(name)
+    kind = components.KNOWN.get(name)
     if kind is None or not kind.leading:
-        leading = ", ".join(name for name, each in components.ALL.items() if each.leading)
+        leading = ", ".join(name for name, each in components.KNOWN.items() if each.leading)
         raise PlatformError(f"{component!r} has no leader that could hand over; those that have one: {leading}")
     if kind.has_sets and not number:
         raise PlatformError(f"{name} has a leader in each set: say which set hands over, as in {name}@1")
@@ -67,32 +73,3 @@ def redundant_again(target: Target, selector: str) -> None:
     """Wait until the selected component is redundant again; Timeout after a minute."""
     component = components.of(target, selector.partition("/")[0])
     until(lambda: component.redundant().ok, 60.0, f"{component.name} is redundant", every=0.2)
-
-
-WITHIN_S = 10.0
-"""Under load, events arrive several times a second. Without events there is no batch to interrupt."""
-# Readers continue; writers wait after they wrote the ids of their batch and before they commit.
-HOLD = "LOCK TABLE events_delivered IN EXCLUSIVE MODE"
-WAITS = "SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'events_delivered'::regclass"
-IN_HAND = tuple(f"zitadel:events:{queue}:processing" for queue in ("high", "normal", "low"))
-EVENTS_DATABASE = 1
-
-
-@contextmanager
-def consumer_mid_batch(target: Target) -> Iterator[None]:
-    """Keep a consumer in the middle of a batch for the duration of the block.
-
-    Timeout if no batch arrived; PlatformError if the consumer has no batch at the end, so nothing was interrupted.
-    """
-    try:
-        with components.of(target, "postgresql").client() as held, held.transaction():
-            held.execute(HOLD)
-            until(lambda: held.execute(WAITS).fetchone()[0], WITHIN_S, "the consumer is mid-batch", every=0.05)
-            yield
-            with components.of(target, "redis").client() as asked:
-                asked.execute_command("SELECT", EVENTS_DATABASE)
-                if not any(asked.llen(key) for key in IN_HAND):
-                    raise PlatformError("no batch is in a processing list: the consumer was not hit mid-batch")
-            mark("mark", {"text": "hit mid-batch: the batch is in the processing list, and is not committed"})
-    except (psycopg.Error, RedisError) as error:
-        raise PlatformError(f"the consumer could not be held mid-batch: {' '.join(str(error).split())}") from None

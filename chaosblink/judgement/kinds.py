@@ -29,6 +29,10 @@ KIND: Schema = {
     "properties": dict.fromkeys(("tags", "components", "except"), WORDS),
     "description": f"`{EVERY}`, or a kind of experiment, as in {{tags: [leader-returns], components: [vault]}}",
 }
+ANYWHERE: Schema = KIND | {
+    "properties": KIND["properties"] | {"bound": {"enum": ["back_within", "redundant_within", "may_lose"]}}
+}
+"""The same for a described platform, where `bound` may name a key of the platform file."""
 
 Kind = Mapping[str, list[str]]
 """Experiments with one of `tags`, with one of `components` under fault, and without a name or tag in `except`."""

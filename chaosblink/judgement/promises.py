@@ -36,6 +36,7 @@ ENTRY: Schema = {
     "properties": {
         **dict.fromkeys(("id", "sentence", "component", "checker", "unit", "reason", "source"), TEXT),
         "applies_to": kinds.KIND,
+        "anywhere": kinds.ANYWHERE,
         "experiments": NAMES,
         "bound": AMOUNT,
         "in_cluster": AMOUNT,
@@ -128,11 +129,12 @@ def read(path: Path) -> list[Promise]:
 
 def _promises(path: Path, known: kinds.Tags | None) -> list[Promise]:
     """Return the promises of a file, each `applies_to` replaced by names; `known` are the names that it may use."""
-    entries = _entries(path)
-    by_kind = any("applies_to" in entry for entry in entries)
+    ours = [entry for entry in entries(path) if {"applies_to", "experiments"} & {*entry}]
+    by_kind = any("applies_to" in entry for entry in ours)
     tags = kinds.tags_in(EXPERIMENTS) if known is None and by_kind else known or {}
     general = []
-    for entry in entries:
+    for entry in ours:
+        entry.pop("anywhere", None)
         kind, named = entry.pop("applies_to", None), entry.get("experiments", [])
         missing = [name for name in named if known is not None and name not in known]
         wrong = [f"there is no experiment {name}{did_you_mean(name, list(tags))}" for name in missing]
@@ -144,15 +146,15 @@ def _promises(path: Path, known: kinds.Tags | None) -> list[Promise]:
         if wrong:
             raise PromiseError(f"{path}: {entry['id']}: {wrong[0]}")
         entry["experiments"] = named
-    promised = sorted({name for entry in entries for name in entry["experiments"]})
+    promised = sorted({name for entry in ours for name in entry["experiments"]})
     for entry in general:
         entry["experiments"] = list(promised)
-    if unused := [entry["id"] for entry in entries if not entry["experiments"]]:
+    if unused := [entry["id"] for entry in ours if not entry["experiments"]]:
         raise PromiseError(f"{path}: {unused[0]}: it applies to no experiment; change `applies_to` or remove it")
-    return [Promise(**entry) for entry in entries]
+    return [Promise(**entry) for entry in ours]
 
 
-def _entries(path: Path) -> list[dict[str, Any]]:
+def entries(path: Path) -> list[dict[str, Any]]:
     """Return the entries of a file as written; PromiseError for an invalid one."""
     text = text_files.read_text(path)
     if text not in _CHECKED:
@@ -174,7 +176,7 @@ def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
 
 def _problems(entry: Any) -> Iterator[str]:
     yield from problems(entry, ENTRY)
-    if not {"applies_to", "experiments"} & {*entry}:
+    if not {"applies_to", "experiments", "anywhere"} & {*entry}:
         yield "it needs `applies_to` (a kind of experiment) or `experiments` (their names)"
     name, bound, arguments = entry["checker"], entry["bound"], entry.get("arguments", {})
     try:
@@ -187,7 +189,8 @@ def _problems(entry: Any) -> Iterator[str]:
     except (AttributeError, LookupError, ValueError) as error:
         yield f"arguments.paths: {error}; a path may hold {{store}}, {{component}} and {{set}}"
     else:
-        if bound is None and "None" not in str(signature.parameters["bound"].annotation):
+        described = isinstance(entry.get("anywhere"), dict) and "bound" in entry["anywhere"]
+        if bound is None and not described and "None" not in str(signature.parameters["bound"].annotation):
             yield f"bound: the checker {name} needs one"
 
 

@@ -22,7 +22,7 @@ import psutil
 from chaosblink import components, text_files
 from chaosblink.clients.spec import pace
 from chaosblink.environment import LOADTESTS, clean
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, authority
 from chaosblink.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
@@ -49,6 +49,10 @@ def environment(target: Target) -> dict[str, str]:
     """Return the environment for Locust's users: the edges and file names, but no secrets."""
     from chaosblink.clients.credentials import login_route  # httpx is slow to import
 
+    if not target.ours:
+        found = target.services()["identity"]
+        account = found.files["account"]
+        return {"LOGIN_ISSUER": found.value("issuer"), "LOGIN_ACCOUNT_FILE": account, "LOGIN_CA_FILE": found.ca_file}
     route = login_route(target)
     api = {"LOGIN_API_ID": route.api_client_id, "LOGIN_API_SECRET_FILE": route.api_secret_file}
     return {
@@ -102,8 +106,9 @@ def alone(target: Target, *options: str) -> list[str]:
 
 
 def _against(target: Target) -> list[str]:
-    address, port = target.endpoint("identity")
-    return ["-f", str(SCRIPT), "--host", f"https://{address}:{port}"]
+    found = target.services()["identity"]
+    place = authority(found.address.partition(",")[0], found.port)
+    return ["-f", str(SCRIPT), "--host", f"{'https' if found.ca_file else 'http'}://{place}"]
 
 
 def headless(target: Target, logins: Path) -> tuple[list[str], dict[str, str]]:
@@ -112,6 +117,13 @@ def headless(target: Target, logins: Path) -> tuple[list[str], dict[str, str]]:
     options = ["--headless", "--users", users, "--spawn-rate", users, "--shape", "steady"]
     options += ["--logins", str(logins), "--only-summary", "--loglevel", "WARNING"]
     return alone(target, *options), environment(target)
+
+
+def own(locustfile: Path, history: Path) -> tuple[list[str], dict[str, str]]:
+    """Return command and environment for the user's own locustfile; each request adds a line to `history`."""
+    files, users = f"{locustfile},{SCRIPT.with_name('own_requests.py')}", str(USERS)
+    options = ["--headless", "--users", users, "--spawn-rate", users, "--only-summary", "--loglevel", "WARNING"]
+    return [sys.executable, str(SCRIPT.with_name("alone.py")), "-f", files, *options], {"OWN_HISTORY": str(history)}
 
 
 WARM_UP_S = 3.0

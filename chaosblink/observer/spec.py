@@ -7,9 +7,9 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from chaosblink.clients.spec import secret
+from chaosblink.clients.spec import read_services, secret
 from chaosblink.components.server import CA, Known
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, Services
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +52,7 @@ class ObserverSpec:
     ca_file: str = ""
     redis_password_file: str = ""
     postgresql_password_file: str = ""
+    """Both only for callers written for earlier releases, instead of `services` and `secrets`."""
     focus_hz: float = 20.0
     others_hz: float = 2.0
     cpu_hz: float = 4.0
@@ -63,6 +64,9 @@ class ObserverSpec:
     """Pid of the run, from which its processes descend."""
     patience_ms: float = 500.0
     """An instance that has not answered by then is recorded as role "" (no answer)."""
+    services: Services = field(default_factory=dict)
+    secrets: str = ""
+    """Folder with the secrets of components that have no service, one file each."""
 
     @property
     def known(self) -> Known:
@@ -71,16 +75,16 @@ class ObserverSpec:
             lambda: self.ca_file,
             lambda name: secret(self.file(name)),
             lambda component: (instance for instance in self.instances if instance.component == component),
+            self.services,
         )
 
     def file(self, name: str) -> str:
         """Return the path of the CA's certificate or of a secret, empty if there is none; all are in one folder."""
         told = {CA: self.ca_file, "redis-password": self.redis_password_file}
         told["chaos-password"] = self.postgresql_password_file
-        if name in told or not self.redis_password_file:
-            return told.get(name, "")
-        file = Path(self.redis_password_file).with_name(name)
-        return str(file) if file.is_file() else ""
+        folder = self.secrets or (self.redis_password_file and Path(self.redis_password_file).parent)
+        found = folder and name != CA and Path(folder, name).is_file()
+        return told.get(name) or (str(Path(folder, name)) if found else "")
 
     def write(self, path: Path) -> Path:
         """Write as JSON (it holds no secrets, only names of their files)."""
@@ -95,4 +99,5 @@ def read_observer_spec(path: Path) -> ObserverSpec:
     given["processes"] = {name: Processes(**item) for name, item in given.get("processes", {}).items()}
     if given.get("agents"):
         given["agents"] = AgentCpu(**given["agents"])
+    given["services"] = read_services(given)
     return ObserverSpec(**given)

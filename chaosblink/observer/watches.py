@@ -7,7 +7,7 @@ import time
 from typing import Protocol
 
 from chaosblink.clients.spec import update_instances
-from chaosblink.components import ALL, Server
+from chaosblink.components import KNOWN, Server
 from chaosblink.components.asking import link, reply
 from chaosblink.components.server import Answer, Known
 from chaosblink.history import Event
@@ -114,7 +114,7 @@ class Watches:
     def _watch(self, instance: Instance) -> Watch:
         spec = self._spec
         hz = spec.focus_hz if instance.component in spec.focus else spec.others_hz
-        return Watch(instance, ALL[instance.component], spec.known, self._recorder, hz, spec.patience_ms / 1e3)
+        return Watch(instance, KNOWN[instance.component], spec.known, self._recorder, hz, spec.patience_ms / 1e3)
 
 
 async def _ask(watch: Watch) -> None:
@@ -126,5 +126,5 @@ async def _ask(watch: Watch) -> None:
 
 def _can_ask(spec: ObserverSpec, instance: Instance) -> bool:
     # a component that was written against the first release has no question
-    question = getattr(ALL.get(instance.component), "question", None)
-    return question is not None and all(map(spec.file, question.needs))
+    question = getattr(KNOWN.get(instance.component), "question", None)
+    return question is not None and (instance.component in spec.services or all(map(spec.file, question.needs)))

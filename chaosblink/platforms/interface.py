@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any, Protocol
 
-from chaosblink.instances import Instance, Lifetime
+from chaosblink.instances import Instance, Lifetime, Services
 
 WHOLE_NODE = "node-"
 """Prefix of the faults that hit a node with all its instances."""
@@ -36,7 +36,13 @@ class Platform(Protocol):
 
 
 class Target(Platform, Protocol):
-    """A platform that is up, as its users see it."""
+    """A platform that is up, as its users see it. Its `instances` and `services` are its description."""
+
+    ours: bool
+    """Whether our chart deployed it, so that the suite has its administrators' accounts and may leave data in it."""
+
+    def services(self) -> Services:
+        """Return how clients reach each component, and with which account."""
 
     @property
     def options(self) -> str:

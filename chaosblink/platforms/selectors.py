@@ -29,6 +29,8 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     """
     parts = PATTERN.fullmatch(selector)
     if parts is None:
+        if named := [each for each in target.instances() if selector == name_of(each)]:
+            return named
         raise SelectorError(mistake(selector))
     component = components.of(target, parts["component"])
     candidates = _of_set(selector, component, parts["set"])
@@ -46,12 +48,17 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     return found if parts["role"] == "*" else _draw(found, int(parts["count"] or 1), selector, seed)
 
 
+def name_of(instance: Instance) -> str:
+    """Return the selector of one instance, whatever its role."""
+    return f"{instance.component}/={instance.name}"
+
+
 def mistake(selector: str) -> str:
     """Return why a selector matches nothing on any platform; empty if it may match."""
     if not (parts := PATTERN.fullmatch(selector)):
         return f"{selector!r} is not a selector; write component/role, like vault/leader or redis/master@2"
-    if not (kind := components.ALL.get(parts["component"])):
-        return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.ALL)}"
+    if not (kind := components.KNOWN.get(parts["component"])):
+        return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.KNOWN)}"
     roles = (*kind.working, "any", "*")
     known = parts["role"] in (*roles, "sealed", "waiting")
     return "" if known else f"{selector}: no role {parts['role']!r}; there are {', '.join(roles)}"
@@ -60,8 +67,8 @@ def mistake(selector: str) -> str:
 def _of_set(selector: str, component: components.Component, number: str | None) -> list[Instance]:
     if number is None:
         return component.instances()
-    if not components.ALL[component.name].has_sets:
-        with_sets = [name for name, kind in components.ALL.items() if kind.has_sets]
+    if not components.KNOWN[component.name].has_sets:
+        with_sets = [name for name, kind in components.KNOWN.items() if kind.has_sets]
         raise SelectorError(f"{selector}: only {' and '.join(with_sets)} has sets")
     chosen = [instance for instance in component.instances() if instance.ordinal == int(number) - 1]
     if not chosen:
@@ -71,7 +78,7 @@ def _of_set(selector: str, component: components.Component, number: str | None) 
 
 def _one_a_set(selector: str, found: list[Instance]) -> None:
     """Refuse to break a platform with two leaders."""
-    sets = [(i.ordinal if components.ALL[i.component].has_sets else 0) for i in found]
+    sets = [(i.ordinal if components.KNOWN[i.component].has_sets else 0) for i in found]
     if len(set(sets)) < len(sets):
         raise SelectorError(f"{selector}: {' and '.join(i.name for i in found)} both claim it; wait until one does")
 

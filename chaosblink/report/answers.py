@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import Any
 
+from chaosblink.history import OWN_PATH
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
 from chaosblink.report.figures import RoundFigures
@@ -107,7 +108,18 @@ def _about_rounds(downtime: Downtime) -> list[str]:
 
 
 def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    """Return how many logins failed in all rounds, and for how long."""
+    """Return how many logins failed in all rounds and for how long, and below that the user's own paths."""
+    own = [
+        f"{promise.component}: {'not back' if ms is None else f'down for {seconds(ms)}' if ms else 'stayed up'}"
+        for verdict, promise in judged
+        if any(path.startswith(OWN_PATH) for path in promise.arguments.get("paths", []))
+        for ms in [_figure(verdict, "max")]
+    ]
+    answer = _logins(judged, rounds)
+    return replace(answer, details=[*answer.details, *own])
+
+
+def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     about = [pair for pair in judged if pair[1].checker in LOGINS or LOGIN in pair[1].arguments.get("paths", [])]
     counted = [one.logins for one in rounds if one.logins]
     tried, under_way = sum(one.attempted for one in counted), sum(len(one.in_flight) for one in counted)

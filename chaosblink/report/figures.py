@@ -131,7 +131,8 @@ def figures(recorded: Round) -> RoundFigures:
     problems = dict(recorded.problems)
     if recorded.load is None and not recorded.described:
         problems[LOAD] = f"{LOAD} is missing"
-    journal = {} if recorded.described else read_object(recorded.folder / "journal.json", problems)
+    before_the_toolkit = recorded.described and "under_load" not in recorded.settings
+    journal = {} if before_the_toolkit else read_object(recorded.folder / "journal.json", problems)
     missing = list(problems.values())
     if not recorded.folder.is_dir():
         missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]

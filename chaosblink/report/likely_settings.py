@@ -35,7 +35,7 @@ def _explained(kind: str, told: dict[str, str], row: dict[str, Any]) -> Iterator
                 f"min-replicas-to-write ({told.get('min-replicas-to-write')}) can only limit that loss."
             )
     waited, worst = str(told.get("down-after-milliseconds")), row["measured"].get("max")
-    late = row["promise"] == "redis-writes-within" and waited.isdecimal() and worst is not None
+    late = row["promise"].startswith("redis-writes-within") and waited.isdecimal() and worst is not None
     if late and worst - int(waited) <= row["bound"] < worst and worst >= int(waited):
         yield (
             "Redis probably took too long because its Sentinels wait before a failover: "

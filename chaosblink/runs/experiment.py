@@ -73,6 +73,10 @@ class Experiment:
     """What its first staged action does at which stage of the failover."""
     hunt_at: tuple[str, ...] = ()
     """The values of its setting `stage` that `chaosblink hunt` tries."""
+    called: str = ""
+    """Its name on the user's command line, if its file is somewhere else here."""
+    back_within_s: int = 0
+    """The outage that a platform file accepts, which a round must wait for."""
 
     @property
     def takes_a_node(self) -> bool:
@@ -87,7 +91,7 @@ class Experiment:
     @property
     def argument(self) -> str:
         """Its name on a command line, valid in any current folder."""
-        return self.name if known().get(self.name) == self.file else str(self.file)
+        return self.called or (self.name if known().get(self.name) == self.file else str(self.file))
 
     def write(self, file: Path) -> Path:
         """Write it for one run of the Chaos Toolkit, with this product's control and rollbacks that always run."""
@@ -106,14 +110,14 @@ class Experiment:
         """Return the capability that the platform lacks for it, empty when it can be run there."""
         if self.needs_cluster and target.kind != "kubernetes":
             return NEEDS_CLUSTER
-        if self.storm_s and target.kind != "local":
+        if self.storm_s and target.kind != "local" and "local" in self.tags:
             return STORM_IS_LOCAL
-        if self.staging and target.kind != "local":
+        if self.staging and target.kind != "local" and ("local" in self.tags or self.staging.refused_by(target)):
             return NEEDS_LOCAL
         if self.component == "backup" and target.kind != "local":
             return "restored data is compared only on a local platform; a cluster has its own nightly drill"
         for name in self.tags:
-            if name in components.ALL and not target.instances(name):
+            if name in components.KNOWN and not target.instances(name):
                 return f"{name} is not deployed"
         return "; ".join(filter(None, (refusal(fault, target) for fault in sorted(self.faults))))
 
@@ -127,7 +131,7 @@ def read(file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...]
             what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
             raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
         content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
-        return _described(file, with_variables(content, variables, var_files))
+        return parsed(file, with_variables(content, variables, var_files))
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
@@ -136,7 +140,8 @@ def read(file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...]
         return Experiment(file.stem, file, {}, broken=why)
 
 
-def _described(file: Path, content: dict[str, Any]) -> Experiment:
+def parsed(file: Path, content: dict[str, Any]) -> Experiment:
+    """Return the experiment with this content; PlatformError, which names `file`, if it cannot be used."""
     tags = tuple(map(str, content.get("tags", ())))
     providers = [step["provider"] for step in _method(file, content) if step["type"] == "action"]
     ours = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
@@ -145,22 +150,11 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         alone = f"to run it without load and verdicts: `chaos run {file}`"
         raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
     content = by_environment(content, file)
-    entries = content.get("configuration", {})
-    later = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
-    settings = {name: entry for name, entry in entries.items() if name not in later}
-    victims = [each["arguments"]["victim"] for each in ours if "victim" in each.get("arguments", ())]
-    victims = substitute(victims, configuration := load_configuration(settings), None)
-    for victim in victims:
-        if victim is not None and (why := _misnamed(str(victim), later)):
-            raise PlatformError(f"{file}: {why}")
-    try:
-        arguments.prepare(content, configuration, later)
-    except PlatformError as error:
-        raise PlatformError(f"{file}: {error}") from None
-    named = [*tags, *(victim.partition("/")[0] for victim in victims)]
-    component = next((name for name in named if name in components.ALL), "")
+    victims, configuration = _victims(file, content, ours)
+    words = [*tags, *(victim.partition("/")[0] for victim in victims)]
+    component = next((name for name in words if name in components.KNOWN), "")
     if not component:
-        wanted = f"of which the first is the component under fault: {', '.join(components.ALL)}"
+        wanted = f"of which the first is the component under fault: {', '.join(components.KNOWN)}"
         raise PlatformError(f"{file} has no `tags`, {wanted}")
     stagings = [_staging(file, each["arguments"], configuration) for each in ours if each["func"] == "staged"]
     faults = {each["func"].replace("_", "-") for each in ours if each["func"] != "staged"}
@@ -190,6 +184,23 @@ def _described(file: Path, content: dict[str, Any]) -> Experiment:
         staging=next(iter(stagings), None),
         hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
     )
+
+
+def _victims(file: Path, content: dict[str, Any], ours: list[dict[str, Any]]) -> tuple[list[str], dict[str, Any]]:
+    """Return the selectors of our actions, and the configuration; PlatformError for an argument that cannot work."""
+    entries = content.get("configuration", {})
+    later = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
+    settings = {name: entry for name, entry in entries.items() if name not in later}
+    victims = [each["arguments"]["victim"] for each in ours if "victim" in each.get("arguments", ())]
+    victims = substitute(victims, configuration := load_configuration(settings), None)
+    for victim in victims:
+        if victim is not None and (why := _misnamed(str(victim), later)):
+            raise PlatformError(f"{file}: {why}")
+    try:
+        arguments.prepare(content, configuration, later)
+    except PlatformError as error:
+        raise PlatformError(f"{file}: {error}") from None
+    return victims, configuration
 
 
 def _setting(
@@ -225,11 +236,11 @@ def _misnamed(victim: str, later: set[str]) -> str:
 def _method(file: Path, content: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the steps of the method, each `ref` replaced by the step that it names."""
     steady = content.get("steady-state-hypothesis", {}).get("probes", [])
-    named = {step["name"]: step for step in [*steady, *content["method"]] if "ref" not in step}
+    by_name = {step["name"]: step for step in [*steady, *content["method"]] if "ref" not in step}
     for step in [*steady, *content["method"], *content.get("rollbacks", [])]:
-        if "ref" in step and step["ref"] not in named:
+        if "ref" in step and step["ref"] not in by_name:
             raise PlatformError(f"{file}: `ref: {step['ref']}` names no step of the method or of the steady state")
-    return [named[step["ref"]] if "ref" in step else step for step in content["method"]]
+    return [by_name[step["ref"]] if "ref" in step else step for step in content["method"]]
 
 
 def _may_inject(provider: dict[str, Any]) -> bool:
@@ -287,10 +298,8 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
     """
     if (options.variables or options.var_files) and not options.experiments:
         raise PlatformError("--var and --var-file set values of an experiment's file: name the file")
-    if options.storm is not None:
-        if options.experiments or options.everything:
-            raise PlatformError("--storm draws its own faults: leave out --all and the names of experiments")
-        return [_storm(whole_number("--storm", options.storm, WAVE_S, LONGEST_S))]
+    if seconds := storm_length(options):
+        return [_storm(seconds)]
     if not options.experiments:
         promised = {name for promise in promises.load() for name in promise.experiments}
         return [
@@ -298,14 +307,26 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
             for each in every(complain)
             if (each.name in promised if each.broken else options.everything or DEFAULT in each.tags)
         ]
+    found = named(options, lambda said: find(said, options.variables, options.var_files))
+    check_used(options.variables, [each.file for each in found], complain)
+    return found
+
+
+def storm_length(options: Options) -> int:
+    """Return the seconds of the storm that was asked for, 0 without one; PlatformError for contradicting options."""
+    if options.storm is not None and (options.experiments or options.everything):
+        raise PlatformError("--storm draws its own faults: leave out --all and the names of experiments")
+    return 0 if options.storm is None else whole_number("--storm", options.storm, WAVE_S, LONGEST_S)
+
+
+def named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experiment]:
+    """Return each experiment that the options name, once."""
     if options.everything:
         raise PlatformError("--all runs every experiment: leave out either --all or the names")
-    asked = (find(said, options.variables, options.var_files) for said in options.experiments)
-    found = {each.file: each for each in asked}
+    found = {each.file: each for each in map(lookup, options.experiments)}
     names = [each.name for each in found.values()]
     if twice := {name for name in names if names.count(name) > 1}:
         raise PlatformError(f"two files are called {twice.pop()}: rename one, because results are stored by name")
-    check_used(options.variables, list(found), complain)
     return list(found.values())
 
 

@@ -17,27 +17,26 @@ import aiohttp
 import psutil
 
 from chaosblink import components
-from chaosblink.clients import spec
+from chaosblink.clients import routes, sessions, spec, stores
 from chaosblink.clients.companion import Companion, what_went_wrong
-from chaosblink.clients.events import read_both_sides
 from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.login import LoginFailed
-from chaosblink.clients.sessions import Sessions
-from chaosblink.history import METRICS, SESSIONS, Event, read_events, write_lines
+from chaosblink.components.foreign import one_line
+from chaosblink.history import METRICS, OWN_LOAD, PATIENT, SESSIONS, Event, read_events, read_operations, write_lines
 from chaosblink.injection.journal import GO, awaited
 from chaosblink.judgement import promises
-from chaosblink.platforms import PlatformError, Target
-from chaosblink.runs import false_start, specs, storm_plan
+from chaosblink.judgement.checkers.durability import durability
+from chaosblink.platforms import Instance, PlatformError, Target
+from chaosblink.runs import false_start, scratch, specs, storm_plan
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.given import for_commands
 from chaosblink.runs.monitored import monitored
 from chaosblink.runs.plan import PlannedRound
-from chaosblink.runs.streams import FEW, NEEDED, Streams
+from chaosblink.runs.streams import FEW, NEEDED, STAYS_UP, Calm, Streams, own_locustfile
 from chaosblink.waiting import Timeout, until
 
 SETTLES_WITHIN = 60.0
 """Seconds for the writers to reach their successes on a healthy platform; twice what their own pace takes if longer."""
-CALM_S = 4.0
 GO_FILE = "go"
 """Created in a round's folder to release its fault."""
 EXPERIMENT_WITHIN = 600.0
@@ -62,40 +61,18 @@ def run_rounds(
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
-    with Streams(target, run, experiment) as streams:
+    streams = Streams(target, run, experiment)
+    with scratch.removed(target, streams, progress) as written, streams:
         for this in planned:
             which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
             progress(f"{this.experiment}: round {which}")
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
             with false_start.noticed(run / this.folder / GO_FILE):
-                RoundUnderWay(target, run, experiment, this, streams, progress).run(weakened)
+                under_way = RoundUnderWay(target, run, experiment, this, streams, progress)
+                written.append(under_way.told)
+                under_way.run(weakened)
         streams.until_recovered()
-
-
-class Calm:
-    """Tells whether every path has had the successes it needs (by its name) and no failure for 4 s.
-
-    It notices failures only when it is called: call it from the fault on.
-
-    An outage ends if a path then stays up for 3 s and 50 successes, or for 10 s (rule 5); no round may end before.
-    """
-
-    def __init__(self, writers: Companion, needed: dict[str, int]) -> None:
-        self._writers, self._needed = writers, needed
-        self._failed: dict[str, int] = {}
-        self._since: dict[str, tuple[float, int]] = {}
-
-    def __call__(self) -> bool:
-        calm = [self._calm(path) for path in self._needed]  # check every path each time
-        return all(calm)
-
-    def _calm(self, path: str) -> bool:
-        now, succeeded, failed = time.monotonic(), self._writers.succeeded(path), self._writers.failed(path)
-        if self._failed.get(path) != failed:
-            self._failed[path], self._since[path] = failed, (now, succeeded)
-        began, had = self._since[path]
-        return now - began >= CALM_S and succeeded - had >= self._needed[path]
 
 
 class RoundUnderWay:
@@ -112,19 +89,24 @@ class RoundUnderWay:
     ) -> None:
         self._target, self._experiment, self._planned = target, experiment, planned
         self._streams, self._progress = streams, progress
-        focus = spec.focus_paths(experiment.component, planned.set, experiment.takes_a_node)
-        self._focus = spec.paced(target, focus)
-        self._paths = self._focus + spec.paced(target, spec.bystander_paths(self._focus, experiment.also_used))
-        self._patient = spec.paced(target, spec.patient_paths(focus, experiment.redis_wait))
-        self._needed = {path.path: NEEDED if path in self._focus else FEW for path in self._paths}
-        paces = [path.interval_ms / 1000 * self._needed[path.path] for path in self._paths]
-        self._settles_within = max(SETTLES_WITHIN, 2 * max(paces))
         self._run, self._folder = run, run / planned.folder
         self._go, self._logs = self._folder / GO_FILE, self._folder / "logs"
         run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
-        paths = self._paths + self._patient
-        self._told = specs.clients(target, run_id, self._folder, paths, streams.book, experiment.redis_wait)
-        self._sessions = Sessions(specs.login_route(target))
+        told = specs.clients(target, run_id, self._folder, [], streams.book, experiment.redis_wait)
+        focus = spec.focus_paths(experiment.component, planned.set, experiment.takes_a_node and target.ours)
+        others = spec.bystander_paths(focus, experiment.also_used, stores.written_to(told))
+        own = spec.paced(target, routes.own_paths(told))
+        self._focus, bystanders, self._patient = (
+            spec.paced(target, routes.allowed(told, paths))
+            for paths in (focus, others, spec.patient_paths(focus, experiment.redis_wait))
+        )
+        self._paths = self._focus + bystanders + own
+        self._needed = {path.path: NEEDED if path in self._focus else FEW for path in self._paths}
+        self._calm_needs = self._needed | {path.path: STAYS_UP for path in own}
+        paces = [path.interval_ms / 1000 * self._needed[path.path] for path in self._paths]
+        self._settles_within = max(SETTLES_WITHIN, 2 * max(paces, default=0), experiment.back_within_s)
+        self.told = replace(told, paths=self._paths + self._patient)
+        self._sessions = sessions.of(told)
 
     def run(self, weakened: bool) -> None:
         """Start the writers, let the toolkit inject, wait for recovery and calm, then read every store and log."""
@@ -133,9 +115,10 @@ class RoundUnderWay:
         wall = datetime.datetime.now(datetime.UTC).isoformat()
         log_ends = {instance.name: self._target.log_end(instance) for instance in self._target.instances()}
         bounds = self._bounds()
-        command = [sys.executable, "-m", "chaosblink.clients", str(self._told.write(self._folder / "workload.json"))]
+        told = replace(self.told, instances=[*self.told.instances, *self._aliases()])
+        command = [sys.executable, "-m", "chaosblink.clients", str(told.write(self._folder / "workload.json"))]
         with Companion("writers", command, self._logs / "writers.log") as writers:
-            calm = Calm(writers, self._needed)
+            calm = Calm(writers, self._calm_needs)
             self._until_succeeded(writers, dict.fromkeys(self._needed, FEW), "at the start")
             try:
                 self._sessions.begin()
@@ -157,7 +140,7 @@ class RoundUnderWay:
                 self._go.touch()
                 self._until_over(toolkit, writers, calm)
             if timed_from_its_end(self._run, self._experiment.name):
-                calm = Calm(writers, self._needed)
+                calm = Calm(writers, self._calm_needs)
                 self._streams.hit()
             fault = self._fault()
             self._streams.recovered(self._folder, fault["injecting"])
@@ -169,11 +152,18 @@ class RoundUnderWay:
         self._progress("  reading every store on every server")
         self._final_reads(since)
         for instance in self._target.instances():  # keep the whole log of a new instance
-            text = self._target.log(instance, log_ends.get(instance.name, 0))
-            (self._logs / f"{instance.name}.log").write_text(text)
+            if (text := self._target.log(instance, log_ends.get(instance.name, 0))) or self._target.ours:
+                (self._logs / f"{instance.name}.log").write_text(text)
         about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
+        about |= {} if self._target.ours else {"described": True}
         about["patient_paths"] = [path.path for path in self._patient]
         write_round(self._run, self._planned, self._experiment, paths=self._paths_told(), **about)
+
+    def _aliases(self) -> list[Instance]:
+        try:
+            return [each for name in stores.written_to(self.told) for each in stores.of(self.told, name).aliases()]
+        except Exception as error:  # client libraries raise their own types
+            raise PlatformError(f"the servers' other addresses are unknown: {one_line(error)}") from None
 
     def _toolkit(self, weakened: bool) -> Companion:
         """Run the experiment as a user would, but before the baseline: its imports take seconds of CPU.
@@ -227,10 +217,17 @@ class RoundUnderWay:
 
         psutil.cpu_percent()  # the next call returns how busy the machine was since this one
         try:
-            until(enough, self._settles_within, f"{max(needed.values())} successes on every path {when}", every=0.2)
+            until(
+                enough,
+                self._settles_within,
+                f"{max(needed.values(), default=0)} successes on every path {when}",
+                every=0.2,
+            )
         except Timeout as timeout:
             late = [f"{path} {writers.succeeded(path) - had[path]} of {number}" for path, number in needed.items()]
             busy = f"the machine was {psutil.cpu_percent():.0f}% busy"
+            errors = [op.reason for op in read_operations(self._folder / "history.jsonl") if op.reason]
+            busy += f"; the last error was {errors[-1]}" if errors else ""
             raise PlatformError(f"{timeout}; successes so far: {', '.join(late)}; {busy}") from None
 
     def _fault(self) -> dict[str, int]:
@@ -243,15 +240,16 @@ class RoundUnderWay:
         return at
 
     def _final_reads(self, since: float) -> None:
-        now = replace(self._told, instances=self._target.instances())  # a pod may have been replaced meanwhile
+        now = replace(self.told, instances=self._target.instances())  # a pod may have been replaced meanwhile
         write_lines(self._folder / SESSIONS, self._sessions.look_back())
         write_lines(self._folder / METRICS, monitored(self._target, self._experiment.name, since))
-        write_lines(self._folder / "final_reads.jsonl", read_all(now))
+        write_lines(self._folder / "final_reads.jsonl", reads := read_all(now))
         if self._experiment.component == "eventrelay":
-            assert now.postgresql is not None
-            store = specs.events_route(self._target, since)
-            reads = read_both_sides(store, now.postgresql, now.final_read_deadline_s)
-            write_lines(self._folder / "event_reads.jsonl", reads)
+            write_lines(self._folder / "event_reads.jsonl", routes.event_reads(self._target, now, since))
+        written = read_operations(self._folder / "history.jsonl") + read_operations(self._folder / PATIENT)
+        copies = [copy for store in {read.store for read in reads} for copy in durability(written, reads, store)]
+        if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
+            (self._folder / "lost.json").write_text(json.dumps(lost, indent=1))
 
     def _bounds(self) -> dict[str, Any]:
         component = self._experiment.component
@@ -267,13 +265,15 @@ class RoundUnderWay:
 
     def _paths_told(self) -> dict[str, Any]:
         in_focus = {path.path for path in self._focus} or {"login"}
+        logins = spec.paced(self._target, [spec.login_path()] * self._streams.with_logins)
+        own_load = [spec.PathSpec(OWN_LOAD, 0, spec.LOGIN_DEADLINE)] * bool(own_locustfile())
         return {
             path.path: {
                 "interval_ms": path.interval_ms,
                 "deadline_ms": path.deadline_ms,
                 "focus": path.path in in_focus,
             }
-            for path in (*self._paths, *spec.paced(self._target, [spec.login_path()]))
+            for path in (*self._paths, *logins, *own_load)
         }
 
     def _outcome(self, bitten_at: int) -> dict[str, Any]:
@@ -287,7 +287,7 @@ class RoundUnderWay:
             if event.data["redundant"] and event.at > bitten_at
         ]
         return {
-            "under_load": True,
+            "under_load": self._streams.with_logins,
             "selector": bitten[0]["selector"],
             "victims": list(dict.fromkeys(name for bite in bitten for name in bite["victims"])),
             "redundant_ms": (whole[0] - bitten_at) / 1e6 if whole else None,

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 import click
 import pytest
@@ -49,43 +50,78 @@ def run(
     strict run). A run that kept its promises returns 1 if it is worse than the baseline in `earlier`.
     """
     options, earlier = options.settled(), earlier or Earlier()
-    if earlier.baseline and options.slow_machine:
-        raise PlatformError("--baseline compares times, but --slow-machine ignores them: leave out one of them")
-    if options.strict and options.slow_machine:
-        raise PlatformError("--strict and --slow-machine contradict each other: leave out one of them")
+    check_options(options, earlier)
     chosen = experiment.chosen(options, progress)
     if cluster := cluster_life.of(name):
         if options.storm:
             raise PlatformError(f"{experiment.STORM_IS_LOCAL}: use --target local")
-        code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
-        for folder in folders:  # the cluster wrote its report without the earlier runs of this machine
-            render(folder, earlier=earlier)
-            if compared := summary.read(folder).comparison:
-                click.echo(compared)
-        return code or (earlier.exit_code(min(folders)) if folders else 0)
+        return brought_back(*cluster.run(_command(chosen, options), overrides, keep, progress), earlier)
     if options.experiments and not names.in_pod() and (away := [each.name for each in chosen if each.needs_cluster]):
         raise PlatformError(f"{away[0]} {experiment.NEEDS_CLUSTER}: --target kind, or --context NAME")
     with at_hand(name, overrides, keep, progress) as target:
-        folder = run_folder.place("local")
-        code = _once(target, chosen, options, folder, earlier)
-        broken = reruns.to_repeat(folder, options.slow_machine) if options.confirm and code == BROKEN else ()
-        if broken:
-            progress(f"running again to confirm the failure: {', '.join(broken)}")
-            again = [each for each in chosen if each.name in broken]
-            code = _once(target, again, options, reruns.second(folder), earlier)
-            if not code:
-                click.echo(f"The first run failed, and its report stays so: {folder / 'index.html'}")
-                click.echo("The exit code follows the second run only because of --confirm.")
+        return on(target, chosen, options, progress, earlier)
+
+
+def check_options(options: Options, earlier: Earlier) -> None:
+    """Raise PlatformError for options that contradict each other."""
+    if earlier.baseline and options.slow_machine:
+        raise PlatformError("--baseline compares times, but --slow-machine ignores them: leave out one of them")
+    if options.strict and options.slow_machine:
+        raise PlatformError("--strict and --slow-machine contradict each other: leave out one of them")
+
+
+def brought_back(code: int, folders: list[Path], earlier: Earlier) -> int:
+    """Add this machine's earlier runs to the reports that a cluster wrote, and return the run's exit code."""
+    for folder in folders:
+        render(folder, earlier=earlier)
+        if compared := summary.read(folder).comparison:
+            click.echo(compared)
+    return code or (earlier.exit_code(min(folders)) if folders else 0)
+
+
+@dataclass(frozen=True, slots=True)
+class Terms:
+    """What a platform file decides about a run: its promises, its facts in run.json, and what cannot be run."""
+
+    promises: list[promises.Promise]
+    facts: dict[str, Any]
+    not_run: dict[str, str]
+
+
+def on(
+    target: Target,
+    chosen: list[Experiment],
+    options: Options,
+    progress: Progress,
+    earlier: Earlier,
+    terms: Terms | None = None,
+) -> int:
+    """Run experiments on any platform that is up, and return the exit code of `run`."""
+    folder = run_folder.place("local")
+    code = _once(target, chosen, options, folder, earlier, terms)
+    broken = reruns.to_repeat(folder, options.slow_machine) if options.confirm and code == BROKEN else ()
+    if broken:
+        progress(f"running again to confirm the failure: {', '.join(broken)}")
+        again = [each for each in chosen if each.name in broken]
+        code = _once(target, again, options, reruns.second(folder), earlier, terms)
+        if not code:
+            click.echo(f"The first run failed, and its report stays so: {folder / 'index.html'}")
+            click.echo("The exit code follows the second run only because of --confirm.")
     return code or earlier.exit_code(folder)
 
 
 def _once(
-    target: Target, chosen: list[Experiment], options: Options, folder: Path, earlier: Earlier | None = None
+    target: Target,
+    chosen: list[Experiment],
+    options: Options,
+    folder: Path,
+    earlier: Earlier | None = None,
+    terms: Terms | None = None,
 ) -> int:
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
     terminal = Terminal()
     try:
-        with opened(target, chosen, options, terminal.show, folder) as session:
+        with opened(target, chosen, options, terminal.show, folder, terms) as session:
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
             code = suites.try_own(session)
@@ -122,7 +158,12 @@ class Recording:
 
 @contextmanager
 def opened(
-    target: Target, chosen: list[Experiment], options: Options, progress: Progress, folder: Path | None = None
+    target: Target,
+    chosen: list[Experiment],
+    options: Options,
+    progress: Progress,
+    folder: Path | None = None,
+    terms: Terms | None = None,
 ) -> Iterator[Session]:
     """Hold the platform for a run, and undo leftover faults before and after it.
 
@@ -132,7 +173,7 @@ def opened(
         for undone in rollback(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         try:
-            yield Session(target, chosen, options, progress, folder)
+            yield Session(target, chosen, options, progress, folder, terms)
         finally:
             for undone in rollback(target):
                 progress(f"undone: {undone}")
@@ -142,12 +183,19 @@ class Session:
     """A run in progress: its folder, its plan, and each experiment's verdicts as soon as its rounds are over."""
 
     def __init__(
-        self, target: Target, chosen: list[Experiment], options: Options, progress: Progress, folder: Path | None
+        self,
+        target: Target,
+        chosen: list[Experiment],
+        options: Options,
+        progress: Progress,
+        folder: Path | None,
+        terms: Terms | None = None,
     ) -> None:
         self._target, self._weakened, self._progress = target, options.weakened, progress
         self._repeats = 0 if options.slow_machine else verdicts.TIMING_REPEATS  # repeats only serve the times
         self._chosen = {each.name: each for each in chosen}
         self._not_run = {each.name: why for each in chosen if (why := each.refused_by(target))}
+        self._not_run |= terms.not_run if terms else {}
         possible = [each for each in chosen if each.name not in self._not_run]
         self._plan = plan.make(possible, options, target.options)
         self._recordings: dict[str, Recording] = {}
@@ -156,9 +204,10 @@ class Session:
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
-        self.folder = run_folder.create(target, facts, versions(target), folder)
+        about = terms.facts if terms else {"versions": versions(target)}
+        self.folder = run_folder.create(target, facts, about["versions"], folder, about)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
-        promises.keep(self.folder)
+        promises.store(self.folder, terms.promises) if terms else promises.keep(self.folder)
         progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
     @property

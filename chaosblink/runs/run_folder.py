@@ -20,27 +20,14 @@ import click
 import psutil
 
 from chaosblink import __version__, text_files
-from chaosblink.components.vault import is_hashicorp
 from chaosblink.environment import RUNS, commit
 from chaosblink.judgement.checkers.rounds import ADDED
-from chaosblink.platforms import PlatformError, Target
+from chaosblink.platforms import PlatformError, Target, stand_ins
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.local import preflight
 
 if TYPE_CHECKING:
     from chaosblink.report.earlier import Earlier
-
-STAND_INS = {
-    "Vault": "OpenBao (same API and Raft, MPL)",
-    "ZITADEL": "ZITADEL stand-in (platform/identity): ZITADEL's contract, not its code",
-    "KMS": "static seal key in a file of mode 0600",
-}
-LOCAL_STAND_INS = {"Kubernetes": "supervisord as kubelet, one network namespace per instance"}
-OPTIONAL_STAND_INS = {
-    "postfix": {"Mailu": "Debian's Postfix, Dovecot, Roundcube and nginx"},
-    "volume": {"Longhorn": "a volume mirrored by QEMU"},
-}
-"""By the component that shows whether they are deployed."""
 
 SECRET = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
 """An argument that sets a value whose name, or whose address with a user, suggests a secret."""
@@ -110,8 +97,14 @@ def begun(folder: Path) -> bool:
     return folder.exists()
 
 
-def create(target: Target, options: dict[str, Any], versions: dict[str, str], folder: Path | None = None) -> Path:
-    """Make the folder and write run.json; the name is the local time and the kind of target."""
+def create(
+    target: Target,
+    options: dict[str, Any],
+    versions: dict[str, str],
+    folder: Path | None = None,
+    facts: dict[str, Any] | None = None,
+) -> Path:
+    """Make the folder and write run.json, with `facts` added; the name is the local time and the kind of target."""
     stamp = datetime.datetime.now().astimezone()
     run = folder or place(target.kind)
     run.mkdir(parents=True, exist_ok=True)
@@ -131,10 +124,10 @@ def create(target: Target, options: dict[str, Any], versions: dict[str, str], fo
         "seed": options["seed"],
         "values": target.settings,
         "versions": versions,
-        "stand_ins": _stand_ins(target),
+        "stand_ins": stand_ins.of(target) if target.ours else {},
         "machine": _machine(),
     }
-    (run / "run.json").write_text(json.dumps(content, indent=1))
+    (run / "run.json").write_text(json.dumps(content | (facts or {}), indent=1))
     return run
 
 
@@ -157,17 +150,6 @@ def _command(arguments: list[str]) -> str:
         secret = before == "--var" or word.startswith("--var=") or SECRET.search(word)
         words.append(re.sub(r"(?s)^((?:--[\w-]+=)?[^=]*=).*", r"\1...", word) if secret else word)
     return shlex.join(words)
-
-
-def _stand_ins(target: Target) -> dict[str, str]:
-    found = STAND_INS | (LOCAL_STAND_INS if target.kind == "local" else {})
-    for component, stand_in in OPTIONAL_STAND_INS.items():
-        if target.instances(component):
-            found |= stand_in
-    if is_hashicorp(target.settings):
-        del found["Vault"]
-        found["KMS"] = "a key in a file of mode 0600, which unseals the real HashiCorp Vault"
-    return found
 
 
 def _machine() -> dict[str, Any]:

@@ -5,78 +5,20 @@ from __future__ import annotations
 import json
 import os
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from pathlib import Path
 
-from chaosblink.clients import credentials
-from chaosblink.clients.spec import (
-    EventsRoute,
-    LoginRoute,
-    MailRoute,
-    PathSpec,
-    PostgresqlRoute,
-    RedisRoute,
-    Spec,
-    VaultRoute,
-    pace,
-)
-from chaosblink.components.tls import CHEAP_CURVE
-from chaosblink.components.vault import is_hashicorp
+from chaosblink.clients.routes import clients, events_route, login_route, mail_route
+from chaosblink.clients.spec import pace
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
-from chaosblink.platforms import PlatformError, Target, entrance, in_cluster
+from chaosblink.platforms import PlatformError, Target, in_cluster
+
+__all__ = ["address_book", "agents", "clients", "events_route", "login_route", "mail_route", "observer"]
 
 LOOK_EVERY_S = 1.0
 """Seconds between two checks for moved instances."""
-
-
-def clients(
-    target: Target, run: str, folder: Path, paths: list[PathSpec], book: str = "", redis_wait: bool = False
-) -> Spec:
-    """Return the settings of a client process: login prober or writers, by their paths."""
-    secret = _secrets(target)
-    return Spec(
-        run=run,
-        folder=str(folder),
-        paths=paths,
-        instances=target.instances(),
-        postgresql=PostgresqlRoute(*entrance(target, "postgresql"), secret("chaos-password")),
-        vault=VaultRoute(
-            *entrance(target, "vault"),
-            str(target.ca_file),
-            secret("chaos-role-id"),
-            secret("chaos-secret-id"),
-            standby_reads=not is_hashicorp(target.settings),
-            curve=CHEAP_CURVE,
-        ),
-        redis=RedisRoute(secret("redis-password"), "", *entrance(target, "redis-master"), wait=redis_wait),
-        login=login_route(target),
-        mail=mail_route(target),
-        book=book,
-        secrets=str(Path(secret("redis-password")).parent),
-    )
-
-
-def events_route(target: Target, since: float) -> EventsRoute:
-    """Return how the events of a round are read; `since` is `time.time()` when it began."""
-    return EventsRoute(*target.endpoint("postgresql"), _secrets(target)("zitadel-password"), since)
-
-
-def login_route(target: Target) -> LoginRoute:
-    """Return how a browser reaches the identity."""
-    return replace(credentials.login_route(target), users=int(target.settings["zitadel"]["env"]["SEED_USERS"]))
-
-
-def mail_route(target: Target) -> MailRoute | None:
-    """Return how mail programs reach the mail fronts; None if mail is switched off."""
-    fronts = ",".join(front.address for front in target.instances("mailfront"))
-    return MailRoute(fronts, str(target.ca_file), _secrets(target)("user-password")) if fronts else None
-
-
-def _secrets(target: Target) -> Callable[[str], str]:
-    """Return the function that locates a secret's file: child processes get only its path."""
-    return lambda name: str(target.secret_file(name))
 
 
 def observer(target: Target, folder: Path, focus: list[str], book: str = "") -> ObserverSpec:
@@ -89,9 +31,9 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "") -> 
         processes={name: Processes(**place) for name, place in places.items() if place},
         book=book,
         agents=agents(target),
-        ca_file=str(target.ca_file),
-        redis_password_file=_secrets(target)("redis-password"),
-        postgresql_password_file=_secrets(target)("chaos-password"),
+        services=target.services(),
+        ca_file=str(target.ca_file) if target.ours else "",
+        secrets=str(target.secret_file("user-password").parent) if target.ours else "",
         focus_hz=20.0 / pace(target),
         others_hz=1.0,
         cpu_hz=1.0,  # each sample reads every process of the machine

@@ -9,13 +9,14 @@ import time
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import probes
+from chaosblink.history import BEHIND
 from chaosblink.injection.driver import rollback
-from chaosblink.injection.injection import inject
+from chaosblink.injection.injection import TTL_S, inject
 from chaosblink.injection.journal import mark
-from chaosblink.platforms import PlatformError, Target, open_target
+from chaosblink.platforms import PlatformError, Target, in_cluster, open_target
 from chaosblink.platforms.holding import holding
 from chaosblink.platforms.selectors import SEED
-from chaosblink.runs.storm_plan import VICTIMS, Wave, draw, left_out
+from chaosblink.runs.storm_plan import Wave, draw, left_out, victims_of
 
 __all__ = ["storm"]
 
@@ -25,31 +26,36 @@ CALM_S = 4.0
 """Shortest time between a recovery and the next wave, in which the clients record that they are served."""
 
 
-def storm(seconds: int) -> list[str]:
+def storm(seconds: int, recovers_within: float = RECOVERS_S) -> list[str]:
     """Inject the waves that the round's seed draws for so many seconds; fails if the platform does not recover."""
     try:
         target = open_target()
-        waves = draw(int(os.environ.get(SEED, "1")), seconds, left_out(target))
+        waves = draw(int(os.environ.get(SEED, "1")), seconds, left_out(target), victims_of(target))
         mark("mark", {"text": f"a storm of {len(waves)} waves", "waves": len(waves)})
         began = time.monotonic()
         with holding(target):
             for wave in waves:
                 _pause(began + wave.at_s - time.monotonic())
-                _carry_out(target, wave)
+                _carry_out(target, wave, recovers_within)
     except PlatformError as error:
         raise ActivityFailed(str(error)) from None
     return list(map(str, waves))
 
 
-def _carry_out(target: Target, wave: Wave) -> None:
+def _carry_out(target: Target, wave: Wave, recovers_within: float) -> None:
     mark("mark", {"text": str(wave), "wave": wave.number, "faults": len(wave.faults)})
+    ttl = TTL_S + probes.BACK_OFF_S * in_cluster(target)
     try:
         for drawn in wave.faults:
-            inject(target, drawn.fault, drawn.victim, seed=wave.seed, **drawn.arguments)
+            inject(target, drawn.fault, drawn.victim, ttl, seed=wave.seed, **drawn.arguments)
         _pause(wave.held_s)
+        if in_cluster(target):
+            probes.runs_again()
     finally:
         rollback(target)
-    if (amiss := probes.steady([*VICTIMS, "pgpool", "sentinel"], RECOVERS_S)) is not True:
+    hit = victims_of(target)
+    beside = [name for name, store in BEHIND.items() if store in hit and target.instances(name)]
+    if (amiss := probes.steady([*hit, *beside], recovers_within)) is not True:
         mark("mark", {"text": amiss, "recovered": False})
         raise ActivityFailed(f"after wave {wave.number}: {amiss}")
     mark("mark", {"text": f"recovered from wave {wave.number}", "recovered": True})

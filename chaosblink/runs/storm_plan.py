@@ -1,12 +1,14 @@
-"""Draws a storm from a seed: waves of two faults at a time."""
+"""Draws a storm from a seed: waves of two faults at a time, or of one if there is only one store."""
 
 from __future__ import annotations
 
 import random
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
-from chaosblink import faults
+from chaosblink import components, faults
+from chaosblink.clients import stores
 from chaosblink.faults.effect import whole_number
 from chaosblink.platforms import Target
 
@@ -48,47 +50,60 @@ class Wave:
         return f"wave {self.number} at {self.at_s} s, for {self.held_s} s: {' and '.join(map(str, self.faults))}"
 
 
-VICTIMS = {
-    "vault": ("vault/leader", "vault/leader", "vault/standby"),
-    "postgresql": ("postgresql/primary", "postgresql/primary", "postgresql/standby"),
-    "redis": ("redis/master", "redis/master", "redis/replica"),
-}
-"""Each store promises to survive the loss of one server, whatever happens to the others. Leaders count twice."""
-KINDS: tuple[tuple[str, dict[str, Any], tuple[str, ...]], ...] = (
-    ("kill", {"stays_down": True}, (*VICTIMS,)),
-    ("pause", {}, (*VICTIMS,)),
-    ("isolate", {}, (*VICTIMS,)),
-    ("isolate", {"outbound": False}, (*VICTIMS,)),
-    ("delay", {"ms": 100}, (*VICTIMS,)),
-    ("packet-loss", {"percent": 10}, (*VICTIMS,)),
-    ("slow-disk", {"ms": 100}, (*VICTIMS,)),
-    ("full-disk", {}, (*VICTIMS,)),
-    ("clock-jump", {"seconds": 300}, ("vault",)),  # events are ordered by PostgreSQL's clock, leases end by Redis's
+Victims = dict[str, tuple[str, ...]]
+"""The selectors by store. Each store must survive the loss of one server, whatever happens to the others."""
+
+
+def victims_among(names: Iterable[str]) -> Victims:
+    """Return the victims of those components that are stores. Leaders count twice."""
+    kinds = [store.server for name in names if (store := stores.kind(name)) and store.server.leading]
+    kinds.sort(key=lambda kind: (kind.has_sets, not kind.takes_clock_jumps))
+    return {kind.name: tuple(f"{kind.name}/{role}" for role in (kind.leading, *kind.working)) for kind in kinds}
+
+
+VICTIMS = victims_among(stores.SHIPPED)
+KINDS: tuple[tuple[str, dict[str, Any]], ...] = (
+    ("kill", {"stays_down": True}),
+    ("pause", {}),
+    ("isolate", {}),
+    ("isolate", {"outbound": False}),
+    ("delay", {"ms": 100}),
+    ("packet-loss", {"percent": 10}),
+    ("slow-disk", {"ms": 100}),
+    ("full-disk", {}),
+    ("clock-jump", {"seconds": 300}),
 )
-"""Faults, their arguments, and the stores that they may hit."""
+"""Faults and their arguments."""
+
+
+def victims_of(target: Target) -> Victims:
+    """Return the victims of a platform's stores."""
+    return victims_among(target.services())
 
 
 def left_out(target: Target) -> dict[str, str]:
     """Return the faults that this platform does not allow, and why."""
-    return {name: why for name, _, _ in KINDS if (why := faults.refusal(name, target))}
+    return {name: why for name, _ in KINDS if (why := faults.refusal(name, target))}
 
 
-def draw(seed: int, seconds: int, without: dict[str, str]) -> list[Wave]:
+def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims = VICTIMS) -> list[Wave]:
     """Return the waves of a storm; a longer storm with the same seed begins with the same waves.
 
     Faults are dealt like cards, so that every kind occurs before any is repeated.
     """
     chance, waves = random.Random(seed), []
-    kinds = [kind for kind in KINDS if kind[0] not in without]
+    jumping = [store for store in victims if components.KNOWN[store].takes_clock_jumps]
+    kinds = [(name, given, jumping if name == "clock-jump" else [*victims]) for name, given in KINDS]
+    kinds = [kind for kind in kinds if kind[0] not in without and kind[2]]
     deck = chance.sample(kinds, len(kinds))
     for number in range(1, whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S + 1):
         deck += chance.sample(kinds, len(kinds))
         drawn: dict[str, Drawn] = {}
-        for _ in range(2):
-            name, arguments, stores = kind = next(kind for kind in deck if set(kind[2]) - set(drawn))
+        for _ in range(min(2, len(victims))):
+            name, arguments, possible = kind = next(kind for kind in deck if set(kind[2]) - set(drawn))
             deck.remove(kind)
-            store = chance.choice([store for store in stores if store not in drawn])
-            drawn[store] = Drawn(name, chance.choice(VICTIMS[store]), arguments)
+            store = chance.choice([store for store in possible if store not in drawn])
+            drawn[store] = Drawn(name, chance.choice(victims[store]), arguments)
         waves.append(Wave(number, list(drawn.values()), chance.randint(*HELD_S), chance.randrange(2**31)))
     return waves
 
@@ -96,5 +111,8 @@ def draw(seed: int, seconds: int, without: dict[str, str]) -> list[Wave]:
 def described(target: Target, seed: int, seconds: int, command: str) -> str:
     """Return the plan for the terminal, with the command that replays it."""
     without = left_out(target)
-    lines = [*draw(seed, seconds, without), *(f"{name} is not run: {why}" for name, why in without.items())]
+    lines = [
+        *draw(seed, seconds, without, victims_of(target)),
+        *(f"{name} is not run: {why}" for name, why in without.items()),
+    ]
     return "\n".join([*map(str, lines), f"replay it with: {command}"])

@@ -7,6 +7,7 @@ for the successes that a recording needs before and after a fault would cost eac
 from __future__ import annotations
 
 import json
+import os
 import sys
 import time
 from collections.abc import Iterator
@@ -15,8 +16,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from chaosblink.clients import spec
+from chaosblink.clients import spec, stores
 from chaosblink.clients.companion import Companion
+from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, BEHIND
 from chaosblink.load import measure
 from chaosblink.platforms import Target
@@ -30,11 +32,15 @@ FEW = 10
 """Successes of a bystander, ten times slower (`BYSTANDER_SUCCESSES` of the checkers)."""
 STAYS_UP = 50
 """Successes after which a path counts as back (docs/measuring.md rule 5), logins even if they are not in focus."""
+CALM_S = 4.0
 STARTS_WITHIN = 60.0
 """Seconds for a client's first operation: six times what the slowest needs on a kind cluster."""
 OPEN = 10
 """Logins in flight at either end of the calm between two faults, which count for neither round."""
+LOCUSTFILE, OWN_REQUESTS = "own_locustfile.py", "own-requests.jsonl"
+"""The user's locustfile in a run's pod, and its requests, which become part of each round's history."""
 SOURCES = {
+    OWN_REQUESTS: ("due", "end"),
     "history.jsonl": ("due", "end"),
     "timeline.jsonl": ("at", "at"),
     "logins.jsonl": ("start", "end"),
@@ -53,15 +59,42 @@ class Span:
     injecting: int
 
 
+class Calm:
+    """Tells whether every path has had the successes it needs (by its name) and no failure for 4 s.
+
+    It notices failures only when it is called: call it from the fault on.
+
+    An outage ends if a path then stays up for 3 s and 50 successes, or for 10 s (rule 5); no round may end before.
+    """
+
+    def __init__(self, writers: Companion, needed: dict[str, int]) -> None:
+        self._writers, self._needed = writers, needed
+        self._failed: dict[str, int] = {}
+        self._since: dict[str, tuple[float, int]] = {}
+
+    def __call__(self) -> bool:
+        calm = [self._calm(path) for path in self._needed]  # check every path each time
+        return all(calm)
+
+    def _calm(self, path: str) -> bool:
+        now, succeeded, failed = time.monotonic(), self._writers.succeeded(path), self._writers.failed(path)
+        if self._failed.get(path) != failed:
+            self._failed[path], self._since[path] = failed, (now, succeeded)
+        began, had = self._since[path]
+        return now - began >= CALM_S and succeeded - had >= self._needed[path]
+
+
 class Streams:
     """The clients beside the rounds; use as a context manager, so that all of them always end.
 
-    `book` is the file in which they find instances that have moved.
+    `book` is the file in which they find instances that have moved, and `told` are their settings.
     """
+
+    told: spec.Spec | None = None
 
     def __init__(self, target: Target, run: Path, experiment: Experiment) -> None:
         self._target, self._run, self._component = target, run, experiment.component
-        in_focus = not spec.focus_paths(experiment.component, redis_set=1)
+        in_focus = not spec.focus_paths(experiment.component, 1)
         self._needed_before = OPEN + (NEEDED if in_focus else FEW)
         self._needed_after = OPEN + (NEEDED if in_focus else STAYS_UP)
         earlier = len(list((run / experiment.name).glob("streams-*")))
@@ -72,11 +105,15 @@ class Streams:
         self._logins_back: int | None = None
         """Successful logins until the last failure during the last experiment; None before the first fault."""
         self._logins_failed = 0
+        self._logins: Companion | None = None
+        self.with_logins = "identity" in target.services()
 
     def __enter__(self) -> Streams:
         self._folder.mkdir(parents=True)
         with ExitStack() as started:
             self.book = started.enter_context(specs.address_book(self._target, self._folder))
+            login = spec.paced(self._target, [spec.login_path()] * self.with_logins)
+            self.told = specs.clients(self._target, f"{self._run.name}-logins", self._folder, login, self.book)
             self._start_clients(started)
             self._running = started.pop_all()
         return self
@@ -106,7 +143,7 @@ class Streams:
 
     def _until_logins(self, needed: int, had: int, when: str) -> None:
         def enough() -> bool:
-            return self._logins.succeeded("login") - had >= needed
+            return not self._logins or self._logins_so_far()[1] - had >= needed
 
         for client in self._clients:
             client.check()
@@ -114,11 +151,11 @@ class Streams:
 
     def hit(self) -> None:
         """Count the successes after a fault from now on."""
-        self._logins_failed, self._logins_back = self._logins.failed("login"), self._logins.succeeded("login")
+        self._logins_failed, self._logins_back = self._logins_so_far()
 
     def watch(self) -> None:
         """Check whether logins still fail; call this repeatedly until the experiment is over."""
-        if self._logins_back is not None and self._logins.failed("login") != self._logins_failed:
+        if self._logins_back is not None and self._logins_so_far()[0] != self._logins_failed:
             self.hit()
 
     def recovered(self, folder: Path, injecting: int) -> None:
@@ -127,7 +164,11 @@ class Streams:
         self._count_from_here()
 
     def _count_from_here(self) -> None:
-        self._calm_since, self._logins_had = time.monotonic_ns(), self._logins.succeeded("login")
+        self._calm_since, self._logins_had = time.monotonic_ns(), self._logins_so_far()[1]
+
+    def _logins_so_far(self) -> tuple[int, int]:
+        """Return how many logins have failed, and how many have succeeded."""
+        return (self._logins.failed("login"), self._logins.succeeded("login")) if self._logins else (0, 0)
 
     def _start_clients(self, started: ExitStack) -> None:
         """Start one client after another, because the load of a joint start would cause an outage of the platform."""
@@ -144,18 +185,29 @@ class Streams:
             until(writes, STARTS_WITHIN, f"{name} writes its first line", every=0.1)
             return client
 
-        login = spec.paced(self._target, [spec.login_path()])
-        logins = specs.clients(self._target, f"{self._run.name}-logins", self._folder, login, self.book)
         watched = [self._component, BEHIND.get(self._component, self._component)]
         observer = specs.observer(self._target, self._folder, watched, self.book)
         python = [sys.executable, "-m"]
-        told = str(logins.write(self._folder / "logins.json"))
-        self._logins = start("logins", [*python, "chaosblink.clients", told], "history.jsonl")
-        start("applications", [*python, "chaosblink.clients.applications", told], APPLICATIONS)
+        assert self.told is not None
+        told = str(self.told.write(self._folder / "logins.json"))
+        if self.with_logins:
+            self._logins = start("logins", [*python, "chaosblink.clients", told], "history.jsonl")
+        if stores.SHIPPED.keys() & self.told.services.keys():
+            start("applications", [*python, "chaosblink.clients.applications", told], APPLICATIONS)
         told = str(observer.write(self._folder / "observer.json"))
         start("observer", [*python, "chaosblink.observer", told], "timeline.jsonl")
-        command, env = measure.headless(self._target, self._folder / "logins.jsonl")
-        start("locust", command, "logins.jsonl", env)
+        if self.with_logins:
+            command, env = measure.headless(self._target, self._folder / "logins.jsonl")
+            start("locust", command, "logins.jsonl", env)
+        if locustfile := own_locustfile():
+            command, env = measure.own(locustfile, self._folder / OWN_REQUESTS)
+            start("your locustfile", command, OWN_REQUESTS, env)
+
+
+def own_locustfile() -> Path | None:
+    """Return the locustfile that came with a platform file; None if there is none."""
+    file = Path(os.environ[DESCRIPTION]).with_name(LOCUSTFILE) if DESCRIPTION in os.environ else None
+    return file if file and file.exists() else None
 
 
 def share_out(streams: Path, spans: dict[Path, Span], ended: int) -> None:
@@ -168,7 +220,8 @@ def share_out(streams: Path, spans: dict[Path, Span], ended: int) -> None:
         for name, (begins, ends) in SOURCES.items():
             lines = _lines(streams / name)
             chosen = [line for line in lines if span.recovered_before <= line[begins] and line[ends] < next_fault]
-            _merge(folder / name, chosen, begins)
+            if (streams / name).exists():
+                _merge(folder / ("history.jsonl" if name == OWN_REQUESTS else name), chosen, begins)
 
 
 def _merge(path: Path, added: list[dict[str, Any]], field: str) -> None:

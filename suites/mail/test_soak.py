@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from chaosblink.conformance.soak_clients import Sent
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.runs.soak_clients import Sent
 
 
 @pytest.mark.soak

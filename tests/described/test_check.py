@@ -20,19 +20,21 @@ import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.clients import described as clients
+from chaosblink.clients import applications, routes, spec, stores
+from chaosblink.environment import DESCRIPTION
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.redis import RedisPath
 from chaosblink.components import https, tls
-from chaosblink.components.server import Page
+from chaosblink.components.server import Known, Page
 from chaosblink.components.vault import Vault
 from chaosblink.history import PATIENT, read_operations
-from chaosblink.platforms.kubernetes import lease, names, platform_file
+from chaosblink.platforms.kubernetes import allowing, lease, names, platform_file
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.described import DescribedTarget
+from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.platforms.local import preflight
-from chaosblink.runs.described import roles, routes, run
+from chaosblink.runs import from_file, scratch
+from chaosblink.runs import preflight as tried
 from chaosblink.waiting import until
 from tests.clients.conftest import _as_postgres, free_port
 from tests.described.guide import blocks
@@ -49,20 +51,26 @@ def start(stack, command):
 
 
 @pytest.fixture
-def check(shop, monkeypatch):
+def check(shop, monkeypatch, tmp_path):
     """Return a function that runs the command on some entries as the suite's pod would."""
     for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
         monkeypatch.setenv(variable, "")
-    monkeypatch.setattr(run, "connect", lambda _: of_context(CONTEXT))
+    monkeypatch.setattr(allowing, "connect", lambda _: of_context(CONTEXT))
+    monkeypatch.setattr(allowing, "_opened", {})
+    monkeypatch.setattr(names, "KEPT", tmp_path)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setenv(DESCRIPTION, str(shop.file))
+    shop.file.with_name("granted").touch()
     monkeypatch.setattr(names, "in_pod", lambda: True)
     monkeypatch.setattr(lease, "held", lambda *_: ExitStack())
-    monkeypatch.setattr(roles, "STEADY_WITHIN_S", 0.01)
+    monkeypatch.setattr(tried, "STEADY_WITHIN_S", 0.01)
     status = {"hostIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}
     shop.api.objects["/api/v1/namespaces/chaosblink/pods"] = {
         "items": [{"spec": {"nodeName": "worker"}, "status": status}]
     }
 
     def checked(code, command="check", **entries):
+        shutil.rmtree(tmp_path / "accounts", ignore_errors=True)
         shop.file.write_text(yaml.safe_dump({kind: {"namespace": "shop"} | entry for kind, entry in entries.items()}))
         result = CliRunner().invoke(main, [*command.split(), "--context", CONTEXT, "--platform", str(shop.file)])
         assert result.exit_code == code, result.output
@@ -135,7 +143,7 @@ def test_each_problem_is_one_line_with_its_remedy(check, orders, shop):
 
 def test_a_commit_that_waits_for_a_missing_standby_is_cancelled(check, orders, postgresql, monkeypatch):
     sql, _ = postgresql
-    monkeypatch.setattr(clients, "COMMIT_WITHIN_S", 0.3)
+    monkeypatch.setattr(stores.postgresql, "COMMIT_WITHIN_S", 0.3)
     try:
         sql("ALTER SYSTEM SET synchronous_standby_names = 'gone'")
         sql("SELECT pg_reload_conf()")
@@ -196,17 +204,20 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
     assert "down-after-milliseconds 60000" in check(0, **cache)
     assert redis_ha[0].dbsize() == 0
     target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
-    spec = routes.clients(target, "redis", "run", tmp_path)
-    spec = replace(spec, instances=[*spec.instances, *clients.Redis(spec, "redis-1").aliases()])
+    told = routes.clients(target, "run", tmp_path, spec.focus_paths("redis", 1))
+    told = replace(told, instances=[*told.instances, *stores.Redis(told, "redis-1").aliases()])
+    assert [path.path for path in routes.allowed(told, told.paths)] == ["redis-1/persistent", "redis-1/fresh"]
+    applications.clients_of(told)["redis-1/redis-py+Sentinel"](told)()
     attempt = Attempt("1", 0, 0, 0)
 
     async def write():
-        path = RedisPath(spec, spec.paths[0])
+        path = RedisPath(told, told.paths[0])
         await path.operate(attempt)
         await path.close()
 
     asyncio.run(write())
-    assert (attempt.server, redis_ha[0].dbsize(), len(spec.of("redis"))) == ("cache-0", 1, 1)
+    assert (attempt.server, redis_ha[0].dbsize(), len(told.of("redis"))) == ("cache-0", 2, 1)
+    assert (scratch.remove(target, [told]), redis_ha[0].dbsize()) == ([], 0)
 
 
 @pytest.mark.parametrize(
@@ -230,16 +241,14 @@ def test_valkey_is_reported_with_its_own_version(monkeypatch):
         def info(self, _section):
             return {"redis_version": "7.2.4", "valkey_version": "8.1.3"}
 
-    monkeypatch.setattr(clients.Redis, "_connect", lambda *_: Valkey())
-    assert object.__new__(clients.Redis).version(None) == "Valkey 8.1.3"
+    monkeypatch.setattr(stores.Redis, "_connect", lambda *_: Valkey())
+    assert object.__new__(stores.Redis).version(None) == "Valkey 8.1.3"
 
 
-@pytest.mark.parametrize(("told", "role"), [({"leader_address": "http://a:8200"}, "standby"), ({}, clients.DETACHED)])
-def test_openbao_may_leave_out_what_is_false_or_empty(told, role, monkeypatch):
-    answers = httpx.MockTransport(lambda _: httpx.Response(200, json=told))
-    monkeypatch.setattr(clients.Vault, "_connect", lambda *_: httpx.Client(base_url="http://a", transport=answers))
-    assert object.__new__(clients.Vault).role(None) == role
-    assert Vault.read(Page(200, b'{"ha_enabled": true}'), None, None).role == "standby"
+@pytest.mark.parametrize(("told", "attached"), [({"leader_address": "http://a:8200"}, True), ({}, False)])
+def test_openbao_may_leave_out_what_is_false_or_empty(told, attached):
+    answer = Vault.read(Page(200, json.dumps(told).encode()), None, Known(str, str, lambda _: []))
+    assert (answer.role, answer.attached) == ("standby", attached)
 
 
 def test_an_ipv6_address_is_in_brackets():
@@ -272,34 +281,36 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
         shop.service("active", None, {port: port}, "127.0.0.1")
         entry = {"selector": "vault", "port": port, "service": f"active:{port}", "secret": "vault"}
         assert "(storage raft, seal shamir, voters not readable" in check(0, vault=entry | {"mount": "kv"})
+        target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+        told = routes.clients(target, "run", tmp_path, [])
+        write = applications.clients_of(told)["vault/hvac"](told)
+        assert (write(), write(), scratch.remove(target, [told]))[2] == []
         assert bao.request("LIST", "/kv/metadata/").status_code == 404
         assert check(2, vault=entry).endswith("and check mount\n")
 
 
-def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, shop, tmp_path, monkeypatch):
-    folder, rounds = tmp_path / "run", []
-    monkeypatch.setattr(run.run_folder, "place", lambda _: folder)
-    monkeypatch.setattr(run.run_folder, "conclude", lambda _: None)
-    monkeypatch.setattr(run, "kept", lambda _: True)
-    monkeypatch.setattr(run.DescribedRound, "run", lambda this: rounds.append(this))
+def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, shop, monkeypatch):
+    runs = []
+    monkeypatch.setattr(from_file, "on", lambda _target, chosen, *rest: runs.append((chosen, rest[-1])) or 0)
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert "set dbname" in check(2, "run", postgresql=orders | {"dbname": "absent"})
-    assert not folder.exists()
     check(0, "run --rounds 1", postgresql=orders)
-    facts = json.loads((folder / "run.json").read_text())
-    assert (facts["settings"]["postgresql"]["replication"], len(rounds)) == ("asynchronous", 1)
-    assert facts["versions"]["postgresql"]
+    [([chosen], terms)] = runs
+    assert (chosen.name, terms.not_run) == ("postgresql-primary-kill", {})
+    assert terms.facts["settings"]["postgresql"]["replication"] == "asynchronous"
+    assert terms.facts["versions"]["postgresql"]
 
 
-def test_patient_writers_reach_the_primary_and_are_not_timed(check, orders, shop, tmp_path):
+def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, orders, shop, tmp_path):
     check(0, postgresql=orders)
     target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
-    planned = SimpleNamespace(folder=".", round=1, delay_ms=0)
-    this = run.DescribedRound(target, "postgresql", 2, tmp_path, planned, print)
-    assert list(this.about["paths"]) == ["postgresql/persistent", "postgresql/fresh"]
-    command = [sys.executable, "-m", "chaosblink.clients", str(this._spec.write(tmp_path / "workload.json"))]
+    focus = spec.focus_paths("postgresql", 1)
+    patient = spec.patient_paths(focus)
+    told = routes.clients(target, "run", tmp_path, focus + patient)
+    command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with Companion("clients", command, tmp_path / "log") as writers:
-        until(lambda: all(map(writers.succeeded, this.about["patient_paths"])), 90, "the patient writers work")
+        until(lambda: all(writers.succeeded(path.path) for path in patient), 90, "the patient writers work")
+    applications.sqlalchemy_client(told)()
     acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
-    this._clean()
+    assert scratch.remove(target, [told]) == []
     assert acknowledged == {("postgresql/patient", "orders-rw"), ("postgresql/patient-direct", "orders-rw")}

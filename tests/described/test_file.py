@@ -18,7 +18,6 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms.kubernetes import described, platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.label_selectors import selects
-from chaosblink.runs.described import promises
 from tests.described.guide import TEXT, blocks
 from tests.kubernetes.fake_api import CONTEXT
 
@@ -65,10 +64,15 @@ def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:
         (SHOP.replace("back_within: 7s", "keys: {password: ../a}"), "run", "OTHER-SECRET/KEY"),
         ("redis: {namespace: shop, selector: a, keys: {password: auth}}", "run", "name the Secret in redis.secret"),
         (SHOP.replace("shop", "../shop"), "run", "a name in lower case"),
-        (SHOP, "run node-kill", "choose from postgresql-primary-kill"),
+        (SHOP, "run node-kill", "node-kill needs a platform that BlinkChaos has deployed"),
         (SHOP, "run vault-leader-kill", "describes no vault"),
         ("redis: {namespace: shop, selector: a=b}", "run", "describes no sentinel"),
-        (SHOP, "run --weakened", "leave out"),
+        (SHOP, "run postgresql-switchover", "has no postgresql.hand_over"),
+        (SHOP.replace("back_within: 7s", "hand_over: say 'a"), "run", "close its quotes"),
+        (f"{SHOP}\npaths: {{cart: {{url: 'http://me:secret@web/'}}}}", "run", "a URL without a password"),
+        (f"{SHOP}\npaths: {{A-b: {{url: 'http://web/'}}}}", "run", "give it a name of its own"),
+        (f"{SHOP}\nlocustfile: absent.py", "run", "absent.py"),
+        ("pooler: {namespace: shop, selector: a=b}", "run", "describe that too"),
         (SHOP, "run", f"chaosblink allow --context {CONTEXT} --platform"),
         (SHOP, "allow", "needs --image"),
         (SHOP, "allow --image suite --yes", "no pod in shop has app=orders"),
@@ -83,17 +87,6 @@ def test_a_mistake_is_one_line_and_changes_nothing(
     assert (result.exit_code, result.output.count("\n")) == (2, 1), result.output
     assert said in result.output
     assert {method for method, _ in api.asked} <= {"GET"}
-
-
-def test_the_file_sets_the_bounds_and_what_is_not_run(tmp_path: Path) -> None:
-    stored.store(tmp_path, list(promises.of(platform_file.read(written(tmp_path, SHOP)), {"postgresql": 5})))
-    found = {each.id: each for each in stored.of_run(tmp_path)}
-    assert found.keys() >= promises.SHARED.keys()
-    assert found["postgresql-writes-within"].bound == 7000
-    assert found["nothing-acknowledged-is-lost"].arguments["copies"] == {"postgresql": 5}
-    logins = found["postgresql-logins-within"]
-    finding = checker(logins.checker)(Round("", 1, tmp_path), logins.bound, **logins.arguments)
-    assert (finding.verdict, finding.why) == ("not run", "the platform file describes no identity")
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.platforms.kubernetes import platform_file
 from chaosblink.report import render
 from chaosblink.report.likely_settings import sentences
-from chaosblink.runs.described import promises
+from tests.described.test_experiments import promised
 from tests.described.test_file import SHOP, written
 from tests.synthetic_history import MS, T0, a_round
 from tests.synthetic_run import build
@@ -21,8 +21,7 @@ ASYNCHRONOUS = {"replication": "asynchronous", "synchronous_standby_names": "emp
 
 def judged(folder, more, lost_ms, held=("kept",)):
     """Return the rows of the promises about loss, if a write is acknowledged `lost_ms` before the kill."""
-    parts = platform_file.read(written(folder, SHOP.replace("back_within: 7s", more)))
-    stored.store(folder, list(promises.of(parts, {"postgresql": 1})))
+    promised(folder, SHOP.replace("back_within: 7s", more), KILL, copies=1)
     ends = {"kept": T0 - 9000 * MS, "last": T0 - lost_ms * MS}
     writes = [Operation("postgresql/fresh", "insert", name, end - 2, end - 1, end, "ok") for name, end in ends.items()]
     recorded = a_round(writes, reads=[FinalRead("postgresql", "postgresql-1", "primary", 9, list(held))])

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from math import inf
 
-from chaosblink.history import OTHERS
+from chaosblink.history import OTHERS, OWN_LOAD
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -71,8 +71,8 @@ def _due(recorded: Round, path: str) -> int:
     mine = recorded.on(path)
     interval_ms = recorded.settings.get("paths", {}).get(path, {}).get("interval_ms", 0)
     if not mine or not interval_ms:
-        return 0
-    companions = [name for name in recorded.recorded_paths if (name == LOGIN) == (path == LOGIN)]
+        return len(mine) * (path == OWN_LOAD)
+    companions = [name for name in recorded.recorded_paths if (name == LOGIN) == (path == LOGIN) and name != OWN_LOAD]
     last = max(op.due for name in companions for op in recorded.on(name)[-1:])
     return int((last - mine[0].due) / (interval_ms * 1e6)) + 1
 

@@ -179,9 +179,9 @@ IN_FLIGHT_MS = 100.0
 
 @checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, T0)
 def bounded_loss(
-    recorded: Round, bound: float, stores: str, copies: Mapping[str, int], side: Literal["before", "after"]
+    recorded: Round, bound: float, stores: str, copies: Mapping[str, int], side: Literal["before", "after", "around"]
 ) -> Finding:
-    """Only writes acknowledged within `bound` ms `before` or `after` t0 may be lost.
+    """Only writes acknowledged within `bound` ms `before` or `after` t0, or `around` it, may be lost.
 
     If several servers are killed at once, the last may live for a second longer than the first: its acknowledgements
     until its own death also count as before the fault. The figure is the distance from t0 to the farthest lost
@@ -212,6 +212,8 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
     """
     acknowledged = [op for op in recorded.written if op.id in lost]
     after = [milliseconds(op.end - recorded.hit_at) for op in acknowledged]
+    if side == "around":
+        return max(map(abs, after), default=0.0), 0
     if side == "before":
         late = sum(op.end > recorded.killed_at(op.server) + recorded.unsure for op in acknowledged)
         return max((-ms for ms in after if ms <= 0), default=0.0), late

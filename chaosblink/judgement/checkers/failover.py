@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Literal
 
-from chaosblink.history import Event
+from chaosblink.history import IN_SETS, Event
 from chaosblink.judgement.checkers.durability import LEADERS, says_it_leads
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round, store_of
@@ -140,7 +140,7 @@ def roles_under_fault(recorded: Round) -> list[Event]:
     """Return role events of the victim's peers: of the component it leads or serves, and for Redis of one set only."""
     events = [event for event in recorded.events if event.kind == "role"]
     mine = [event for event in events if event.data.get("component") == recorded.led]
-    if recorded.led != "redis" or recorded.described:
+    if recorded.led != IN_SETS or recorded.described:
         return mine
     # Set i is redis-master-(i-1) and redis-replica-(i-1).
     ordinal = f"-{int(recorded.redis_set) - 1}"
@@ -194,7 +194,7 @@ def _groups(recorded: Round) -> dict[str, list[Event]]:
     for event in recorded.events:
         if event.kind == "role" and event.data.get("component") == recorded.led:
             ordinal = str(event.data["instance"]).rpartition("-")[2]
-            name = f"set {int(ordinal) + 1}" if recorded.led == "redis" else recorded.led
+            name = f"set {int(ordinal) + 1}" if recorded.led == IN_SETS and not recorded.described else recorded.led
             groups.setdefault(name, []).append(event)
     return groups
 

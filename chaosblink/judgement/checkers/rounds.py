@@ -12,7 +12,9 @@ from typing import Any
 from chaosblink.history import (
     APPLICATIONS,
     BEHIND,
+    IN_SETS,
     METRICS,
+    OWN_PATH,
     PATIENT,
     RESTORED,
     SESSIONS,
@@ -79,7 +81,7 @@ class Round:
 
     @property
     def described(self) -> bool:
-        """Whether a platform file describes the platform: it has one Redis set, and no Locust or Chaos Toolkit ran."""
+        """Whether a platform file describes the platform: it has one set at most, and may have no logins."""
         return bool(self.settings.get("described"))
 
     @property
@@ -133,7 +135,7 @@ class Round:
     @property
     def store(self) -> str:
         """The store under fault as paths and final reads call it: `redis-2`, `vault`; `identity` stores nothing."""
-        return f"redis-{self.redis_set}" if self.led == "redis" else self.led
+        return f"{self.led}-{self.redis_set}" if self.led == IN_SETS else self.led
 
     @property
     def reverted(self) -> int | None:
@@ -150,10 +152,10 @@ class Round:
         return [name for name, path in known.items() if focus is None or bool(path.get("focus")) is focus]
 
     def stores(self, which: str) -> list[str]:
-        """`under-fault`, `bystanders`, `all` or one kind (`redis`): the stores that clients of this round write to."""
-        written = sorted({store_of(path) for path in self.paths() if path != "login"})
+        """`under-fault`, `bystanders`, `all` or kinds (`a,b`): the stores that clients of this round write to."""
+        written = sorted({store_of(path) for path in self.paths() if path != "login" and not path.startswith(OWN_PATH)})
         if which not in ("under-fault", "bystanders", "all"):
-            return [store for store in written if store.partition("-")[0] == which]
+            return [store for store in written if store.partition("-")[0] in which.split(",")]
         return [store for store in written if which == "all" or (store == self.store) == (which == "under-fault")]
 
     def named(self, template: str) -> str:

@@ -17,4 +17,5 @@ def check(recorded: Round, bound: float) -> Finding:
         return Finding("fail", len(wrong), names(wrong))
     if unanswered := [f"{each.id} ({each.reason})" for each in recorded.sessions if each.outcome == "unknown"]:
         return unknown(f"no answer: {names(unanswered)}")
-    return Finding("pass", len(wrong), f"{len(recorded.sessions)} checks of 3 logins from before the fault")
+    logins = len({each.path for each in recorded.sessions} - {"a replaced token"})
+    return Finding("pass", len(wrong), f"{len(recorded.sessions)} checks of {logins} logins from before the fault")

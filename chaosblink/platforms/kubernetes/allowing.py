@@ -5,15 +5,17 @@ from __future__ import annotations
 import hashlib
 import os
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
-from chaosblink.environment import SCRIPTS
+from chaosblink.environment import DESCRIPTION, SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes import agent_placement, names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Away, Missing, connect
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.platforms.kubernetes.granting import all_or_nothing
 from chaosblink.platforms.kubernetes.job import pod_variables
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
@@ -31,8 +33,11 @@ def open_cluster(name: str) -> KubernetesTarget:
     """
     try:
         api = connect(name)
-        guard(api)
-        _opened[name] = KubernetesTarget(api, name, command_options(name))
+        if file := os.environ.get(DESCRIPTION):  # the user's own command has checked the rights
+            _opened[name] = DescribedTarget.of(api, name, Path(file))
+        else:
+            guard(api)
+            _opened[name] = KubernetesTarget(api, name, command_options(name))
     except Away:
         if not names.in_pod() or name not in _opened:
             raise

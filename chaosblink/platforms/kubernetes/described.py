@@ -1,23 +1,17 @@
-"""Finds the pods, Services and Secrets that a platform file names, and starts a run's Job beside them."""
+"""Finds the pods, Services and Secrets that a platform file names."""
 
 from __future__ import annotations
 
-import json
-import secrets
 from collections.abc import Iterable, Iterator
-from pathlib import Path
+from importlib import import_module
+from typing import Any
 
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.agent_client import Agent
-from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Away, Json, Missing
-from chaosblink.platforms.kubernetes.job import Job, pod_variables
+from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import Member
-from chaosblink.platforms.kubernetes.manifests import Applier, render
-from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, KINDS, Part, Parts
+from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, Part, Parts, kind_of
 from chaosblink.platforms.kubernetes.platform_file import ZITADEL as ZITADEL
 from chaosblink.platforms.kubernetes.products import IN_FRONT, OTHER_KEYS
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 
 
 def members(api: Api, part: Part) -> list[Member]:
@@ -67,7 +61,7 @@ def credentials(api: Api, part: Part) -> dict[str, str]:
             raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}")
         held[name] = read[secret][key]
     held |= {name: value for name in IN_THE_FILE if (value := getattr(part, name))}
-    needed = KINDS[part.kind].credentials + (ZITADEL if ZITADEL[0] in held else ()) if part.secret else ()
+    needed = kind_of(part.kind).credentials + (ZITADEL if ZITADEL[0] in held else ()) if part.secret else ()
     if lacking := [name for name in needed if name not in held]:
         has = list(read[part.secret])
         raise PlatformError(
@@ -83,7 +77,7 @@ def _secret(api: Api, part: Part, name: str) -> dict[str, str]:
     except Missing:
         if name != part.secret:
             raise PlatformError(f"{part.kind}.keys: {part.namespace} has no Secret {name}; name another") from None
-        needed = ", ".join(KINDS[part.kind].credentials)
+        needed = ", ".join(kind_of(part.kind).credentials)
         raise PlatformError(f"{part.kind}.secret: create the Secret {part.namespace}/{name} with {needed}") from None
     return {key: value.decode(errors="replace").strip("\r\n") for key, value in held.items()}
 
@@ -91,7 +85,7 @@ def _secret(api: Api, part: Part, name: str) -> dict[str, str]:
 def _remedy(part: Part, name: str, has: list[str]) -> str:
     """Return what to add to the file for a value that its Secret does not have under the usual key."""
     likely = [key for key in has if key in OTHER_KEYS.get(name, ()) or name in key.lower()]
-    if not likely and name in KINDS[part.kind].optional:
+    if not likely and name in kind_of(part.kind).optional:
         return f"add `{name}: NAME` to the entry"
     return f"add `keys: {{{name}: {(likely or ['KEY'])[0]}}}` to the entry"
 
@@ -135,43 +129,9 @@ def check(api: Api, parts: Parts) -> None:
     refuse(problems(api, parts))
 
 
-class DescribedTarget(KubernetesTarget):
-    """The pods of a platform file, with the cluster's lease and agents; `state` is a private temporary folder."""
-
-    def __init__(self, api: Api, name: str, parts: Parts, state: Path) -> None:
-        self.api, self.name, self.parts, self.state, self._agents = api, name, parts, state, {}
-        self.settings = {kind: part.given for kind, part in parts.items()}
-
-    def instances(self, component: str | None = None) -> list[Instance]:
-        chosen = [part for part in self.parts.values() if component in (None, part.kind)]
-        return [member.instance for part in chosen for member in members(self.api, part)]
-
-    def member(self, instance: Instance) -> Member:
-        found = members(self.api, self.parts[instance.component])
-        return next((one for one in found if one.instance.name == instance.name), Member(instance, "", None, {}, ""))
-
-    def agent(self, node: str) -> Agent:
-        if node not in self._agents and node not in self.agent_addresses():
-            raise PlatformError(f"node {node} has no agent that is ready: run `chaosblink allow` with this file again")
-        return super().agent(node)
-
-
-class DescribedJob(Job):
-    """A run's Job that gets the platform file instead of the chart's values and secrets, and the agents' image."""
-
-    def __init__(
-        self, api: Api, parts: Parts, arguments: list[str], options: str, folder: str, command: str = "run"
-    ) -> None:
-        agents = api.ask("get the agents", f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent")
-        self._api, self._applier, self.name = api, Applier(api), f"chaosblink-{command}-{secrets.token_hex(4)}"
-        self.image = agents["spec"]["template"]["spec"]["containers"][0]["image"]
-        words = [command, "--platform", str(names.MOUNTED / "values" / "platform"), *arguments]
-        self._objects = render("job", name=self.name, **pod_variables(api, self.image, words, options, folder))
-        pod = self._objects[0]["spec"]["template"]
-        pod["metadata"]["annotations"] = {"platform": json.dumps({kind: part.given for kind, part in parts.items()})}
-        file = {"path": "platform", "fieldRef": {"fieldPath": "metadata.annotations['platform']"}}
-        own: Json = {"secrets": {"emptyDir": {}}, "ca": {"emptyDir": {}}, "tmp": {"emptyDir": {"medium": "Memory"}}}
-        own["values"] = {"downwardAPI": {"items": [file]}}
-        pod["spec"]["volumes"] = [{"name": one["name"], **own.get(one["name"], one)} for one in pod["spec"]["volumes"]]
-        del pod["spec"]["initContainers"]  # the agent guards a kill, and the kubelet restarts its victim
-        self._applier.apply(self._objects)
+def __getattr__(name: str) -> Any:
+    """Return the classes that earlier releases had here."""
+    homes = {"DescribedTarget": "described_target", "DescribedJob": "described_job"}
+    if name not in homes:
+        raise AttributeError(name)
+    return getattr(import_module(f"{__package__}.{homes[name]}"), name)

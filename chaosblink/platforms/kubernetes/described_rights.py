@@ -10,11 +10,14 @@ from chaosblink.platforms.kubernetes import agent_certificates, agent_placement,
 from chaosblink.platforms.kubernetes.allowing import label, until_agents_are_ready
 from chaosblink.platforms.kubernetes.api import Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.described_target import RIGHTS
 from chaosblink.platforms.kubernetes.granting import all_or_nothing, existing
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
 from chaosblink.platforms.kubernetes.platform_file import Parts
 
 RBAC, ROLE = "/apis/rbac.authorization.k8s.io/v1", "chaosblink-described-run"
+ALSO = "chaosblink.io/also"
+"""The role's annotation with the values of `allow --also`."""
 
 
 def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
@@ -27,10 +30,15 @@ def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
     return found
 
 
-def needed(api: Api, parts: Parts, image: str, pull_secret: str = "") -> list[Json]:
-    """Return the objects that allow chaos; PlatformError if the file does not fit the cluster. Changes nothing."""
+def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tuple[str, ...] = ()) -> list[Json]:
+    """Return the objects that allow chaos; PlatformError if the file does not fit the cluster. Changes nothing.
+
+    `also` names the rights beyond those for the agents' faults.
+    """
     described.check(api, parts)
-    nodes_by_use(api)
+    nodes = nodes_by_use(api)[1] * ("drain" in also)
+    if "drain" in also and not nodes:
+        raise PlatformError("every node is reserved for the suite, so none can be drained: leave out --also drain")
     agents, runs = agent_certificates.issue()
     certificate = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
     namespace, *suite = render("suite", image=image, certificate=certificate, nodes=[], platform_namespaces=[])
@@ -38,13 +46,14 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "") -> list[Js
     tls = [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs)]
     pulling = agent_placement.pulling(api, pull_secret, own) if pull_secret else []
     _place(api, parts, agent_placement.daemon_set(own))
-    return [namespace, *tls, *pulling, *own, *render("described", named=_named(parts))]
+    # This policy lets a run change nothing of a node but its cordon.
+    own += [each for each in suite if nodes and each["metadata"]["name"] == "chaosblink-run-nodes"]
+    return [namespace, *tls, *pulling, *own, *render("described", named=_named(parts), also=sorted(also), nodes=nodes)]
 
 
 def _place(api: Api, parts: Parts, agents: Json) -> None:
     """Confine the agents to the nodes of the file's servers, but keep those that an earlier `allow` installed."""
-    victims = [part for part in parts.values() if part.kind != "sentinel"] or parts.values()
-    nodes = {member.instance.node for part in victims for member in described.members(api, part)}
+    nodes = {member.instance.node for part in parts.values() for member in described.members(api, part)}
     earlier = existing(api, agents)
     if earlier is None or agent_placement.nodes_of(earlier):
         agent_placement.confine(agents, nodes | set(agent_placement.nodes_of(earlier) if earlier else ()))
@@ -82,20 +91,26 @@ def grant(api: Api, objects: list[Json]) -> None:
         until_agents_are_ready(api)
 
 
-def guard(api: Api, parts: Parts, options: str) -> None:
-    """Raise PlatformError unless chaos is allowed for all that the file names; `options` select cluster and file."""
+def guard(api: Api, parts: Parts, options: str) -> list[str]:
+    """Return the values of `--also` that hold in all the file's namespaces; PlatformError unless chaos is allowed.
+
+    `options` select cluster and file.
+    """
+    also = set(RIGHTS.values())
     for namespace, named in _named(parts).items():
         try:
             allowed = api.namespace(namespace)["metadata"].get("labels", {}).get(names.LABEL) == names.ALLOWED
-            rules = api.ask(f"get role {ROLE}", f"{RBAC}/namespaces/{namespace}/roles/{ROLE}")["rules"]
+            role = api.ask(f"get role {ROLE}", f"{RBAC}/namespaces/{namespace}/roles/{ROLE}")
         except Missing:
-            allowed, rules = False, []
-        granted = {rule["resources"][0]: rule.get("resourceNames", []) for rule in rules}
+            allowed, role = False, {"rules": []}
+        also &= set(role.get("metadata", {}).get("annotations", {}).get(ALSO, "").split())
+        granted = {rule["resources"][0]: rule.get("resourceNames", []) for rule in role["rules"]}
         if not allowed or any(set(wanted) - set(granted.get(kind, [])) for kind, wanted in named.items()):
             raise PlatformError(
                 f"namespace {namespace} does not allow chaos for this file; "
                 f"its operator can allow it: chaosblink allow {options} --image IMAGE"
             )
+    return sorted(also)
 
 
 def revoke(api: Api) -> None:
@@ -108,4 +123,4 @@ def revoke(api: Api) -> None:
     named: Json = {role["metadata"]["namespace"]: {} for role in roles}
     for namespace in named:
         label(api, namespace, None)
-    Applier(api).remove(render("described", named=named))
+    Applier(api).remove(render("described", named=named, also=[], nodes=[]))

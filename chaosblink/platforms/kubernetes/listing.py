@@ -54,7 +54,7 @@ class Listing:
         if time.monotonic() - at < FRESH_S:
             return known
         try:
-            found = [member for namespace in self._api.namespaces for member in self._of(namespace)]
+            found = self._read()
         except Away:
             if not known:
                 raise
@@ -64,6 +64,9 @@ class Listing:
         known = sorted(found, key=lambda member: member.instance.name)
         self._members = (time.monotonic(), known)
         return known
+
+    def _read(self) -> list[Member]:
+        return [member for namespace in self._api.namespaces for member in self._of(namespace)]
 
     def _of(self, namespace: str) -> Iterator[Member]:
         pods = {pod["metadata"]["name"]: pod for pod in self._api.pods(namespace)}

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import re
+import shlex
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from chaosblink import scalars, text_files
+from chaosblink import components, scalars, text_files
+from chaosblink.components import plugins
 from chaosblink.platforms.kubernetes import label_selectors
 from chaosblink.text_files import FileError, Schema
 
@@ -30,15 +34,24 @@ TLS = ("ca.crt", "tls.crt", "tls.key")
 """Optional values: the servers' CA, and for Redis a client certificate with its key."""
 ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
 """Further keys of the identity's Secret; the first one selects ZITADEL's way to log in."""
+STORE = (*BOUNDS, "hand_over")
 KINDS = {
-    "postgresql": Kind(5432, ("service", "secret"), (*IN_THE_FILE, *BOUNDS, LOSS), ("username", "password", "dbname")),
-    "redis": Kind(6379, (), ("secret", "username", *BOUNDS, LOSS), ("password",)),
-    "sentinel": Kind(26379, (), ("secret", "username", "master"), ("password",)),
-    "vault": Kind(8200, ("service", "secret"), ("mount", "host", *BOUNDS), ("token",)),
+    "postgresql": Kind(5432, ("service", "secret"), (*IN_THE_FILE, *STORE, LOSS), ("username", "password", "dbname")),
+    "pooler": Kind(6432, (), BOUNDS, ()),
+    "redis": Kind(6379, (), ("secret", "username", *STORE, LOSS), ("password",)),
+    "sentinel": Kind(26379, (), ("secret", "username", "master", *BOUNDS), ("password",)),
+    "vault": Kind(8200, ("service", "secret"), ("mount", "host", *STORE), ("token",)),
     "identity": Kind(8080, ("service", "secret", "issuer"), BOUNDS, ("username", "password", "client_id")),
 }
 LARGEST = 2**16
-"""Bytes of a file; it travels in an annotation of the run's pod."""
+"""Bytes of a file; it travels to the run's pod in a Secret."""
+PATHS, LOCUSTFILE = "paths", "locustfile"
+"""The file's keys that are not a kind of server."""
+
+
+def kind_of(name: str) -> Kind:
+    """Return a kind of server, also one that another package adds."""
+    return KINDS.get(name) or Kind(components.KNOWN[name].port, ("service",), ("secret", "username", *STORE, LOSS), ())
 
 
 def _text(pattern: str, description: str) -> Schema:
@@ -57,6 +70,18 @@ KEYS: dict[str, Schema] = {
     "mount": _text(r"[\w-]+(/[\w-]+)*", "the path of a KV v2 engine, as in secret"),
     "issuer": _text(ISSUER, "a URL, as in https://id.example.com"),
     **dict.fromkeys(IN_THE_FILE, _text(r"[^\x00-\x1f]+", "a name")),
+    "hand_over": _text(r"[^\x00-\x1f]*\S[^\x00-\x1f]*", "a command on one line"),
+    "url": _text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
+    "status": {"type": "integer", "minimum": 100, "maximum": 599, "description": "an HTTP status, as in 200"},
+    "method": _text("[A-Z]+", "an HTTP method, as in POST"),
+    **dict.fromkeys(("contains", "body"), _text(r"[^\x00]+", "a text")),
+}
+PATH: Schema = {
+    "type": "object",
+    "additionalProperties": False,
+    "required": ["url"],
+    "properties": {key: KEYS[key] for key in ("url", "method", "body", "status", "contains", "back_within")},
+    "description": "a mapping, as in {url: http://web.shop/cart}",
 }
 
 
@@ -64,24 +89,28 @@ def _keys(kind: str) -> Schema:
     """Return the schema of `keys`, which says under which key a Secret has each value."""
     more = {"redis": ("username", *TLS), "sentinel": ("username",), "identity": ("client_secret", *ZITADEL, TLS[0])}
     key = _text(rf"({NAME}/)?[\w.-]+", "a key of the Secret, or OTHER-SECRET/KEY")
-    properties = dict.fromkeys((*KINDS[kind].credentials, *more.get(kind, TLS[:1])), key)
+    properties = dict.fromkeys((*kind_of(kind).credentials, *more.get(kind, TLS[:1])), key)
     hint = "a mapping, as in {password: redis-password}"
     return {"type": "object", "additionalProperties": False, "properties": properties, "description": hint}
+
+
+def _entry(name: str) -> Schema:
+    kind = kind_of(name)
+    keys = ("namespace", "selector", "port", "container", *kind.required, *kind.optional)
+    return {
+        "type": "object",
+        "additionalProperties": False,
+        "required": ["namespace", "selector", *kind.required],
+        "properties": {key: KEYS[key] for key in keys} | {"keys": _keys(name)},
+    }
 
 
 SCHEMA: Schema = {
     "additionalProperties": False,
     "properties": {
-        name: {
-            "type": "object",
-            "additionalProperties": False,
-            "required": ["namespace", "selector", *kind.required],
-            "properties": {
-                key: KEYS[key] for key in ("namespace", "selector", "port", "container", *kind.required, *kind.optional)
-            }
-            | {"keys": _keys(name)},
-        }
-        for name, kind in KINDS.items()
+        **{name: _entry(name) for name in KINDS},
+        PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
+        LOCUSTFILE: _text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
     },
 }
 
@@ -108,6 +137,7 @@ class Part:
     dbname: str = ""
     keys: dict[str, str] = field(default_factory=dict)
     may_lose: str = ""
+    hand_over: str = ""
 
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
@@ -125,7 +155,15 @@ class Part:
         return self.service.partition(":")[0]
 
 
-Parts = dict[str, Part]
+class Parts(dict[str, Part]):
+    """A file's servers by kind, and what it says about the user's own application."""
+
+    def __init__(self, content: dict[str, Any]) -> None:
+        self.given = content
+        self.paths: dict[str, dict[str, Any]] = content.get(PATHS, {})
+        self.locustfile: str = content.get(LOCUSTFILE, "")
+        for kind in (name for name in content if name not in (PATHS, LOCUSTFILE)):
+            self[kind] = Part(kind, **{"port": kind_of(kind).port, **content[kind]}, given=content[kind])
 
 
 def seconds(bound: str) -> int:
@@ -148,18 +186,43 @@ def read(path: Path) -> Parts:
     if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
         raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
     content = scalars.as_written(text_files.read_yaml(path, written=True))
-    if not content or not isinstance(content, dict) or not all(isinstance(each, dict) for each in content.values()):
+    entries = [each for name, each in content.items() if name != LOCUSTFILE] if isinstance(content, dict) else []
+    if not entries or not all(isinstance(each, dict) for each in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe --context NAME` prints a first one")
-    content = {
-        str(kind): {str(key): _typed(key, value) for key, value in entry.items()} for kind, entry in content.items()
-    }
-    for kind, entry in content.items():
-        if nested := [key for key, value in entry.items() if isinstance(value, dict | list) and key != "keys"]:
-            raise FileError(f"{path}: {kind}.{nested[0]}: it takes one line of text, no list or mapping")
-    if wrong := next(text_files.problems(content, SCHEMA), ""):
+    content = {str(name): _with_types(entry) for name, entry in content.items()}
+    added = {name: _entry(name) for name in content if name not in SCHEMA["properties"] and name in plugins.installed()}
+    schema = SCHEMA | {"properties": SCHEMA["properties"] | added}
+    if wrong := next(_nested(content), "") or next(text_files.problems(content, schema), ""):
         raise FileError(f"{path}: {wrong}")
-    parts = {kind: Part(kind, **{"port": KINDS[kind].port, **entry}, given=entry) for kind, entry in content.items()}
+    parts = Parts(content)
+    if wrong := next(_contradictions(parts), ""):
+        raise FileError(f"{path}: {wrong}")
+    return parts
+
+
+def _with_types(entry: Any) -> Any:
+    if not isinstance(entry, dict):
+        return entry
+    return {str(key): _with_types(each) if isinstance(each, dict) else _typed(key, each) for key, each in entry.items()}
+
+
+def _nested(content: dict[str, Any]) -> Iterator[str]:
+    for kind in (name for name in content if name not in (PATHS, LOCUSTFILE)):
+        for key, value in content[kind].items():
+            if isinstance(value, dict | list) and key != "keys":
+                yield f"{kind}.{key}: it takes one line of text, no list or mapping"
+
+
+def _contradictions(parts: Parts) -> Iterator[str]:
     for kind, part in parts.items():
         if not all(secret for secret, _ in part.sources.values()):
-            raise FileError(f"{path}: {kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY")
-    return parts
+            yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
+        try:
+            shlex.split(part.hand_over)
+        except ValueError:
+            yield f"{kind}.hand_over: close its quotes"
+    if "pooler" in parts and "postgresql" not in parts:
+        yield "pooler: it uses the account of postgresql, so describe that too"
+    for name in parts.paths:
+        if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
+            yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"

@@ -14,7 +14,8 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
-from chaosblink.instances import Instance, Lifetime, PlatformError
+from chaosblink.instances import Instance, Lifetime, PlatformError, Services
+from chaosblink.platforms import description
 from chaosblink.platforms.holding import handed_on
 from chaosblink.platforms.interface import FROM_HOST
 from chaosblink.platforms.kubernetes import lease, names, values
@@ -40,6 +41,7 @@ class KubernetesTarget:
     """
 
     kind = "kubernetes"
+    ours = True
 
     def __init__(self, api: Api, name: str, options: str) -> None:
         self.api, self.name, self.options = api, name, options
@@ -70,6 +72,14 @@ class KubernetesTarget:
         """Return all instances, or those of one component, sorted by name; those without a pod have no node."""
         return [m.instance for m in self._listing.members() if component in (None, m.instance.component)]
 
+    def services(self) -> Services:
+        return description.services(self)
+
+    @property
+    def namespaces(self) -> tuple[str, ...]:
+        """The namespaces of its servers."""
+        return self.api.namespaces
+
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the lifetime of the server's container from the kubelet's last report, which may be 1 s old."""
         member = self.member(instance)
@@ -83,7 +93,7 @@ class KubernetesTarget:
     def whereabouts(self, instance: Instance) -> dict[str, str]:  # noqa: ARG002
         return {}
 
-    def output_of(self, instance: Instance, command: list[str], given: bytes = b"") -> str:
+    def output_of(self, instance: Instance, command: list[str], given: bytes = b"", within: float = 20.0) -> str:
         """Run a short command in the server's container and return its output; PlatformError if it fails.
 
         `given` is written to its standard input, which is never closed.
@@ -91,7 +101,7 @@ class KubernetesTarget:
         member = self.member(instance)
         if member.pod is None:
             raise PlatformError(f"{instance.name} is down: it has no pod")
-        return output_of(self.api, (member.namespace, instance.name, member.box), command, given)
+        return output_of(self.api, (member.namespace, instance.name, member.box), command, given, within)
 
     def endpoint(self, name: str) -> tuple[str, int]:
         if name not in ENDPOINTS:
@@ -194,7 +204,7 @@ class KubernetesTarget:
     def member(self, instance: Instance) -> Member:
         """Return the instance with its pod and workload; without both if the instance does not exist now."""
         for member in self._listing.members():
-            if member.instance.name == instance.name:
+            if (member.instance.name, member.instance.component) == (instance.name, instance.component):
                 return member
         return Member(instance, "", None, {}, "")
 

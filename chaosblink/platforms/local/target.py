@@ -18,7 +18,8 @@ import psutil
 from chaosblink import text_files
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.environment import forget_network
-from chaosblink.instances import Instance, Lifetime, PlatformError
+from chaosblink.instances import Instance, Lifetime, PlatformError, Services
+from chaosblink.platforms import description
 from chaosblink.platforms.holding import handed_on
 from chaosblink.platforms.interface import DEFAULT_NAME, WHOLE_NODE
 from chaosblink.platforms.local import network
@@ -117,6 +118,7 @@ class LocalTarget:
     """Supervised processes on this machine; see `chaosblink.platforms.Target` for the methods."""
 
     kind = "local"
+    ours = True
 
     def __init__(self, name: str) -> None:
         forget_network()
@@ -170,6 +172,9 @@ class LocalTarget:
         files = sum(len(names) for _, _, names in os.walk(data))
         shutil.rmtree(data)
         return files
+
+    def services(self) -> Services:
+        return description.services(self)
 
     def endpoint(self, name: str) -> tuple[str, int]:
         edge = self.layout.edges[0]

@@ -14,11 +14,11 @@ from chaosblink.clients.companion import Companion
 from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import LOGIN_DEADLINE, PathSpec
 from chaosblink.clients.videoapp import CHUNKS
+from chaosblink.conformance.soak import kill_in_turn
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.runs import specs
-from chaosblink.runs.soak import kill_in_turn
 from chaosblink.waiting import until
 
 LEADERS = ("postgresql/primary", "redis/master@1")

@@ -1,0 +1,36 @@
+"""Stores: one module each, here or in another package. All implement `Store`."""
+
+from __future__ import annotations
+
+from chaosblink.clients.spec import Spec
+from chaosblink.clients.stores.postgresql import Postgresql
+from chaosblink.clients.stores.redis import Redis
+from chaosblink.clients.stores.store import Settings, Store
+from chaosblink.clients.stores.vault import Vault
+from chaosblink.components import plugins
+
+__all__ = ["SHIPPED", "Postgresql", "Redis", "Settings", "Store", "Vault", "kind", "of", "written_to"]
+
+SHIPPED: dict[str, type[Store]] = {each.server.name: each for each in (Postgresql, Vault, Redis)}
+
+
+def kind(component: str) -> type[Store] | None:
+    """Return a component's store; None if it is not one."""
+    return SHIPPED.get(component) or (plugins.store(component) if component in plugins.installed() else None)
+
+
+def of(spec: Spec, store: str) -> Store:
+    """Return a store by its name in the history (`vault`, `redis-2`); ValueError if there is none."""
+    if not (found := kind(store.partition("-")[0])):
+        raise ValueError(f"unknown store {store!r}")
+    return found(spec, store)
+
+
+def written_to(spec: Spec) -> list[str]:
+    """Return the names of all stores that a platform has; each set is one."""
+    found: list[str] = []
+    for name in (name for name in spec.services if spec.of(name)):
+        if store := kind(name):
+            sets = sorted({each.ordinal + 1 for each in spec.of(name)})
+            found += [f"{name}-{number}" for number in sets] if store.server.has_sets else [name]
+    return found

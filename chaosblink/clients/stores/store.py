@@ -1,0 +1,83 @@
+"""The protocol of a store: its servers tell their roles, a writer stores ids, and each server is read back."""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar
+
+from chaosblink.clients.connections import Path
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.sweeper import Sweeper
+from chaosblink.components.server import Server
+from chaosblink.instances import Instance, Service
+
+Settings = dict[str, str]
+"""The settings that decide about loss and outage, by their names."""
+
+
+class Store:
+    """One store in one round. Every method may raise its client library's errors.
+
+    A subclass needs `server`, `writer`, `ids` and `clean`.
+    """
+
+    server: ClassVar[type[Server]]
+    scratch: ClassVar[str] = "the data of {run}"
+    """What the writers create, for the message that it could not be removed."""
+    names_servers: ClassVar[bool] = False
+    """Whether a writer always learns which leader acknowledged a write, so that two leaders would show."""
+    may_lose: ClassVar[bool] = False
+    """Whether it acknowledges writes that only one server has, with any settings."""
+    standby_reads = True
+    """False if a follower cannot be read, so that `wait` must prove that it has its leader's data."""
+
+    def __init__(self, spec: Spec, store: str) -> None:
+        """`store` is its name in the history: the server's name, followed by the set's number if it has sets."""
+        self._spec, self._store = spec, store
+
+    @property
+    def service(self) -> Service:
+        """How clients reach it, and with which account."""
+        return self._spec.services[self.server.name]
+
+    @property
+    def run(self) -> str:
+        """The name under which this round's ids are stored."""
+        return self._spec.run
+
+    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
+        """Return the client of a path, which stores each attempt's id under `run` and never retries."""
+        raise NotImplementedError
+
+    def ids(self, instance: Instance) -> list[str]:
+        """Return every id under `run` that this server itself holds, including duplicates."""
+        raise NotImplementedError
+
+    def clean(self, leader: Instance) -> None:
+        """Remove everything under `run`."""
+        raise NotImplementedError
+
+    def position(self, leader: Instance) -> Any:  # noqa: ARG002
+        """Return how far the leader has written."""
+        return None
+
+    def wait(self, follower: Instance, position: Any) -> None:
+        """Wait until the follower has reached this position; Timeout if it never does."""
+
+    def check(self, leader: Instance) -> None:
+        """Try the account before the first fault, and leave nothing behind."""
+        self.ids(leader)
+        self.clean(leader)
+
+    def version(self, instance: Instance) -> str:  # noqa: ARG002
+        return "not told"
+
+    def settings(self, leader: Instance) -> Settings:  # noqa: ARG002
+        return {}
+
+    def serves(self, path: PathSpec) -> bool:  # noqa: ARG002
+        """Return whether the platform and the account allow this path."""
+        return True
+
+    def aliases(self) -> list[Instance]:
+        """Return each server again under any other address at which the writers may reach it."""
+        return []

@@ -1,0 +1,66 @@
+"""The Job of a run on a described platform, with the user's files that it needs."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import sys
+from pathlib import Path
+
+from chaosblink.components import plugins
+from chaosblink.environment import DESCRIPTION
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import APPS, Api, Json
+from chaosblink.platforms.kubernetes.job import Job, pod_variables
+from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
+from chaosblink.platforms.kubernetes.platform_file import KINDS, Parts
+
+FILES = names.MOUNTED / "values"
+LARGEST = 900_000
+"""Bytes of all files together; a Secret holds 1 MiB."""
+
+
+class DescribedJob(Job):
+    """A Job that gets the platform file instead of the chart's values and secrets, and the agents' image."""
+
+    def __init__(
+        self,
+        api: Api,
+        parts: Parts,
+        arguments: list[str],
+        options: str,
+        folder: str,
+        command: str = "run",
+        files: dict[str, bytes] | None = None,
+    ) -> None:
+        """`files` appear in the pod's folder `FILES`, by their relative paths."""
+        agents = api.ask("get the agents", f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent")
+        self._api, self._applier, self.name = api, Applier(api), f"chaosblink-{command}-{secrets.token_hex(4)}"
+        self.image = agents["spec"]["template"]["spec"]["containers"][0]["image"]
+        files = {"platform": json.dumps(parts.given).encode(), **_stores(parts), **(files or {})}
+        if sum(map(len, files.values())) > LARGEST:
+            raise PlatformError(f"a run takes at most {LARGEST // 1000} kB of your files along: name smaller ones")
+        words = [command, "--platform", str(FILES / "platform"), *arguments]
+        [job] = render("job", name=self.name, **pod_variables(api, self.image, words, options, folder))
+        pod = job["spec"]["template"]["spec"]
+        items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
+        own: Json = {"secrets": {"emptyDir": {}}, "ca": {"emptyDir": {}}, "tmp": {"emptyDir": {"medium": "Memory"}}}
+        own["values"] = {"secret": {"secretName": self.name, "items": items}}
+        pod["volumes"] = [{"name": one["name"], **own.get(one["name"], one)} for one in pod["volumes"]]
+        for box in (*pod["containers"], *pod["initContainers"]):
+            box["env"] = [*box["env"], {"name": DESCRIPTION, "value": str(FILES / "platform")}]
+        self._objects = [secret(self.name, {str(n): content for n, content in enumerate(files.values())}), job]
+        self._applier.apply(self._objects)
+
+
+def _stores(parts: Parts) -> dict[str, bytes]:
+    """Return each store of another package that is a single module, with its entry point."""
+    files, lines = {}, [f"[{plugins.GROUP}]"]
+    for point in (plugins.installed()[kind] for kind in parts if kind not in KINDS):
+        source = Path(sys.modules[point.module].__file__ or "")
+        if source.name == f"{point.module}.py":
+            files[source.name] = source.read_bytes()
+            lines.append(f"{point.name} = {point.value}")
+    about = {"entry_points.txt": "\n".join(lines), "METADATA": "Name: brought\nVersion: 0\n"}
+    return files | {f"brought-0.dist-info/{name}": text.encode() for name, text in about.items()}

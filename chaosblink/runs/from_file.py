@@ -1,0 +1,178 @@
+"""`chaosblink run` and `check` with `--platform FILE`: each starts a Job, in which the same command does the work."""
+
+from __future__ import annotations
+
+import datetime
+import shlex
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from chaosblink import components, text_files
+from chaosblink.history import BEHIND
+from chaosblink.instances import PlatformError
+from chaosblink.judgement import anywhere
+from chaosblink.platforms import open_target
+from chaosblink.platforms.kubernetes import described, described_rights, names, platform_file
+from chaosblink.platforms.kubernetes.api import Api, connect
+from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
+from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, DescribedTarget, refusal
+from chaosblink.platforms.kubernetes.platform_file import KINDS, Part, Parts
+from chaosblink.platforms.local.bring_up import undisturbed
+from chaosblink.report.earlier import Earlier
+from chaosblink.runs import catalogue, cluster_life, experiment, preflight, run_folder, subjects
+from chaosblink.runs.cluster_life import Progress
+from chaosblink.runs.experiment import DEFAULT, Experiment
+from chaosblink.runs.options import Options
+from chaosblink.runs.run import Terms, brought_back, check_options, on
+from chaosblink.runs.streams import LOCUSTFILE
+
+STORM_S = 150
+"""The length of a storm that is named as an experiment."""
+
+
+def table(file: Path) -> str:
+    """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run."""
+    parts = platform_file.read(file)
+    possible, rows = _catalogue(parts), {}
+    for name, each in possible.items():
+        note = " (default)" * (DEFAULT in each.tags)
+        note += "".join(f" (needs allow --also {RIGHTS[fault]})" for fault in each.faults if fault in RIGHTS)
+        rows[name] = _lacking(each, parts) or each.title + note
+    rows = dict(sorted(rows.items(), key=lambda row: bool(_lacking(possible[row[0]], parts))))
+    rows |= {each.name: _only_ours(each) for each in experiment.every(lambda _: None) if each.name not in rows}
+    return "\n".join(f"{name:{max(map(len, rows))}}  {text}" for name, text in rows.items())
+
+
+def run(name: str, file: Path, options: Options, progress: Progress, earlier: Earlier) -> int:
+    """Run the chosen experiments, or the kills of the leaders, and return the exit code of `chaosblink run`."""
+    parts, options = platform_file.read(file), options.settled()
+    check_options(options, earlier)
+    chosen = _chosen(parts, options)
+    not_run = {each.name: why for each in chosen if (why := _lacking(each, parts))}
+    if len(not_run) == len(chosen):
+        why = "; ".join(dict.fromkeys(not_run.values())) or "the platform file describes no store and no identity"
+        raise PlatformError(f"nothing can be run: {why}; add an entry to {file}")
+    if names.in_pod():
+        return _in_pod(name, chosen, not_run, options, progress)
+    files = dict(_files(chosen, parts, file))
+    api = connect(name)
+    selected, granted = _allowed(api, parts, file)
+    for each in chosen if options.experiments else ():
+        if why := "; ".join(filter(None, (refusal(fault, granted) for fault in sorted(each.faults)))):
+            again = f" {selected} --image IMAGE" * ("--also" in why)
+            raise PlatformError(f"{each.name} cannot be run: {why}{again}")
+    run_folder.check_parent()
+    folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
+    there = tuple(str(FILES / each.file.name) if each.file.suffix else each.name for each in chosen)
+    arguments = [f"--name={file.stem}", *replace(options, experiments=there * bool(options.experiments)).arguments()]
+    files[GRANTED] = " ".join(granted).encode()
+    job = DescribedJob(api, _usable(parts, progress), arguments, selected, folder, files=files)
+    return brought_back(*cluster_life.follow(api, job, folder, progress), earlier)
+
+
+def check(name: str, file: Path, progress: Progress) -> int:
+    """Try the file without a fault, and return the exit code of `chaosblink check`."""
+    parts = platform_file.read(file)
+    if names.in_pod():
+        _checked(name, progress)
+        return 0
+    api = connect(name)
+    job = DescribedJob(api, _usable(parts, progress), [], _allowed(api, parts, file)[0], "", "check", {GRANTED: b""})
+    try:
+        return job.run(click.echo)
+    finally:
+        with undisturbed():
+            job.remove()
+
+
+def _catalogue(parts: Parts, storm_s: int = STORM_S) -> dict[str, Experiment]:
+    """Return the experiments for the file's servers, and for the kinds that it lacks."""
+    every = [parts.get(kind) or Part(kind, "", "", 0) for kind in dict.fromkeys([*KINDS, *parts])]
+    found = [*(each for part in every for each in catalogue.of(part)), catalogue.storm(_usable(parts), storm_s)]
+    return {each.name: replace(each, redis_set=1) for each in found if each}
+
+
+def _chosen(parts: Parts, options: Options) -> list[Experiment]:
+    storm_s = experiment.storm_length(options)
+    possible = _catalogue(parts, storm_s or STORM_S)
+
+    def find(said: str) -> Experiment:
+        if said in possible:
+            return possible[said]
+        if not Path(said).is_file():
+            ours = f"{said} cannot be run with --platform: {_only_ours(experiment.find(said))}"
+            raise PlatformError(f"{ours}; `chaosblink run --list --platform FILE` shows what can")
+        own = experiment.find(said)
+        return replace(own, redis_set=1, called=own.file.name)
+
+    if options.experiments:
+        return experiment.named(options, find)
+    if storm_s:
+        return [possible["storm"]] if "storm" in possible else []
+    wanted = [each for each in possible.values() if options.everything or DEFAULT in each.tags]
+    return [each for each in wanted if not _lacking(each, parts)] or wanted
+
+
+def _usable(parts: Parts, progress: Progress = lambda _: None) -> Parts:
+    """Return the file without the servers that cannot be used alone."""
+    alone = {kind: why for kind in parts if (why := _missing(kind, parts))}
+    for kind, why in alone.items():
+        progress(f"{components.KNOWN[kind].title} is not tried: {why}")
+    return Parts({kind: entry for kind, entry in parts.given.items() if kind not in alone})
+
+
+def _missing(kind: str, parts: Parts) -> str:
+    needed = filter(None, (kind, BEHIND.get(kind), components.KNOWN[kind].elected_by))
+    return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
+
+
+def _lacking(chosen: Experiment, parts: Parts) -> str:
+    """Return what the file lacks for an experiment; empty if it has everything."""
+    if why := _missing(chosen.component, parts):
+        return why
+    without_command = "switchover" in chosen.faults and not parts[chosen.component].hand_over
+    return f"the platform file has no {chosen.component}.hand_over" * without_command
+
+
+def _only_ours(chosen: Experiment) -> str:
+    reasons = filter(None, (refusal(fault, [*RIGHTS.values()]) for fault in sorted(chosen.faults)))
+    return next(reasons, "it is written for the servers of BlinkChamber's own chart")
+
+
+def _files(chosen: list[Experiment], parts: Parts, file: Path) -> Iterator[tuple[str, bytes]]:
+    """Yield the user's files that a run needs, by their names in its pod."""
+    own = {each.file.name: each.file for each in chosen if each.file.suffix}
+    for name, source in (own | ({LOCUSTFILE: file.parent / parts.locustfile} if parts.locustfile else {})).items():
+        yield name, text_files.read_text(source).encode()
+
+
+def _allowed(api: Api, parts: Parts, file: Path) -> tuple[str, list[str]]:
+    """Return the options that select cluster and file, and the further rights; PlatformError unless the file fits."""
+    selected = shlex.join(["--context", api.cluster, "--platform", str(file)])
+    granted = described_rights.guard(api, parts, selected)
+    described.check(api, parts)
+    return selected, granted
+
+
+def _checked(name: str, progress: Progress) -> tuple[DescribedTarget, dict[str, preflight.Checked]]:
+    target = open_target(name)
+    assert isinstance(target, DescribedTarget)
+    with target.hold():
+        return target, preflight.tried(target, progress)
+
+
+def _in_pod(name: str, chosen: list[Experiment], not_run: dict[str, str], options: Options, progress: Progress) -> int:
+    """Try every account, then run the rounds and judge them."""
+    target, checked = _checked(name, progress)
+    possible = [each for each in chosen if each.name not in not_run]
+    promised = anywhere.promised((one for each in possible for one in subjects.of(each, target.parts)), target.copies)
+    facts = {
+        "target": f"kubernetes/{target.name}",  # runs are compared only if their targets are equal
+        "described": True,
+        "versions": {kind: each.version for kind, each in checked.items()} | {"kubernetes": target.version()},
+        "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
+    }
+    return on(target, chosen, options, progress, Earlier(), Terms(promised, facts, not_run))

@@ -1,0 +1,118 @@
+"""The experiments of a platform file, and the promises that each one gets."""
+
+import sys
+from pathlib import Path
+
+import pytest
+from chaoslib.experiment import ensure_experiment_is_valid
+
+from chaosblink.components import plugins
+from chaosblink.judgement import anywhere, promises
+from chaosblink.platforms.kubernetes import described_job, platform_file
+from chaosblink.platforms.kubernetes.described_target import refusal
+from chaosblink.runs import from_file, storm_plan, subjects
+from chaosblink.runs.options import Options
+from tests.described.guide import ROOT, blocks
+from tests.described.test_file import SHOP, written
+
+IDENTITY = "\nidentity: {namespace: shop, selector: a, service: 'a:80', secret: user, issuer: 'http://id.test'}"
+EVERY = {"fault-bites", "fault-is-gone", "recording-counts"}
+
+
+def promised(folder, text, *names, copies=5, **options):
+    """Return the promises of a run by their ids, as they are read from its folder."""
+    parts = platform_file.read(written(folder, text))
+    chosen = from_file._chosen(parts, Options(names, **options))
+    found = anywhere.promised((one for each in chosen for one in subjects.of(each, parts)), {"postgresql": copies})
+    promises.store(folder, found)
+    return {each.id: each for each in promises.of_run(folder)}
+
+
+def test_by_default_only_leaders_are_killed_and_nothing_else_is_listed(tmp_path):
+    found = promised(tmp_path, SHOP)
+    assert {name for each in found.values() for name in each.experiments} == {"postgresql-primary-kill"}
+    assert found.keys() - EVERY == {
+        *(f"postgresql-{what}-within" for what in ("writes", "applications", "redundant")),
+        *("nothing-acknowledged-is-lost", "one-leader-acknowledges", "one-failover"),
+        *("postgresql-reads-never-go-back", "postgresql-transfers-keep-their-total"),
+    }
+    assert found["postgresql-writes-within"].bound == 7000
+    assert found["nothing-acknowledged-is-lost"].arguments["copies"] == {"postgresql": 5}
+
+
+def test_the_released_names_of_test_cases_stay(tmp_path):
+    names = {each.id: each.case_name for each in promised(tmp_path, SHOP + IDENTITY).values()}
+    assert names["postgresql-writes-within"] == "Writes succeed again in time after the PostgreSQL primary is killed"
+    assert names["identity-logins-within"] == "Logins succeed again in time after an identity node is killed"
+    assert names["identity-redundant-within"] == "Every server is back in service in time after an identity node is killed"
+
+
+def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):
+    [kill] = from_file._chosen(platform_file.read(written(tmp_path, SHOP)), Options())
+    steps = {step["provider"]["func"]: step["provider"]["arguments"] for step in kill.content["method"]}
+    assert list(steps) == ["kill", "another_leads", "runs_again", "revert", "becomes_redundant"]
+    assert (steps["kill"]["stays_down"], steps["another_leads"]["within"]) == (True, 7)
+    assert promised(tmp_path, SHOP)["postgresql-redundant-within"].arguments == {"since": "heal"}
+
+
+def test_every_experiment_of_the_guides_file_is_valid_and_judged_by_its_data_and_its_outage(tmp_path):
+    found = promised(tmp_path, blocks("yaml"), everything=True)
+    for each in from_file._chosen(platform_file.read(tmp_path / "shop.yaml"), Options(everything=True)):
+        ensure_experiment_is_valid(each.content)
+        checkers = {one.checker for one in found.values() if each.name in one.experiments}
+        assert checkers >= {"proof", "residue", "recording", "sessions"}, each.name
+        assert checkers & {"durability", "bounded_loss"}, each.name
+        assert checkers & {"outage", "each_outage", "after_heal", "storm_logins"}, each.name
+
+
+def test_a_path_of_the_users_own_has_its_own_bound(tmp_path):
+    text = f"{SHOP}\npaths: {{cart: {{url: 'http://web/', back_within: 1m}}}}\nlocustfile: load.py"
+    own = {each.component: (each.bound, *each.arguments.get("paths", ())) for each in promised(tmp_path, text).values()}
+    assert (own["cart"], own["locustfile"]) == ((60000, "http-cart/read"), (7000, "http-locustfile/read"))
+
+
+def test_the_list_says_what_can_run_and_why_the_rest_cannot(tmp_path):
+    rows = dict(line.split(maxsplit=1) for line in from_file.table(written(tmp_path, SHOP)).splitlines())
+    assert rows["postgresql-primary-kill"] == "The PostgreSQL primary is killed (default)"
+    assert rows["postgresql-rolling-restart"].endswith("(needs allow --also pod-delete)")
+    assert rows["vault-leader-kill"] == "the platform file describes no vault"
+    assert rows["postgresql-primary-slow-disk"] == "slow-disk needs a platform that BlinkChaos has deployed"
+
+
+def test_a_fault_without_its_right_says_so():
+    assert refusal("drain", ["pod-delete"]) == "drain needs more rights: chaosblink allow --also drain"
+    assert not refusal("rolling-restart", ["pod-delete"])
+
+
+def test_a_storm_through_one_store_has_one_fault_at_a_time():
+    waves = storm_plan.draw(1, 120, {}, storm_plan.victims_among(["postgresql", "pooler", "identity"]))
+    assert [[drawn.victim.partition("/")[0] for drawn in wave.faults] for wave in waves] == [["postgresql"]] * 4
+
+
+@pytest.fixture
+def etcd(tmp_path, monkeypatch):
+    """The example as an installed package."""
+    (about := tmp_path / "chaosblink_etcd-1.dist-info").mkdir()
+    (about / "METADATA").write_text("Name: chaosblink-etcd\n")
+    (about / "entry_points.txt").write_text("[chaosblink.stores]\netcd = chaosblink_etcd:Etcd\nbad = absent:Store\n")
+    monkeypatch.setattr(sys, "path", [str(tmp_path), str(ROOT / "examples/etcd"), *sys.path])
+    plugins.installed.cache_clear()
+    yield "etcd: {namespace: etcd, selector: app=etcd, service: 'etcd:2379'}"
+    plugins.installed.cache_clear()
+
+
+def test_another_packages_store_gets_experiments_and_promises_and_travels_with_the_run(etcd, tmp_path):
+    found = promised(tmp_path, etcd, "etcd-leader-kill", "etcd-leader-freeze")
+    assert found.keys() > {"etcd-writes-within", "etcd-writes-within-after-leader-freeze", "one-failover-while-held"}
+    assert "one-leader-acknowledges" not in found
+    assert "chaosblink_etcd.py" in described_job._stores(platform_file.read(tmp_path / "shop.yaml"))
+
+
+def test_a_store_that_cannot_be_loaded_is_named(etcd, tmp_path):
+    with pytest.raises(plugins.PlatformError, match=r"the store bad \(absent:Store\) cannot be loaded"):
+        platform_file.read(written(tmp_path, etcd.replace("etcd:", "bad:", 1)))
+
+
+def test_the_example_has_under_150_lines():
+    files = [file for file in Path(ROOT, "examples/etcd").iterdir() if file.is_file()]
+    assert sum(len(file.read_text().splitlines()) for file in files) < 150
