@@ -19,8 +19,8 @@ from chaosblink.runs.options import JUDGING, Options
 from chaosblink.runs.suites import SESSION
 
 if TYPE_CHECKING:
-    from chaosblink.runs.run import Recording, Session
     from chaosblink.conformance.soak_clients import Sent
+    from chaosblink.runs.run import Recording, Session
 
 BAD_INPUT = 2
 TARGET = pytest.StashKey[Target]()

@@ -2159,15 +2159,15 @@ promises:
     reason: $store.may_lose
     source: the platform file
 
-  - id: storm-loses-nothing
-    sentence: No acknowledged write is lost in a storm, except by a store that may lose some
+  - id: $component-loses-nothing
+    sentence: No store loses an acknowledged write, except one that may lose some
     component: "{component}"
-    anywhere: {tags: [safe-in-a-storm]}
+    anywhere: {tags: [hits-safe-stores]}
     checker: durability
     arguments: {stores: $safe_stores, copies: {}}
     bound: 0
     unit: writes
-    reason: Each wave hits only one server of a store.
+    reason: A drain, or a wave of a storm, may hit any store.
     source: the platform file
 
   - id: $name-within-$component$suffix

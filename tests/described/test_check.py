@@ -10,7 +10,6 @@ import tempfile
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 
 import httpx
 import psycopg
@@ -21,13 +20,13 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.clients import applications, routes, spec, stores
-from chaosblink.environment import DESCRIPTION
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.redis import RedisPath
 from chaosblink.components import https, tls
 from chaosblink.components.server import Known, Page
 from chaosblink.components.vault import Vault
+from chaosblink.environment import DESCRIPTION
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms.kubernetes import allowing, lease, names, platform_file
 from chaosblink.platforms.kubernetes.api import of_context

@@ -44,7 +44,9 @@ def test_the_released_names_of_test_cases_stay(tmp_path):
     names = {each.id: each.case_name for each in promised(tmp_path, SHOP + IDENTITY).values()}
     assert names["postgresql-writes-within"] == "Writes succeed again in time after the PostgreSQL primary is killed"
     assert names["identity-logins-within"] == "Logins succeed again in time after an identity node is killed"
-    assert names["identity-redundant-within"] == "Every server is back in service in time after an identity node is killed"
+    assert (
+        names["identity-redundant-within"] == "Every server is back in service in time after an identity node is killed"
+    )
 
 
 def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):

@@ -12,9 +12,6 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import promises as stored
-from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms.kubernetes import described, platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.label_selectors import selects

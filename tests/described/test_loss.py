@@ -7,11 +7,10 @@ import pytest
 from chaosblink.history import FinalRead, Operation
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import checker
-from chaosblink.platforms.kubernetes import platform_file
 from chaosblink.report import render
 from chaosblink.report.likely_settings import sentences
 from tests.described.test_experiments import promised
-from tests.described.test_file import SHOP, written
+from tests.described.test_file import SHOP
 from tests.synthetic_history import MS, T0, a_round
 from tests.synthetic_run import build
 
