@@ -163,7 +163,7 @@ def packet_loss(victim: str, ttl: float = TTL_S, percent: int = 10) -> dict[str,
 
 
 def slow_disk(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
-    """Make every flush of `victim` take `ms` (1 to 5000) longer until `revert`; local platforms only."""
+    """Make every flush of `victim` take `ms` (1 to 5000) longer until `revert`; not on our own chart."""
     return _inject("slow-disk", victim, ttl, ms=ms)
 
 

@@ -13,7 +13,7 @@ from chaosblink.platforms import WHOLE_NODE
 IN_NAMESPACES = ("clock-jump", "delay", "full-disk", "packet-loss", "slow-disk")
 """Faults of a local platform with namespaces. Their classes have `lacks`, which names what else the machine needs."""
 NAMES = ("disk-loss", "isolate", "kill", "pause", "replace-ca", "stop", "switchover", *IN_NAMESPACES)
-OF_AGENTS = ("isolate", "kill", "pause", "switchover")
+OF_AGENTS = ("isolate", "kill", "pause", "slow-disk", "switchover")
 """Faults that a node's agent injects. `stop` is missing because a kubelet restarts stopped servers."""
 OF_NODES = {f"{WHOLE_NODE}{name}": name for name in ("isolate", "kill", "pause")}
 """Faults of whole nodes, and their names at the driver on the nodes' host."""
@@ -40,7 +40,7 @@ def of(name: str, target: Any, **arguments: Any) -> Fault:
 
 def refusal(name: str, target: Any) -> str:
     """Return why this target or machine does not allow a fault; empty if it does."""
-    if name not in IN_NAMESPACES:
+    if name not in IN_NAMESPACES or not target.ours:
         return str(target.cannot(name))
     if target.kind != "local":
         return f"{name} needs a local platform"

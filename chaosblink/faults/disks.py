@@ -33,7 +33,7 @@ class DiskFault:
         """Attach to the victims and return once a call of each was hit."""
         asked, proofs = time.monotonic_ns(), []
         for victim, instance in pairs(self._target, victims):
-            call = self._sidecar.start(instance, network.inode(instance.node), *self._injection(instance))
+            call = self._sidecar.start(instance, self._sidecar.namespace(instance), *self._injection(instance))
             proofs.append(victim.life | {"call": call, "hit_before": time.monotonic_ns()})
         return Effect(self.name, victims, asked, {"asked": asked, "victims": proofs})
 

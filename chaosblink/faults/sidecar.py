@@ -1,6 +1,7 @@
 """A sidecar is a program in a server's network namespace that keeps up a fault for as long as it runs.
 
-It counts as one of the server's processes: it is found without a record, and ends when the platform is removed.
+It counts as one of the server's processes: it is found without a record, and ends when the platform is removed. In a
+cluster it ends with its agent, and its command line names the pod.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+
+import psutil
 
 from chaosblink.environment import minimal
 from chaosblink.faults.effect import FaultError
@@ -36,7 +39,8 @@ class Sidecar:
         if self.running(instance):
             raise FaultError(f"{instance.name} already has such a fault: revert that first")
         file = Path(__file__).with_name("sidecars") / self.program
-        command = [*network.entering(instance.node), "setsid", "--fork", sys.executable, "-IS", file, *arguments]
+        entering = ["nsenter", f"--net={self._pod(instance)}"] if self._in_pod else network.entering(instance.node)
+        command = [*entering, "setsid", "--fork", sys.executable, "-IS", f"-Xfor={instance.name}", file, *arguments]
         with subprocess.Popen(
             list(map(str, command)),
             env=minimal(),
@@ -56,11 +60,17 @@ class Sidecar:
     def running(self, instance: Instance) -> dict[int, int]:
         """Return pid and start tick of this program beside an instance."""
         found = []
-        for pid in self.target.processes(instance):
+        signs = [f"/sidecars/{self.program}\0", *[f"\0-Xfor={instance.name}\0"] * self._in_pod]
+        for pid in psutil.pids() if self._in_pod else self.target.processes(instance):
             with contextlib.suppress(OSError):
-                if f"/sidecars/{self.program}\0".encode() in Path(f"/proc/{pid}/cmdline").read_bytes():
+                command = Path(f"/proc/{pid}/cmdline").read_bytes()
+                if all(sign.encode() in command for sign in signs):
                     found.append(pid)
         return processes.living(found)
+
+    def namespace(self, instance: Instance) -> int:
+        """Return the inode of an instance's network namespace."""
+        return self._pod(instance).stat().st_ino if self._in_pod else network.inode(instance.node)
 
     def stop(self, instance: Instance) -> None:
         """End it, by force if necessary; no error if it does not run."""
@@ -68,3 +78,14 @@ class Sidecar:
             for number in (signal.SIGTERM, signal.SIGKILL):
                 processes.send(handles, number)
                 processes.ends(handles, ENDS_S)
+
+    @property
+    def _in_pod(self) -> bool:
+        return self.target.kind == "node"
+
+    def _pod(self, instance: Instance) -> Path:
+        """Return a pod's network namespace; FaultError if that is the node's, which has other programs too."""
+        found = [Path(f"/proc/{pid}/ns/net") for pid in self.target.processes(instance)]
+        if not found or found[0].samefile("/proc/self/ns/net"):
+            raise FaultError(f"{instance.name} is down, or has no network of its own")
+        return found[0]

@@ -20,7 +20,7 @@ from chaosblink.platforms.kubernetes.agent_client import Agent, Reply, keep_cont
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 
 GONE, DROPPED = ("first_gone_at", "gone_at", "frozen_at"), ("cut", "first_drop_after", "first_drop_before")
-MOMENTS = ("asked", "signalled", *GONE, *DROPPED)
+MOMENTS = ("asked", "signalled", "hit_before", *GONE, *DROPPED)
 """Keys of a proof with a time of the agent's clock; `pids_gone_at` has one per process."""
 INJECTING_S, UNDOING_S = 60.0, 90.0
 T = TypeVar("T")
@@ -79,7 +79,10 @@ class AgentFault:
         return [line for reply in replies.values() for line in reply.result]
 
     def _body(self, victims: list[Victim]) -> dict[str, Any]:
-        return {"fault": self._verb, "arguments": self._arguments, "victims": [asdict(victim) for victim in victims]}
+        arguments = self._arguments
+        if "stays_down" in arguments and any(victim.place.get("network") == "host" for victim in victims):
+            arguments = arguments | {"stays_down": False}  # holding it down would close its node's network
+        return {"fault": self._verb, "arguments": arguments, "victims": [asdict(victim) for victim in victims]}
 
     def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
         """Return which agent is responsible for which victims."""

@@ -51,6 +51,7 @@ OF_PODS = {
 OF_ANY = {"kill": KILL, "freeze": FREEZE, "isolate": ISOLATE, **OF_PODS}
 OF_LEADERS = OF_ANY | {
     "restart": Recipe("{victim} restarts in place", (HELD, "restarted"), "kill"),
+    "stalled-disk": Recipe("each flush of {victim} takes 5 s", (HELD,), "slow_disk", {"ms": 5000}),
     "one-way": Recipe("{victim} can send but not receive", (HELD,), "isolate", {"outbound": False}),
 }
 OF_STORES = {
@@ -69,7 +70,7 @@ def of(part: Part) -> Iterator[Experiment]:
     if kind.leading:
         leader, victim = f"{kind.name}/{kind.leading}", f"the {kind.title} {kind.leading}"
         for name, recipe in OF_LEADERS.items():
-            tags = (RETURNS if recipe.action in ("pause", "isolate") else ONCE, *[DEFAULT] * (recipe is KILL))
+            tags = (RETURNS if recipe.action in ("pause", "isolate", "slow_disk") else ONCE, *[DEFAULT] * (recipe is KILL))
             yield _made(part, f"{kind.leading}-{name}", recipe, leader, victim, *tags)
         yield from (_made(part, name, recipe, leader, victim) for name, recipe in OF_STORES.items())
     role, word = (kind.working[-1],) * 2 if kind.leading else ("any", "node" * (kind.name == "identity"))

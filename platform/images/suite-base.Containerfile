@@ -2,9 +2,9 @@
 ARG PYTHON
 FROM ${PYTHON}
 USER root
-# the agent needs nft for partitions
+# the agent needs nft for partitions, and strace for a slow disk
 RUN apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends nftables \
+ && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends nftables strace \
  && apt-get clean && rm -rf /var/lib/apt/lists/*
 WORKDIR /suite
 COPY pyproject.toml /suite/

@@ -78,7 +78,7 @@ def test_the_list_says_what_can_run_and_why_the_rest_cannot(tmp_path):
     assert rows["postgresql-primary-kill"] == "The PostgreSQL primary is killed (default)"
     assert rows["postgresql-rolling-restart"].endswith("(needs allow --also pod-delete)")
     assert rows["vault-leader-kill"] == "the platform file describes no vault"
-    assert rows["postgresql-primary-slow-disk"] == "slow-disk needs a platform that BlinkChaos has deployed"
+    assert rows["redis-master-delay"] == "delay needs a platform that BlinkChaos has deployed"
 
 
 def test_a_fault_without_its_right_says_so():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 
 import psutil
 
@@ -86,6 +87,8 @@ class _NoTable(PlatformError):
 
 def _replace_table(pid: int, lines: list[str]) -> None:
     """Replace the table's contents with these chains and rules in one step."""
+    if Path(f"/proc/{pid}/ns/net").exists() and Path(f"/proc/{pid}/ns/net").samefile("/proc/self/ns/net"):
+        raise PlatformError("the victim uses its node's network, so the whole node would be cut off")
     reset = [f"add table {TABLE}", f"delete table {TABLE}", f"add table {TABLE}"]
     _nft(pid, ["-f", "-"], "\n".join([*reset, *lines]))
 

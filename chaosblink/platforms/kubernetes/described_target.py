@@ -23,7 +23,7 @@ from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.local.secret_files import write_private
 
 TABLES = "chaosblink_scratch_"
-BY_AGENTS = ("isolate", "kill", "pause")
+BY_AGENTS = ("isolate", "kill", "pause", "slow-disk")
 RIGHTS = {"pod-delete": "pod-delete", "rolling-restart": "pod-delete", "drain": "drain", "switchover": "hand-over"}
 """The other possible faults, and the value of `allow --also` that each one needs."""
 GRANTED = "granted"
@@ -112,7 +112,9 @@ class DescribedTarget(KubernetesTarget):
         return super().agent(node)
 
     def pod_reference(self, instance: Instance) -> dict[str, str]:
-        return super().pod_reference(instance) | {"container": self.member(instance).box}
+        member = self.member(instance)
+        shared = {"network": "host"} if member.pod and member.pod["spec"].get("hostNetwork") else {}
+        return super().pod_reference(instance) | {"container": member.box} | shared
 
     @cached_property
     def _first_seen(self) -> dict[str, Any]:
