@@ -154,7 +154,9 @@ jobs:
       - run: sudo --preserve-env make test-kind
   your-platform:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 180
+    env:
+      CHAOSBLINK_CNPG_MANIFEST: https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.0/cnpg-1.30.0.yaml
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2

@@ -6,6 +6,7 @@ import errno
 import os
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -134,3 +135,10 @@ def test_a_node_is_cut_off_at_its_uplink_and_its_own_addresses_are_not(pod: int,
     assert uplink.dropped(pod) is None
     assert _reaches(pod, THERE)
     uplink.mend(pod)
+
+
+def test_a_pod_in_the_agents_own_network_is_never_cut_off(pod: int) -> None:
+    cut = "import os; from chaosblink.injection.agent.partition import Partition; Partition().refuse(os.getpid())"
+    done = subprocess.run(["nsenter", f"--net=/proc/{pod}/ns/net", sys.executable, "-c", cut], capture_output=True)
+    assert b"the whole node would be cut off" in done.stderr
+    assert Partition().dropped(pod) is None
