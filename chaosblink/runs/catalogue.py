@@ -70,7 +70,10 @@ def of(part: Part) -> Iterator[Experiment]:
     if kind.leading:
         leader, victim = f"{kind.name}/{kind.leading}", f"the {kind.title} {kind.leading}"
         for name, recipe in OF_LEADERS.items():
-            tags = (RETURNS if recipe.action in ("pause", "isolate", "slow_disk") else ONCE, *[DEFAULT] * (recipe is KILL))
+            tags = (
+                RETURNS if recipe.action in ("pause", "isolate", "slow_disk") else ONCE,
+                *[DEFAULT] * (recipe is KILL),
+            )
             yield _made(part, f"{kind.leading}-{name}", recipe, leader, victim, *tags)
         yield from (_made(part, name, recipe, leader, victim) for name, recipe in OF_STORES.items())
     role, word = (kind.working[-1],) * 2 if kind.leading else ("any", "node" * (kind.name == "identity"))

@@ -30,7 +30,10 @@ def of(chosen: Experiment, parts: Parts) -> Iterator[Subject]:
         "safe_stores": ",".join(name for name in parts if _is_safe(parts[name])),
     }
     yield Subject(
-        chosen.name, (*tags, *["hits-safe-stores"] * bool(words["safe_stores"] and {"storm", "every-store"} & {*tags})), words, bounds
+        chosen.name,
+        (*tags, *["hits-safe-stores"] * bool(words["safe_stores"] and {"storm", "every-store"} & {*tags})),
+        words,
+        bounds,
     )
     paths = {name: (f"{OWN_PATH}{name}/read", path.get("back_within")) for name, path in parts.paths.items()}
     for name, (path, own_bound) in (paths | ({LOCUSTFILE: (OWN_LOAD, None)} if parts.locustfile else {})).items():

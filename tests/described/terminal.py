@@ -54,7 +54,10 @@ def typed(line: str, *codes: int, answer: str = "") -> str:
 
 def allow(file: str, *also: str) -> None:
     kubectl("default", "label", "--overwrite", "node", NODE, f"{names.SUITE_NODE}=true")
-    typed(f"chaosblink allow --context mine --platform {file} --image $IMAGE --yes" + "".join(f" --also {a}" for a in also))
+    typed(
+        f"chaosblink allow --context mine --platform {file} --image $IMAGE --yes"
+        + "".join(f" --also {a}" for a in also)
+    )
 
 
 class Run:

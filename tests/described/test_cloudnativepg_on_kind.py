@@ -25,15 +25,16 @@ KILL, ISOLATE, DELETE, STALL = (
 SAFE = {"smartShutdownTimeout": 0, "postgresql": {"synchronous": {"method": "any", "number": 1}}}
 
 
-@pytest.fixture(scope="module")
-def operator(mine: Path) -> None:
+@pytest.fixture(scope="module", autouse=True)
+def operator(request: pytest.FixtureRequest) -> None:
+    request.getfixturevalue("mine")
     kubectl("cnpg-system", "apply", "--server-side", "-f", MANIFEST)
     kubectl("cnpg-system", "rollout", "status", "deployment/cnpg-controller-manager", "--timeout=300s")
 
 
 def installed(name: str, settings: dict) -> str:
     """Create three servers in a namespace of their own, and return the file that `describe` writes for them."""
-    image = {"imageName": os.environ[key] for key in ["CHAOSBLINK_CNPG_POSTGRESQL"] if key in os.environ}
+    image = {"imageName": own} if (own := os.environ.get("CHAOSBLINK_CNPG_POSTGRESQL")) else {}
     spec = {"instances": 3, "storage": {"size": "1Gi"}, "resources": {"requests": {"cpu": "50m"}}, **image, **settings}
     body = {"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "metadata": {"name": "orders"}, "spec": spec}
     kubectl(name, "delete", "clusters.postgresql.cnpg.io", "--all", "--all-namespaces", "--cascade=foreground")
@@ -47,7 +48,7 @@ def installed(name: str, settings: dict) -> str:
     return f"{name}.yaml"
 
 
-def test_with_safe_settings_it_loses_nothing_but_a_stalled_disk_causes_no_failover(operator: None) -> None:
+def test_with_safe_settings_it_loses_nothing_but_a_stalled_disk_causes_no_failover() -> None:
     run = Run(installed("cnpg-safe", SAFE), f"{KILL} {ISOLATE} {DELETE} {STALL}")
     assert [run.lost(experiment) for experiment in (KILL, ISOLATE, DELETE, STALL)] == [0, 0, 0, 0]
     assert "failed over" in run.of(KILL, "one-failover")["why"]
@@ -55,7 +56,7 @@ def test_with_safe_settings_it_loses_nothing_but_a_stalled_disk_causes_no_failov
     assert run.of(STALL, "writes-within")["verdict"] == "fail"
 
 
-def test_with_its_defaults_an_isolated_primary_acknowledges_writes_beside_its_successor(operator: None) -> None:
+def test_with_its_defaults_an_isolated_primary_acknowledges_writes_beside_its_successor() -> None:
     run = Run(installed("cnpg-default", {}), f"{KILL} {ISOLATE} {DELETE}")
     assert run.lost(ISOLATE) > 0
     assert run.of(ISOLATE, "one-leader-acknowledges")["verdict"] == "fail"

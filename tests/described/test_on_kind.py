@@ -6,10 +6,8 @@ It needs a quiet machine, because the times of a disturbed round cannot be judge
 from __future__ import annotations
 
 import json
-import os
 import signal
 import subprocess
-import sys
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -24,7 +22,7 @@ from chaosblink.history import read_operations
 from chaosblink.platforms.kubernetes import names, platform_file
 from chaosblink.waiting import until
 from tests.described import cluster
-from tests.described.cluster import VAULT, call, kubectl, sql
+from tests.described.cluster import VAULT, kubectl, sql
 from tests.described.guide import ROOT, blocks
 from tests.described.terminal import mine as mine
 from tests.described.terminal import typed
