@@ -53,6 +53,11 @@ Services = dict[str, Service]
 """By component."""
 
 
+def is_ours(target: object) -> bool:
+    """Return whether our chart deployed a platform. A target that was written for an earlier release does not say."""
+    return bool(getattr(target, "ours", True))
+
+
 def authority(address: str, port: int) -> str:
     """Return an address and a port as a URL needs them: IPv6 in brackets."""
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

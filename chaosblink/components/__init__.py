@@ -10,7 +10,7 @@ from chaosblink.components.deployment import Deployment
 from chaosblink.components.foreign import Foreign, Pooler
 from chaosblink.components.server import Bound, Component, Group, Redundancy, Server
 from chaosblink.environment import CHART
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, is_ours
 
 NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component, with a module and a class of the same name."""
@@ -45,7 +45,7 @@ def of(target: Deployment, name: str) -> Component:
     """Return the component of that name; PlatformError for an unknown name."""
     if name not in KNOWN:
         raise PlatformError(f"no component is called {name!r}; there are {', '.join(KNOWN)}")
-    return KNOWN[name](target) if getattr(target, "ours", True) else Foreign(target, KNOWN[name])
+    return KNOWN[name](target) if is_ours(target) else Foreign(target, KNOWN[name])
 
 
 __all__ = ["ALL", "KNOWN", "LEADING", "Bound", "Component", "Group", "Redundancy", "Server", "of"]

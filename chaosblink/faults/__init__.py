@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from chaosblink.faults.effect import Fault, FaultError
+from chaosblink.instances import is_ours
 from chaosblink.platforms import WHOLE_NODE
 
 IN_NAMESPACES = ("clock-jump", "delay", "full-disk", "packet-loss", "slow-disk")
@@ -40,7 +41,7 @@ def of(name: str, target: Any, **arguments: Any) -> Fault:
 
 def refusal(name: str, target: Any) -> str:
     """Return why this target or machine does not allow a fault; empty if it does."""
-    if name not in IN_NAMESPACES or not target.ours:
+    if name not in IN_NAMESPACES or not is_ours(target):
         return str(target.cannot(name))
     if target.kind != "local":
         return f"{name} needs a local platform"

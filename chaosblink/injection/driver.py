@@ -9,6 +9,7 @@ from chaosblink import faults, text_files
 from chaosblink.faults.effect import Fault, FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.journal import mark
+from chaosblink.instances import is_ours
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.holding import holding
 from chaosblink.platforms.interface import Platform
@@ -30,7 +31,7 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
         return faults.of(name, target, **arguments)
     if name in faults.OF_CLUSTER:
         return faults.of(name, target, **arguments)
-    if name == "switchover" and not target.ours:
+    if name == "switchover" and not is_ours(target):
         from chaosblink.faults.hand_over import HandOver
 
         return faults.made(name, HandOver, target, arguments)

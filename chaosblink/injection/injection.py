@@ -12,6 +12,7 @@ from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, snapshot
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.driver import undo
 from chaosblink.injection.journal import mark
+from chaosblink.instances import is_ours
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.interface import Platform
 from chaosblink.waiting import Timeout
@@ -33,7 +34,7 @@ def inject(
     `arguments` are the fault's own (isolate: inbound, outbound). FaultError if the selector matches nothing, a victim
     is already down, or the fault has no effect. A partial injection is undone before the error is raised.
     """
-    if (fault in faults.IN_NAMESPACES or not target.ours) and (why := faults.refusal(fault, target)):
+    if (fault in faults.IN_NAMESPACES or not is_ours(target)) and (why := faults.refusal(fault, target)):
         raise FaultError(why)
     prepared = driver.of(target, fault, arguments, ttl)
     try:

@@ -21,6 +21,7 @@ import psutil
 
 from chaosblink import __version__, text_files
 from chaosblink.environment import RUNS, commit
+from chaosblink.instances import is_ours
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.platforms import PlatformError, Target, stand_ins
 from chaosblink.platforms.kubernetes import names
@@ -124,7 +125,7 @@ def create(
         "seed": options["seed"],
         "values": target.settings,
         "versions": versions,
-        "stand_ins": stand_ins.of(target) if target.ours else {},
+        "stand_ins": stand_ins.of(target) if is_ours(target) else {},
         "machine": _machine(),
     }
     (run / "run.json").write_text(json.dumps(content | (facts or {}), indent=1))

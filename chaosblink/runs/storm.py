@@ -42,7 +42,7 @@ def storm(seconds: int, recovers_within: float = RECOVERS_S) -> list[str]:
     return list(map(str, waves))
 
 
-def _carry_out(target: Target, wave: Wave, recovers_within: float) -> None:
+def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) -> None:
     mark("mark", {"text": str(wave), "wave": wave.number, "faults": len(wave.faults)})
     ttl = TTL_S + probes.BACK_OFF_S * in_cluster(target)
     try:

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.platforms import PlatformError
+from chaosblink.platforms import PlatformError, stand_ins
 from chaosblink.runs import run_folder
 
 
@@ -75,7 +75,7 @@ def test_a_full_disk_is_detected_before_anything_starts(tmp_path: Path, monkeypa
 @pytest.mark.parametrize(("deployed", "named"), [((), set()), (("postfix", "volume"), {"Mailu", "Longhorn"})])
 def test_every_deployed_stand_in_is_named(deployed: tuple[str, ...], named: set[str]) -> None:
     target = SimpleNamespace(kind="local", settings={}, instances=lambda name: [name] * (name in deployed))
-    assert set(run_folder._stand_ins(target)) == {"Vault", "ZITADEL", "KMS", "Kubernetes", *named}
+    assert set(stand_ins.of(target)) == {"Vault", "ZITADEL", "KMS", "Kubernetes", *named}
 
 
 @pytest.mark.parametrize(
