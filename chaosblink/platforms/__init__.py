@@ -6,7 +6,7 @@ import os
 from typing import TYPE_CHECKING, TypeGuard
 
 from chaosblink.instances import Instance, Lifetime, PlatformError, name_at
-from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, FROM_HOST, TARGET, WHOLE_NODE, Target
+from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, FROM_HOST, TARGET, WHOLE_NODE, Target, entrance
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.target import KubernetesTarget
@@ -26,18 +26,6 @@ __all__ = [
     "name_at",
     "open_target",
 ]
-
-
-def entrance(target: Target, name: str) -> tuple[str, int]:
-    """Return all addresses of `endpoint(name)`, separated by commas as in libpq's `host`, and the port.
-
-    Locally each edge instance has its own address, and a client tries the next if one refuses, as with several A
-    records; on Kubernetes the edge's Service is one address for all ready instances.
-    """
-    address, port = target.endpoint(name)
-    if target.kind != "local":
-        return address, port
-    return ",".join(edge.address for edge in target.instances("edge")), port
 
 
 def in_cluster(target: Target) -> TypeGuard[KubernetesTarget]:

@@ -10,7 +10,7 @@ from chaosblink.components import identity, vault
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
 from chaosblink.judgement import promises
-from chaosblink.platforms import Target, entrance
+from chaosblink.platforms.interface import Target, entrance
 
 
 def services(target: Target) -> Services:

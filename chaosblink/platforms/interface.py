@@ -84,6 +84,18 @@ class Target(Platform, Protocol):
         """Return why this platform does not allow a fault (the capability that is missing), empty when it does."""
 
 
+def entrance(target: Target, name: str) -> tuple[str, int]:
+    """Return all addresses of `endpoint(name)`, separated by commas as in libpq's `host`, and the port.
+
+    Locally each edge instance has its own address, and a client tries the next if one refuses, as with several A
+    records; on Kubernetes the edge's Service is one address for all ready instances.
+    """
+    address, port = target.endpoint(name)
+    if target.kind != "local":
+        return address, port
+    return ",".join(edge.address for edge in target.instances("edge")), port
+
+
 class Breakable(Platform, Protocol):
     """Instances whose processes and packets can be reached from here."""
 

@@ -51,7 +51,10 @@ class Checked:
 
 def tried(target: DescribedTarget, progress: Callable[[str], None]) -> dict[str, Checked]:
     """Return what each kind of server has told; PlatformError with a line for each problem."""
-    found = {kind: _servers(target, kind) for kind in target.parts}
+    found: dict[str, Checked] = {}
+    for kind in sorted(target.parts, key=lambda kind: bool(components.KNOWN[kind].elected_by)):
+        if not found.get(components.KNOWN[kind].elected_by, Checked()).problems:  # they would only be repeated
+            found[kind] = _servers(target, kind)
     for kind, each in found.items():
         works = "; writes reach the leader and can be removed" * bool(stores.kind(kind))
         works += "; logins work" * (kind == "identity")

@@ -225,12 +225,12 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
         ("redis", {"keys": {"ca.crt": "tls/crt"}}, "tls.crt and tls.key"),
         ("redis", {"username": "stranger"}, "correct the account in its Secret"),
         ("redis", {"username": "keeper"}, "RPUSH, LRANGE and DEL on chaos:*"),
-        ("sentinel", {"username": "stranger"}, "(see the entry sentinel and its Secret)"),
+        ("sentinel", {"username": "stranger"}, "correct the account in its Secret"),
         ("sentinel", {"master": "other"}, "set sentinel.master to mymaster"),
     ],
 )
 def test_a_wrong_redis_entry_gets_its_remedy_and_leaves_no_key(check, cache, redis_ha, kind, change, remedy):
-    [line] = check(2, **cache | {kind: cache[kind] | change}).splitlines()
+    [line] = check(2, **cache | {kind: cache[kind] | change}).partition("chaosblink: ")[2].splitlines()
     assert line.endswith(remedy)
     assert redis_ha[0].dbsize() == 0
 
