@@ -309,7 +309,8 @@ def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, or
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with Companion("clients", command, tmp_path / "log") as writers:
         until(lambda: all(writers.succeeded(path.path) for path in patient), 90, "the patient writers work")
-    applications.sqlalchemy_client(told)()
+    with Companion("stock", [*command[:2], "chaosblink.clients.applications", command[3]], tmp_path / "log") as stock:
+        until(lambda: all(map(stock.succeeded, applications.clients_of(told))), 90, "the stock clients work")
     acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
     assert scratch.remove(target, [told]) == []
     assert acknowledged == {("postgresql/patient", "orders-rw"), ("postgresql/patient-direct", "orders-rw")}

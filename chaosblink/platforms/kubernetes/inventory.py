@@ -66,6 +66,9 @@ class Found:
             service, notes["service"] = way_in(self)
             entry |= {"service": service} if service else {}
         own, theirs = accounts.proposal(self, box, entry.get("service", ""))
+        if waits := self.product.waits_s:
+            own["back_within"] = f"{2 * waits}s"
+            theirs["back_within"] = f"a guess: by default, it waits for up to {waits} s before it fails over"
         return entry | own, notes | theirs
 
     def _selector(self) -> tuple[str, str]:

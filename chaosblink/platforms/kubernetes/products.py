@@ -100,6 +100,8 @@ class Product:
     """Further keys that the test user's Secret needs."""
     advice: str = ""
     """A comment on the Secret."""
+    waits_s: int = 0
+    """How long its default settings wait before a failover, if that leaves no room within the usual bound."""
 
 
 PRODUCTS = (
@@ -118,6 +120,7 @@ PRODUCTS = (
         # Its Secrets name no database, and only the superuser can write to every one.
         secrets=("postgres.{name}.credentials*",),
         advice="the superuser; you may name an application's Secret and its dbname instead",
+        waits_s=30,
     ),
     Product(
         "Patroni",
@@ -126,6 +129,7 @@ PRODUCTS = (
         ("application",),
         # Its example has only the superuser, whom the variables name and a pooler may not admit.
         secrets=("{name}-app*",),
+        waits_s=30,
     ),
     Product(
         "Crunchy's operator",
@@ -133,6 +137,7 @@ PRODUCTS = (
         (f"{CRUNCHY}cluster",),
         (f"{CRUNCHY}data",),
         secrets=("{name}-pguser-{name}", "{name}-pguser-*"),
+        waits_s=30,
     ),
     Product("Bitnami's postgresql-ha", f"{NAME}=postgresql-ha,role!=witness", (INSTANCE, NAME), (COMPONENT, "role")),
     Product("the OT Redis operator", "redis_setup_type=replication", ("app",), ("redis_setup_type",), "redis", (6379,)),
