@@ -14,7 +14,7 @@ from chaosblink.waiting import Timeout, until
 
 UPGRADE = "upgrade"
 ROLLED_OUT_S = 420.0
-"""Five PostgreSQL servers in turn, each with 30 s to terminate and 30 s to become ready, plus time for Helm."""
+"""Five servers in turn, each with 30 s to terminate and 30 s to become ready, plus time for Helm."""
 RELEASE = "release"
 """The key in a victim's `place` for the release, as reported by the driver on the host."""
 

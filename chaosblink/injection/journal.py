@@ -96,7 +96,7 @@ class Entry:
 
     @property
     def title(self) -> str:
-        """The fault and its victims: `kill of vault/leader (vault-0)`; only names at a node driver."""
+        """The fault and its victims: `kill of edge/any (edge-0)`; only names at a node driver."""
         names = ", ".join(victim.instance for victim in self.victims)
         return f"{self.fault} of {self.selector} ({names})" if self.selector else f"{self.fault} of {names}"
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from chaosblink.judgement.checkers.coverage import disturbance
-from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, only_confirmed_count, redis_writes
+from chaosblink.judgement.checkers.durability import LEADERS, durability
 from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage
@@ -15,6 +15,7 @@ from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, outline, read_object
 from chaosblink.report.recovery import MEANINGS, NO_LEADER, STAGES, Blame, Stage, blame, has_leader, victims_of
+from chaosblink.report.redis_writes import Tally, only_confirmed_count, redis_writes
 from chaosblink.report.staged import Hit, hits
 from chaosblink.report.verdict_view import title
 

@@ -18,8 +18,7 @@ from chaosblink.environment import SCRIPTS
 from chaosblink.injection.node_driver.launch import driver as node_driver
 from chaosblink.injection.node_driver.launch import undo_left
 from chaosblink.injection.node_driver.nodes import state_name
-from chaosblink.platforms import TARGET, PlatformError, vault_program
-from chaosblink.platforms.chart_values import complete, overridden
+from chaosblink.platforms import TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names, values
 from chaosblink.platforms.kubernetes.allowing import allow, command_options, guard
 from chaosblink.platforms.kubernetes.api import Api, Away, connect, context_of
@@ -56,12 +55,13 @@ class Cluster:
                 f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
             )
         if not self._exists():
-            left_out = {"LEFT_OUT": " ".join(_unused_images(context_of(self.name), overrides))}
-            vault = {"HASHICORP_VAULT": str(vault_program.chosen(complete(overridden({}, overrides))) or "")}
+            from chaosblink.platforms.kubernetes import images
+
+            chosen = images.variables(context_of(self.name), overrides)
             # the cluster's own pods start meanwhile
-            _script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **left_out, **vault)
+            _script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **chosen)
             progress(f"cluster kind-{self.name} is there")
-            _script("../platform/images/build.sh", "--name", self.name, **left_out, **vault)
+            _script("../platform/images/build.sh", "--name", self.name, **chosen)
         _deploy(connect(self.name), command_options(self.name), overrides, progress)
         if self.carry_out(["status", "--within", str(REDUNDANT_WITHIN_S)]):
             left = "`chaosblink status --target kind`"
@@ -199,19 +199,6 @@ def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progre
         agents = beside.submit(allow, api, values.suite_image(wanted), options, "", progress)
         release.install(wanted)
         agents.result()
-
-
-def _unused_images(context: str, overrides: tuple[str, ...]) -> list[str]:
-    """Return the images of servers that are switched off, not for clusters, or part of another image."""
-    from chaosblink.platforms.kubernetes.release import values as chosen
-
-    wanted = complete(chosen(context, overrides, None))
-    used = {
-        server.get("image", name)
-        for name, server in wanted["servers"].items()
-        if wanted.get(server.get("part", ""), {}).get("enabled", True) and server.get("onlyOn") != "local"
-    }
-    return sorted(set(wanted["servers"]) - used - set(wanted["images"]))
 
 
 def _script(path: str, *arguments: str, **variables: str) -> None:

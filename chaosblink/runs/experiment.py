@@ -57,7 +57,7 @@ class Experiment:
     faults: frozenset[str] = frozenset()
     """The action `pod_delete` injects `pod-delete`, `kill_mid_batch` injects `kill`."""
     redis_set: int = 0
-    """The Redis set that the first action hits, 0 if the plan chooses it."""
+    """The set that the first action hits, 0 if the plan chooses it."""
     seconds: int = 0
     """The usual duration of a round, 0 if its `extensions` do not say."""
     rounds: int = ROUNDS
@@ -68,7 +68,7 @@ class Experiment:
     storm_s: int = 0
     """The length of its storm, 0 if it has none."""
     redis_wait: bool = False
-    """Whether the Redis writers send `WAIT` after each write."""
+    """Whether writers send `WAIT` after each write."""
     staging: Staging | None = None
     """What its first staged action does at which stage of the failover."""
     hunt_at: tuple[str, ...] = ()
@@ -286,7 +286,7 @@ def find(said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] 
         raise PlatformError(found.broken)
     try:
         ensure_experiment_is_valid(found.content)
-    except Exception as error:  # from the toolkit, its modules or the Vault that it uses
+    except Exception as error:  # from the toolkit, its modules or its store of secrets
         raise PlatformError(f"{file} cannot be run: {' '.join(str(error).split()) or type(error).__name__}") from None
     return found
 

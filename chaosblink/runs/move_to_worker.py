@@ -29,7 +29,7 @@ MOVED_S = 60.0
 def before_experiment_control(context: Experiment, victim: str, fault: str = "kill", **_: Any) -> None:  # noqa: ARG001
     """Inject this fault into `victim` while it is on the control plane, and wait for its successor.
 
-    After a kill another leader takes over (`postgresql/primary`); a deleted pod may start elsewhere (`edge/*`).
+    After a kill another leader takes over; a deleted pod may start elsewhere (`edge/*`).
     """
     try:
         if on_a_worker(victim):

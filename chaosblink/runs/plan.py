@@ -1,4 +1,4 @@
-"""Plans a run from its seed: the order of the experiments, and each round's Redis set, delay and random choices."""
+"""Plans a run from its seed: the order of the experiments, and each round's set, delay and random choices."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ LONGEST_DELAY_MS = 1000
 
 @dataclass(frozen=True, slots=True)
 class PlannedRound:
-    """A planned round; `seed` decides the `any` selectors, `set` is the Redis set, `delay_ms` the last wait."""
+    """A planned round; `seed` decides the `any` selectors, `set` is the set under fault, `delay_ms` the last wait."""
 
     experiment: str
     round: int

@@ -28,7 +28,7 @@ REMEDIES = {
     "permission denied": "let the account create tables, or name another",
     "(?i)NOPERM|no permissions": "allow the user ROLE, INFO, RPUSH, LRANGE and DEL on chaos:*",
     "403 Forbidden": "give the token the policy for chaos/*, and check mount",
-    "(?i)certificate|ssl|tls|reset by peer|closed by server|400 Bad": "check ca.crt, and for Redis tls.crt and tls.key",
+    "(?i)certificate|ssl|tls|reset by peer|closed by server|400 Bad": "check ca.crt, and any tls.crt and tls.key",
     "(?i)time ?out|timed out|unreachable": "let the namespace chaosblink pass your NetworkPolicies",
     "(?i)refused": "check the port",
     "404 Not Found|:404[)]?$": "check issuer or mount",

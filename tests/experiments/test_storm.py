@@ -22,7 +22,11 @@ def test_five_minutes_have_every_fault_and_never_two_in_one_store():
 
 
 def test_faults_that_the_platform_lacks_are_named_and_not_drawn():
-    target = SimpleNamespace(services=lambda: dict.fromkeys(storm_plan.VICTIMS), kind="local", cannot=lambda fault: "loopback" if fault == "isolate" else "")
+    target = SimpleNamespace(
+        services=lambda: dict.fromkeys(storm_plan.VICTIMS),
+        kind="local",
+        cannot=lambda fault: "loopback" if fault == "isolate" else "",
+    )
     waves = draw(1, 300, storm_plan.left_out(target))
     assert {each.fault for wave in waves for each in wave.faults} == {"kill", "pause"}
     assert "\nisolate is not run: loopback\n" in storm_plan.described(target, 1, 300, "")

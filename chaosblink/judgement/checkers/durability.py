@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from chaosblink.history import PATIENT, PATIENT_KINDS, PLAIN, Event, FinalRead, Operation, kind_of
+from chaosblink.history import PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 
@@ -36,7 +35,7 @@ class Copy:
     unwritten: list[str]
     duplicates: list[str]
     lost_plain: list[str] = field(default_factory=list)
-    """Lost writes of the Redis path that does without `WAIT` beside confirmed ones: measured, but not promised."""
+    """Lost writes of the path that waits for no replica, beside confirmed ones: measured, but not promised."""
 
     @property
     def wrong(self) -> set[str]:
@@ -67,7 +66,7 @@ class Copy:
 def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int]) -> Finding:
     """No acknowledged operation is lost, no refused or unwritten one is there and none twice, on any server.
 
-    `stores` as in `Round.stores`; `copies` says how many servers hold a store (`{"redis": 2}`).
+    `stores` as in `Round.stores`; `copies` says how many servers hold a store, by its component.
     """
     judged = recorded.stores(stores)
     if not judged:
@@ -92,7 +91,7 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
 
 
 def is_plain(op: Operation) -> bool:
-    """Whether it is a Redis write without `WAIT` in an experiment whose promises are about confirmed writes."""
+    """Whether it is a write that waited for no replica, in an experiment whose promises are about confirmed writes."""
     return kind_of(op.path) == PLAIN
 
 
@@ -114,37 +113,6 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
             found = (lost, phantoms, unwritten, twice, [operation for operation in plain if operation not in held])
             copies.append(Copy(store, read.instance, read.role, len(acknowledged), *found))
     return copies
-
-
-@dataclass(frozen=True, slots=True)
-class Tally:
-    """Acknowledged writes of one kind, and how many of them some server lacks; None if no leader was read."""
-
-    acknowledged: int
-    lost: int | None
-
-
-def redis_writes(recorded: Round) -> dict[str, Tally]:
-    """Count the `plain` writes to the Redis set under fault, and those `confirmed` by WAIT, where there were any."""
-    if recorded.led != "redis":
-        return {}
-    copies = durability(recorded.written, recorded.final_reads, recorded.store)
-    lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
-    read, all_wait = any(copy.role in LEADERS for copy in copies), only_confirmed_count(recorded)
-    kinds: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
-    for op in recorded.written:
-        if op.outcome == "ok" and store_of(op.path) == recorded.store:
-            waited = not is_plain(op) and (all_wait or kind_of(op.path) in PATIENT_KINDS)
-            kinds["confirmed" if waited else "plain"].add(op.id)
-    return {kind: Tally(len(ids), len(ids & lost) if read else None) for kind, ids in kinds.items() if ids}
-
-
-def only_confirmed_count(recorded: Round) -> bool:
-    """Return whether the timed writers used WAIT, which the clients' settings record in every release that has it."""
-    try:
-        return bool(json.loads((recorded.folder / "workload.json").read_text(encoding="utf-8"))["redis"]["wait"])
-    except (OSError, ValueError, LookupError, TypeError):
-        return any(map(is_plain, recorded.patient))
 
 
 def _last_reads(reads: Iterable[FinalRead], store: str) -> list[FinalRead]:

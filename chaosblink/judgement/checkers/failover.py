@@ -137,12 +137,12 @@ def without_returns(roles: list[Event], t0: int) -> list[Event]:
 
 
 def roles_under_fault(recorded: Round) -> list[Event]:
-    """Return role events of the victim's peers: of the component it leads or serves, and for Redis of one set only."""
+    """Return role events of the victim's peers: of the component it leads or serves, and of one set only."""
     events = [event for event in recorded.events if event.kind == "role"]
     mine = [event for event in events if event.data.get("component") == recorded.led]
     if recorded.led != IN_SETS or recorded.described:
         return mine
-    # Set i is redis-master-(i-1) and redis-replica-(i-1).
+    # The names of the servers of set i end with i - 1.
     ordinal = f"-{int(recorded.redis_set) - 1}"
     return [event for event in mine if str(event.data.get("instance", "")).endswith(ordinal)]
 
@@ -172,7 +172,7 @@ def _asked(event: Event) -> int:
 
 @checks(TIMELINE, T0)
 def leader_stays(recorded: Round, bound: float) -> Finding:
-    """At most `bound` changes of leader after t0, in all groups of peers together (each Redis set is one)."""
+    """At most `bound` changes of leader after t0, in all groups of peers together (each set is one)."""
     groups = _groups(recorded)
     changes, gaps = [], []
     for name, roles in groups.items():
@@ -189,7 +189,7 @@ def leader_stays(recorded: Round, bound: float) -> Finding:
 
 
 def _groups(recorded: Round) -> dict[str, list[Event]]:
-    """Return role events by peer group: the component's, or a Redis set's (`redis-master-0` and `redis-replica-0`)."""
+    """Return role events by peer group: the component's, or a set's."""
     groups: dict[str, list[Event]] = {}
     for event in recorded.events:
         if event.kind == "role" and event.data.get("component") == recorded.led:

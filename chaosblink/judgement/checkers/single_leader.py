@@ -36,7 +36,7 @@ def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
     If a round has several faults, or replaces every server, the leader may change up to `changes` times, even back to
     an earlier one. Then only further changes count; two servers that lead at once cause dozens.
 
-    Plain Redis writes beside confirmed ones do not count here: a thawed master acknowledges them, and they are lost.
+    Plain writes beside confirmed ones do not count here: a thawed master acknowledges them, and they are lost.
     """
     writes = [op for op in recorded.written if store_of(op.path) == recorded.store and not is_plain(op)]
     acknowledged = [op for op in writes if op.outcome == "ok"]

@@ -1,0 +1,24 @@
+"""Chooses the images that a kind cluster needs for a platform's values."""
+
+from __future__ import annotations
+
+from chaosblink.platforms import vault_program
+from chaosblink.platforms.chart_values import complete, overridden
+from chaosblink.platforms.kubernetes.release import values as chosen
+
+
+def variables(context: str, overrides: tuple[str, ...]) -> dict[str, str]:
+    """Return the environment of the scripts that build them."""
+    vault = vault_program.chosen(complete(overridden({}, overrides)))
+    return {"LEFT_OUT": " ".join(unused(context, overrides)), "HASHICORP_VAULT": str(vault or "")}
+
+
+def unused(context: str, overrides: tuple[str, ...]) -> list[str]:
+    """Return the images of servers that are switched off, not for clusters, or part of another image."""
+    wanted = complete(chosen(context, overrides, None))
+    used = {
+        server.get("image", name)
+        for name, server in wanted["servers"].items()
+        if wanted.get(server.get("part", ""), {}).get("enabled", True) and server.get("onlyOn") != "local"
+    }
+    return sorted(set(wanted["servers"]) - used - set(wanted["images"]))

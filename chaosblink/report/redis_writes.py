@@ -1,0 +1,41 @@
+"""Counts the plain writes to Redis and those that WAIT confirmed, which the report shows side by side."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass
+
+from chaosblink.history import PATIENT_KINDS, kind_of, store_of
+from chaosblink.judgement.checkers.durability import LEADERS, durability, is_plain
+from chaosblink.judgement.checkers.rounds import Round
+
+
+@dataclass(frozen=True, slots=True)
+class Tally:
+    """Acknowledged writes of one kind, and how many of them some server lacks; None if no leader was read."""
+
+    acknowledged: int
+    lost: int | None
+
+
+def redis_writes(recorded: Round) -> dict[str, Tally]:
+    """Count the `plain` writes to the Redis set under fault, and those `confirmed` by WAIT, where there were any."""
+    if recorded.led != "redis":
+        return {}
+    copies = durability(recorded.written, recorded.final_reads, recorded.store)
+    lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
+    read, all_wait = any(copy.role in LEADERS for copy in copies), only_confirmed_count(recorded)
+    kinds: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
+    for op in recorded.written:
+        if op.outcome == "ok" and store_of(op.path) == recorded.store:
+            waited = not is_plain(op) and (all_wait or kind_of(op.path) in PATIENT_KINDS)
+            kinds["confirmed" if waited else "plain"].add(op.id)
+    return {kind: Tally(len(ids), len(ids & lost) if read else None) for kind, ids in kinds.items() if ids}
+
+
+def only_confirmed_count(recorded: Round) -> bool:
+    """Return whether the timed writers used WAIT, which the clients' settings record in every release that has it."""
+    try:
+        return bool(json.loads((recorded.folder / "workload.json").read_text(encoding="utf-8"))["redis"]["wait"])
+    except (OSError, ValueError, LookupError, TypeError):
+        return any(map(is_plain, recorded.patient))
