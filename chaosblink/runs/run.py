@@ -208,7 +208,7 @@ class Session:
         self.folder = run_folder.create(target, facts, about["versions"], folder, about)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         promises.store(self.folder, terms.promises) if terms else promises.keep(self.folder)
-        progress(f"seed {options.seed}, {len(self._plan)} round{'s' * (len(self._plan) != 1)}, folder {self.folder}")
+        progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
     @property
     def experiments(self) -> list[str]:
