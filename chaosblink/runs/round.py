@@ -32,6 +32,7 @@ from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.given import for_commands
 from chaosblink.runs.monitored import monitored
 from chaosblink.runs.plan import PlannedRound
+from chaosblink.runs.streams import CALM_S as CALM_S
 from chaosblink.runs.streams import FEW, NEEDED, STAYS_UP, Calm, Streams, own_locustfile
 from chaosblink.waiting import Timeout, until
 

@@ -26,6 +26,7 @@ from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.platforms import PlatformError, Target, stand_ins
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.local import preflight
+from chaosblink.platforms.stand_ins import STAND_INS as STAND_INS
 
 if TYPE_CHECKING:
     from chaosblink.report.earlier import Earlier
