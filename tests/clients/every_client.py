@@ -16,12 +16,14 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
+from chaosblink.clients import stores
 from chaosblink.clients.__main__ import PATHS, path_of
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.login_path import login_once
 from chaosblink.clients.spec import LoginRoute, MailRoute, PathSpec, PostgresqlRoute, RedisRoute, Spec, VaultRoute
 from chaosblink.components.asking import link
+from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.platforms import Instance
 
@@ -87,6 +89,7 @@ def spec_of(folder: Path, path: str, address: str) -> Spec:
         MailRoute(address, ca_file, secret, PORT, PORT, PORT),
         final_read_deadline_s=0.1,
         secrets=str(folder),
+        services={"http": Service(settings={"url": f"http://{address}:{PORT}/"})},
     )
 
 
@@ -121,10 +124,11 @@ def of_login(folder: Path, _name: str, address: str) -> None:
 
 def clients(folder: Path) -> Iterator[tuple[str, str, Callable[[], None]]]:
     """Name, address and call of every client."""
+    every = [*stores.SHIPPED, *PATHS]
     kinds: list[tuple[Callable[[Path, str, str], None], list[str]]] = [
         (of_component, list(components.ALL)),
         (of_observer, list(components.ALL)),
-        (of_path, [{"redis": "redis-1/fresh", "login": "login"}.get(name, f"{name}/fresh") for name in PATHS]),
+        (of_path, [{"redis": "redis-1/fresh", "login": "login"}.get(name, f"{name}/fresh") for name in every]),
         (of_final_read, ["postgresql/fresh", "vault/fresh", "redis-1/fresh"]),
         (of_login, ["probe"]),
     ]

@@ -112,8 +112,9 @@ def test_valkey_fails_over_and_is_reported_with_its_own_version() -> None:
 
 def test_a_package_adds_etcd_whose_leader_is_killed_and_frozen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     products.install_etcd()
-    call(sys.executable, "-m", "pip", "install", "--target", tmp_path, ROOT / "examples/etcd")
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    call(sys.executable, "-m", "venv", tmp_path / "pip")
+    call(tmp_path / "pip/bin/pip", "install", "--target", tmp_path / "site", ROOT / "examples/etcd")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"), prepend=os.pathsep)
     Path("etcd.yaml").write_text('etcd: {namespace: etcd, selector: app=etcd, service: "etcd:2379"}')
     allow("etcd.yaml")
     run = Run("etcd.yaml", "etcd-leader-kill etcd-leader-freeze")
