@@ -15,7 +15,7 @@ from kubernetes.config import kube_config
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import generated
 from chaosblink.platforms.kubernetes.api import Api, of_context
-from chaosblink.platforms.kubernetes.images import unused
+from chaosblink.platforms.kubernetes.images import unused as left_out
 from chaosblink.platforms.kubernetes.names import VAULT_INIT
 from chaosblink.platforms.kubernetes.release import Release, images, values
 from chaosblink.platforms.local.certificates import Authority
@@ -184,7 +184,7 @@ def test_a_machine_without_a_kubeconfig_is_one_line(monkeypatch: pytest.MonkeyPa
 def test_images_of_servers_that_are_off_are_not_built() -> None:
     def unused(enabled: str) -> set[str]:
         parts = f'{{"backup": {{"enabled": {enabled}}}, "monitoring": {{"enabled": {enabled}}}}}'
-        return {*unused("kind-x", (parts,))}
+        return {*left_out("kind-x", (parts,))}
 
     assert {"backup", "prometheus"} <= unused("false")
     assert not {"backup", "prometheus", "suite", "postgresql"} & unused("true")

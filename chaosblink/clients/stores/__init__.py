@@ -29,7 +29,7 @@ def of(spec: Spec, store: str) -> Store:
 def written_to(spec: Spec) -> list[str]:
     """Return the names of all stores that a platform has; each set is one."""
     found: list[str] = []
-    for name in (name for name in spec.services if spec.of(name)):
+    for name in (name for name in spec.services or SHIPPED if spec.of(name)):
         if store := kind(name):
             sets = sorted({each.ordinal + 1 for each in spec.of(name)})
             found += [f"{name}-{number}" for number in sets] if store.server.has_sets else [name]
