@@ -179,12 +179,13 @@ def pause(failed: int) -> float:
 async def run(spec: Spec) -> None:
     """Run every application until this process is told to stop."""
     over, stopping, loop = asyncio.Event(), threading.Event(), asyncio.get_running_loop()
-    recorder = Recorder(Path(spec.folder), list(clients_of(spec)), APPLICATIONS)
+    clients = clients_of(spec)
+    recorder = Recorder(Path(spec.folder), list(clients), APPLICATIONS)
 
     def record(operation: Operation) -> None:
         loop.call_soon_threadsafe(recorder.operation, operation)
 
-    for name, client in clients_of(spec).items():
+    for name, client in clients.items():
         told = (name, await asyncio.to_thread(client, spec), record, stopping)
         threading.Thread(target=work, args=told, daemon=True).start()
     watching = asyncio.create_task(watch(over))

@@ -28,9 +28,8 @@ def password_grant(issuer: str, account: dict[str, str]) -> Login:
     """Find the endpoints, exchange the password for a token, and fetch the user's subject with it."""
     found = yield Request("discovery", "GET", discovery(issuer))
     token, userinfo = (urlsplit(value_of("discovery", found, f"{name}_endpoint")) for name in ("token", "userinfo"))
-    form = {key: account[key] for key in account.keys() & {"username", "password", *CLIENT}}
-    body = urlencode(dict(form, grant_type="password", scope="openid")).encode()
-    granted = yield Request("token", "POST", token.path, FORM, body)
+    user = {key: account[key] for key in account.keys() & {"username", "password"}}
+    granted = yield as_client("token", token.path, account, **user, grant_type="password", scope="openid")
     access = value_of("token", granted, "access_token")
     answer = yield Request("userinfo", "GET", userinfo.path, {"authorization": f"Bearer {access}"})
     revocation = {"revoke_at": urlsplit(json.loads(found.body).get("revocation_endpoint", "")).path}

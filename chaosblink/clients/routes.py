@@ -43,10 +43,9 @@ def clients(
 def _routes(services: Services, redis_wait: bool) -> dict[str, Any]:
     routes: dict[str, Any] = {}
     if sql := services.get("postgresql"):
-        told = map(sql.value, ("username", "dbname", "tables", "sslmode"))
-        routes["postgresql"] = replace(
-            PostgresqlRoute(sql.address, sql.port, sql.files["password"], *told), ca_file=sql.ca_file
-        )
+        user, database, tables, sslmode = map(sql.value, ("username", "dbname", "tables", "sslmode"))
+        account = (sql.files["password"], user, database)
+        routes["postgresql"] = PostgresqlRoute(sql.address, sql.port, *account, tables, sslmode, sql.ca_file)
     if vault := services.get("vault"):
         role, secret, token = (vault.files.get(name, "") for name in ("role_id", "secret_id", "token"))
         host, mount, curve, reads = map(vault.value, ("host", "mount", "curve", "standby_reads"))

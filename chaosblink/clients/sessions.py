@@ -134,8 +134,7 @@ class OpenIdSessions(Checks):
 
         async def is_refused() -> None:
             check_available("refresh", answer := await self._refresh(ended[0]))
-            if answer.status not in (400, 401):
-                raise LoginFailed(f"refresh:{'accepted' if answer.status == 200 else answer.status}")
+            _check_refused("refresh", answer)
 
         await self._try("a session", "userinfo", works)
         if ended:
@@ -211,9 +210,7 @@ class Sessions(Checks):
         check(request.step, await self._ask(request))
 
     async def _must_be_refused(self, request: Request) -> None:
-        answer = await self._ask(request)
-        if answer.status not in (400, 401):
-            raise LoginFailed(f"{request.step}:{'accepted' if answer.status == 200 else answer.status}")
+        _check_refused(request.step, await self._ask(request))
 
     async def _ask(self, request: Request) -> Answer:
         """Return the identity's decision; IdentityAway if there is none.
@@ -234,6 +231,11 @@ class Sessions(Checks):
             answer = await send(client, self._route, request)
         check_available(request.step, answer)
         return answer
+
+
+def _check_refused(step: str, answer: Answer) -> None:
+    if answer.status not in (400, 401):
+        raise LoginFailed(f"{step}:{'accepted' if answer.status == 200 else answer.status}")
 
 
 def _rejects_token(request: Request, answer: Answer) -> bool:

@@ -53,14 +53,8 @@ def link(question: Question, instance: Instance, known: Known) -> Link:
 
 async def reply(asked: Link, within_s: float) -> Any | None:
     """Return the instance's answer, or None if it does not arrive in time."""
-    question = asyncio.ensure_future(asked.reply())
-    try:
-        done, _ = await asyncio.wait({question}, timeout=within_s)
-    except asyncio.CancelledError:
-        _give_up(asked, question)
-        raise
-    if not done:
-        _give_up(asked, question)
+    question = await _finished(asked, within_s)
+    if question is None:
         return None
     if question.exception() is not None:
         await asked.close()
@@ -86,12 +80,10 @@ def reply_or_raise(question: Question, instance: Instance, known: Known, within_
 
     async def ask() -> Any:
         asked = link(question, instance, known)
-        pending = asyncio.ensure_future(asked.reply())
         try:
-            if not (await asyncio.wait({pending}, timeout=within_s))[0]:
-                _give_up(asked, pending)
+            if (finished := await _finished(asked, within_s)) is None:
                 raise TimeoutError("timed out")
-            return pending.result()
+            return finished.result()
         finally:
             await asked.close()
 
@@ -101,6 +93,20 @@ def reply_or_raise(question: Question, instance: Instance, known: Known, within_
 def answer(kind: type[Server], instance: Instance, known: Known, within_s: float) -> Answer:
     """Return the instance's current role and views; the role is "" if it does not answer."""
     return kind.understood(reply_once(kind.asks(known), instance, known, within_s), instance, known)
+
+
+async def _finished(asked: Link, within_s: float) -> asyncio.Future[Any] | None:
+    """Query once, and return the query when it has an answer or an error; None if it took too long."""
+    question = asyncio.ensure_future(asked.reply())
+    try:
+        done, _ = await asyncio.wait({question}, timeout=within_s)
+    except asyncio.CancelledError:
+        _give_up(asked, question)
+        raise
+    if not done:
+        _give_up(asked, question)
+        return None
+    return question
 
 
 def _give_up(asked: Link, question: asyncio.Future[Any]) -> None:

@@ -207,7 +207,10 @@ class Session:
         about = terms.facts if terms else {"versions": versions(target)}
         self.folder = run_folder.create(target, facts, about["versions"], folder, about)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
-        promises.store(self.folder, terms.promises) if terms else promises.keep(self.folder)
+        if terms:
+            promises.store(self.folder, terms.promises)
+        else:
+            promises.keep(self.folder)
         progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
     @property
