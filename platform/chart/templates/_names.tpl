@@ -127,6 +127,7 @@ values of an earlier release, which has no list of databases.
 {{/* A component's files, identical to those of the local target. */}}
 {{- define "blinkchamber.files" -}}
 {{- $shared := ternary "tls" "tls,kms" (empty (include "blinkchamber.hashicorpImage" .)) -}}
+{{- if has .component (list "postgresql" "pgpool" "redis" "sentinel") }}{{ $shared = print $shared ",readiness" }}{{ end -}}
 {{ (.root.Files.Glob (printf "files/{%s,%s}/*" $shared (.files | default .component))).AsConfig }}
 {{- end -}}
 

@@ -6,8 +6,8 @@ for a while.
 The startup probe also runs health.sh, every 2 s, so that a server is ready soon. Until then liveness is off. The limit
 of an hour only ends servers that never start, because a standby may wait long for a primary.
 
-An exec probe starts several processes on the node, so readiness is then checked only every 10 s. No failover depends on
-it: PgPool, Sentinels and the edge check the servers themselves.
+health.sh starts several processes, so readiness is then checked only every 10 s. No failover depends on it: PgPool,
+Sentinels and the edge check the servers themselves. The stores' pods run it for an HTTP probe (files/readiness).
 
 Liveness opens a connection every 2 s to speed up restarts. A kubelet delays the restart of a container that ended twice
 within ten minutes, and checks again only when a probe's result changes, or after 10 to 15 s. Until then a Redis set
@@ -32,6 +32,12 @@ livenessProbe:
   failureThreshold: 30
 {{- end -}}
 
+{{/* The same for a pod that answers with the result of its health.sh: "probes" and "command" for "blinkchamber.pod". */}}
+{{- define "blinkchamber.servedProbes" -}}
+{{- $probes := include "blinkchamber.execProbes" (dict "port" . "ready" "httpGet: {path: /ready, port: 9180}") -}}
+{{ toJson (dict "probes" $probes "command" (list "/files/serve.pl" "9180" "/files/start.sh")) }}
+{{- end -}}
+
 {{/* The same for servers whose health.sh is one HTTP request, which the kubelet sends itself, without a process. */}}
 {{- define "blinkchamber.httpProbes" -}}
 {{- $scheme := .scheme | default "HTTP" -}}
@@ -42,7 +48,7 @@ startupProbe:
   failureThreshold: 3600
 readinessProbe:
   httpGet: {path: {{ .ready | quote }}, port: {{ .port }}, scheme: {{ $scheme }}}
-  periodSeconds: 2
+  periodSeconds: {{ .every | default 2 }}
   timeoutSeconds: 2
   failureThreshold: 2
 livenessProbe:

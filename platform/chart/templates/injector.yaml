@@ -16,7 +16,7 @@
   "AGENT_INJECT_CPU_LIMIT" "1"
   "AGENT_INJECT_MEM_LIMIT" "256Mi" -}}
 {{- $ca := "- {name: AGENT_INJECT_VAULT_CACERT_BYTES, valueFrom: {configMapKeyRef: {name: blinkchamber-ca, key: ca.crt}}}" -}}
-{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8080 "scheme" "HTTPS" "ready" "/health/ready" "alive" "/health/ready") -}}
+{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8080 "scheme" "HTTPS" "every" 10 "ready" "/health/ready" "alive" "/health/ready") -}}
 {{ include "blinkchamber.account" $injector }}
 ---
 # The injector serves nothing until it has listed these, although its certificate comes from a Secret.
