@@ -10,6 +10,7 @@ import base64
 import json
 import os
 import ssl
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cached_property
@@ -28,6 +29,10 @@ from chaosblink.platforms.kubernetes import kubeconfig, names
 
 PATIENCE = (3.0, 15.0)
 """Timeouts in seconds for connecting and for an answer."""
+WATCH_S = 10
+"""Length of one watch. If the API dies without closing it, a change may be noticed this much later."""
+CONNECTIONS = 32
+"""Kept connections: each watch occupies one."""
 SILENT_S = 3600.0
 """Maximum silence of a followed log."""
 CORE, APPS = "/api/v1", "/apis/apps/v1"
@@ -75,7 +80,7 @@ class Api:
     """The API of one cluster; `cluster` is the name that users see."""
 
     def __init__(self, configuration: client.Configuration, cluster: str) -> None:
-        configuration.retries = False
+        configuration.retries, configuration.connection_pool_maxsize = False, CONNECTIONS
         self.cluster = cluster
         self.configuration = configuration
         self.client = client.ApiClient(configuration)
@@ -98,6 +103,18 @@ class Api:
         answer = self._opened(what, method, _address(path, query), content, kind)
         with connection(f"cluster {self.cluster} sent an incomplete answer when trying to {what}"):
             return dict(json.loads(answer.data))
+
+    def stays(self, what: str, path: str, version: str) -> bool:
+        """Watch a list of this resource version; False as soon as it changes, True if it did not for WATCH_S."""
+        query = {"watch": "true", "resourceVersion": version, "timeoutSeconds": WATCH_S}
+        began = time.monotonic()
+        answer = self._opened(what, "GET", _address(path, query), patience=(PATIENCE[0], WATCH_S + 2))
+        with connection(f"cluster {self.cluster} broke off a watch"):
+            changed = any(answer.stream(1))
+        if changed:
+            answer.close()
+        answer.release_conn()
+        return not changed and time.monotonic() - began >= WATCH_S / 2  # a proxy may end every watch at once
 
     def path_of(self, body: Json) -> str:
         """Return the path of an object from its manifest; Missing if the cluster does not know the kind."""

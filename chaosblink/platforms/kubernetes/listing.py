@@ -12,6 +12,7 @@ from chaosblink.instances import Instance
 from chaosblink.platforms.kubernetes import layouts, names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Away, Json
 from chaosblink.platforms.kubernetes.layouts import COMPONENT, Layout
+from chaosblink.platforms.kubernetes.watched import Watched
 
 PORTS = {name: kind.port for name, kind in components.ALL.items()}
 """Each component's port, unless its container declares another."""
@@ -41,10 +42,14 @@ class Member:
 
 
 class Listing:
-    """Reads pods at most twice a second and workloads every 2 s; if the API is unavailable, returns the last answer."""
+    """Reads pods at most twice a second and workloads every 2 s, if they have changed.
+
+    While the API is unavailable, it returns the last answer.
+    """
 
     def __init__(self, api: Api) -> None:
         self._api = api
+        self._lists: dict[str, Watched] = {}
         self._workloads: tuple[float, dict[str, list[Json]]] = (-WORKLOADS_FRESH_S, {})
         self._members: tuple[float, list[Member]] = (-FRESH_S, [])
 
@@ -69,7 +74,8 @@ class Listing:
         return [member for namespace in self._api.namespaces for member in self._of(namespace)]
 
     def _of(self, namespace: str) -> Iterator[Member]:
-        pods = {pod["metadata"]["name"]: pod for pod in self._api.pods(namespace)}
+        listed = self._listed(f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods")
+        pods = {pod["metadata"]["name"]: pod for pod in listed}
         for workload in self._of_workloads(namespace):
             layout = layouts.of(workload["spec"]["template"]["metadata"].get("labels", {}))
             component = layout.component
@@ -101,9 +107,12 @@ class Listing:
         found: list[Json] = []
         for kind, path in WORKLOADS.items():
             what = f"list {kind}s in namespace {namespace}"
-            items = self._api.ask(what, f"{APPS}/namespaces/{namespace}/{path}")["items"]
+            items = self._listed(what, f"{APPS}/namespaces/{namespace}/{path}")
             found += [{**item, "kind": kind} for item in items]
         return found
+
+    def _listed(self, what: str, path: str) -> list[Json]:
+        return self._lists.setdefault(path, Watched(self._api, what, path)).items()
 
 
 def _replicas(workload: Json) -> int:

@@ -1,0 +1,46 @@
+"""Lists of a cluster's objects that are read again only after a change: polling would load the cluster under test."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import suppress
+
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes.api import Api, Away, Json
+
+
+class Watched:
+    """One list. A watch runs only while the list is used; without the right to watch, each use reads it again."""
+
+    def __init__(self, api: Api, what: str, path: str) -> None:
+        """`what` and `path` as in `Api.ask`."""
+        self._api, self._what, self._path = api, what, path
+        self._items: list[Json] | None = None
+        self._watch: threading.Thread | None = None
+        self._may_watch, self._used = True, False
+        self._lock = threading.Lock()
+
+    def items(self) -> list[Json]:
+        """Return the objects as the API last listed them; PlatformError if they must be read and cannot be."""
+        with self._lock:
+            self._used = True
+            if self._items is not None and self._watch and self._watch.is_alive():
+                return self._items
+            found = self._api.ask(self._what, self._path)
+            version = found.get("metadata", {}).get("resourceVersion")
+            if self._items is not None and self._may_watch and version:  # a command that looks once needs no watch
+                self._watch = threading.Thread(target=self._until_changed, args=(version,), daemon=True)
+                self._watch.start()
+            self._items = list(found["items"])
+            return self._items
+
+    def _until_changed(self, version: str) -> None:
+        """Return as soon as the list may be out of date, or when nobody has used it during a whole watch."""
+        try:
+            with suppress(Away):
+                while self._used:
+                    self._used = False
+                    if not self._api.stays(self._what, self._path, version):
+                        return
+        except PlatformError:
+            self._may_watch = False
