@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+import threading
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, Generic, Self, TypeVar
@@ -12,11 +13,12 @@ import psutil
 
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Partition
-from chaosblink.observer.processes import read_processes
+from chaosblink.observer.processes import Process, ProcessTable
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 
 UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 CONTAINER = re.compile(r"[0-9a-f]{64}")
+IN_POD = re.compile(r"pod([0-9a-f_-]{36}).*?([0-9a-f]{64})")
 
 
 class Cgroups:
@@ -24,6 +26,7 @@ class Cgroups:
 
     def __init__(self, proc: Path = Path("/proc")) -> None:
         self._proc = proc
+        self._owners: dict[tuple[int, int], tuple[str, str]] = {}
 
     def of(self, uid: str) -> dict[int, str]:
         """Return pid to container id of a pod's processes, without its sandbox's pause process."""
@@ -36,6 +39,23 @@ class Cgroups:
             if containers := CONTAINER.findall(text):
                 found[uid][pid] = containers[-1]
         return {uid: self._without_sandbox(members) for uid, members in found.items()}
+
+    def owners(self, processes: Iterable[Process]) -> list[tuple[Process, str, str]]:
+        """Return those that belong to a pod, with its UID and their container's id; a pause process has no id.
+
+        A process stays in its container, so its cgroups are read only once: a sample must not slow down the servers.
+        """
+        before, self._owners, found = self._owners, {}, []
+        for process in processes:
+            if owner := before.get((process.pid, process.started)) or self._owner(process.pid):
+                self._owners[process.pid, process.started] = owner
+                found.append((process, *owner))
+        return found
+
+    def _owner(self, pid: int) -> tuple[str, str] | None:
+        if not (match := IN_POD.search(self._read(pid, "cgroup"))):
+            return None
+        return match[1].replace("_", "-"), "" if self._read(pid, "comm").strip() == "pause" else match[2]
 
     def anyone(self, uid: str) -> int | None:
         """Return a process in the pod's network namespace, possibly its pause process; None if the pod is gone."""
@@ -151,6 +171,7 @@ class Node(Subjects[Pod]):
     def __init__(self, name: str, state: Path, cgroups: Cgroups, partition: Partition) -> None:
         super().__init__(name, state, Pod)
         self._cgroups, self._partition = cgroups, partition
+        self._table, self._sampling = ProcessTable(), threading.Lock()
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the server container's first process."""
@@ -194,10 +215,11 @@ class Node(Subjects[Pod]):
 
     def usage(self, pods: list[Pod]) -> dict[str, tuple[float, int]]:
         """Return the CPU seconds and resident bytes of each pod's server processes, by the pod's name."""
-        everyone, boxes = read_processes(), self._cgroups.by_pod([pod.uid for pod in pods])
+        with self._sampling:
+            everyone = self._cgroups.owners(self._table.read().values())
         answer = {}
         for pod in pods:
-            own = [everyone[p] for p, box in boxes[pod.uid].items() if box not in pod.sidecars and p in everyone]
+            own = [process for process, uid, box in everyone if uid == pod.uid and box not in ("", *pod.sidecars)]
             answer[pod.name] = (sum(process.cpu_s for process in own), sum(process.rss for process in own))
         return answer
 
