@@ -8,12 +8,24 @@ networking:
   # not every kernel has the modules for ipvs and nftables
   kubeProxyMode: iptables
 kubeadmConfigPatches:
-  # A dead node is detected in 8 s instead of 57 s, so that "node lost" measures the platform, not the grace period.
+  # A dead node is detected in 16 s instead of 57 s, so that "node lost" measures the platform, not the grace period.
+  # One control plane needs no election, and its programs would exit whenever a busy machine delays their lease.
   # Without an apiVersion, kind adapts the map to the node image's kubeadm API.
   - |
     kind: ClusterConfiguration
     controllerManager:
-      extraArgs: {node-monitor-period: 2s, node-monitor-grace-period: 16s}
+      extraArgs: {node-monitor-period: 2s, node-monitor-grace-period: 16s, leader-elect: "false"}
+    scheduler:
+      extraArgs: {leader-elect: "false"}
+  # Four kubelets share the machine with the platform, so they read their containers' statistics less often.
+  - |
+    kind: InitConfiguration
+    nodeRegistration:
+      kubeletExtraArgs: {housekeeping-interval: 30s}
+  - |
+    kind: JoinConfiguration
+    nodeRegistration:
+      kubeletExtraArgs: {housekeeping-interval: 30s}
   # Many kills must not lead to a back-off of minutes; cgroup v1 must be allowed explicitly.
   - |
     kind: KubeletConfiguration

@@ -138,7 +138,7 @@ parts() {
   debian="$base $(fingerprint "$KIND_DIR"/{node-base.sh,node/base.Containerfile})"
   programs="$KUBERNETES $ETCD $COREDNS $LOCAL_PATH $METRICS_SERVER $(fingerprint "$KIND_DIR/programs")"
   system="$debian $programs $(fingerprint "$KIND_DIR"/{system-images.sh,kube-proxy.Containerfile})"
-  node="$debian $programs $(fingerprint "$KIND_DIR"/{node-image.sh,cluster.yaml,node,manifests})"
+  node="$debian $programs $(grep podSubnet "$KIND_DIR/cluster.yaml") $(fingerprint "$KIND_DIR"/{node-image.sh,node,manifests})"
   { once "base image" "$base" "$KIND_DIR/debian.sh" && once "node base image" "$debian" "$KIND_DIR/node-base.sh"; } &
   once "build programs" "$programs" "$KIND_DIR/programs/build.sh" "${PROGRAMS[@]}"
   wait $!

@@ -66,9 +66,9 @@ spec:
             - --secure-port=10250
             - --kubelet-preferred-address-types=InternalIP
             - --kubelet-insecure-tls
-            - --metric-resolution=15s
+            - --metric-resolution=30s
           ports: [{name: https, containerPort: 10250}]
-          readinessProbe: {httpGet: {path: /readyz, port: https, scheme: HTTPS}, periodSeconds: 2}
+          readinessProbe: {httpGet: {path: /readyz, port: https, scheme: HTTPS}, periodSeconds: 10, timeoutSeconds: 5}
           resources: {requests: {cpu: 50m, memory: 64Mi}}
           securityContext:
             runAsNonRoot: true
