@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
+import time
 from typing import Any, ClassVar
 
-from chaosblink.clients.connections import Path
+from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.sweeper import Sweeper
 from chaosblink.components.server import Server
-from chaosblink.instances import Instance, Service
+from chaosblink.instances import Instance, PlatformError, Service
 
+CHECK = "check"
+WRITE_WITHIN_S = 15.0
 Settings = dict[str, str]
 """The settings that decide about loss and outage, by their names."""
 
@@ -64,9 +68,25 @@ class Store:
         """Wait until the follower has reached this position; Timeout if it never does."""
 
     def check(self, leader: Instance) -> None:
-        """Try the account before the first fault, and leave nothing behind."""
+        """Write one id through the service before the first fault, find it on the leader, and remove it."""
         self.ids(leader)
-        self.clean(leader)
+        self.clean(leader)  # first, so that nothing is written that cannot be removed
+        try:
+            asyncio.run(asyncio.wait_for(self._write_one(), WRITE_WITHIN_S))
+            if CHECK not in self.ids(leader):
+                raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
+        except TimeoutError:
+            raise PlatformError(f"a write did not end within {WRITE_WITHIN_S:g} s; check the service") from None
+        finally:
+            self.clean(leader)
+
+    async def _write_one(self) -> None:
+        writer, now = self.writer(PathSpec(f"{self._store}/persistent", 0, 1000 * WRITE_WITHIN_S)), time.monotonic_ns()
+        await writer.open()
+        try:
+            await writer.operate(Attempt(CHECK, now, now, WRITE_WITHIN_S))
+        finally:
+            await writer.close()
 
     def version(self, instance: Instance) -> str:  # noqa: ARG002
         return "not told"
