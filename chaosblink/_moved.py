@@ -5,11 +5,12 @@ from __future__ import annotations
 import importlib
 import sys
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from importlib.abc import InspectLoader, Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from types import CodeType, ModuleType
+from typing import Any
 
 MOVED = {
     "agent": "injection.agent",
@@ -145,6 +146,18 @@ def present_name(name: str) -> str | None:
             return f"chaosblink.{MOVED[old]}{path[len(old) :]}"
         old = old.rpartition(".")[0]
     return None
+
+
+def moved_names(module: str, **homes: str) -> Callable[[str], Any]:
+    """Return a module's `__getattr__` for names that have left it; each home is a module below `chaosblink`."""
+
+    def find(name: str) -> Any:
+        if name not in homes:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        warnings.warn(f"{module}.{name} is now chaosblink.{homes[name]}.{name}", DeprecationWarning, stacklevel=2)
+        return getattr(importlib.import_module(f"chaosblink.{homes[name]}"), name)
+
+    return find
 
 
 class _Redirect(MetaPathFinder, Loader):

@@ -37,6 +37,24 @@ def test_a_checker_that_was_a_module_is_still_that_checker():
     assert old.NEEDS == ("history.jsonl", "timeline.jsonl", "t0")
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        "platforms.kubernetes.described.DescribedTarget",
+        "platforms.kubernetes.described.DescribedJob",
+        "clients.final_reads.LIST_WITHIN_S",
+        "injection.timed_faults.IN_HAND",
+        "judgement.checkers.coverage.OTHERS_SHARE",
+        "runs.run_folder.OPTIONAL_STAND_INS",
+    ],
+)
+def test_a_name_that_left_its_module_is_still_found_there_and_warns(name):
+    module, _, last = f"chaosblink.{name}".rpartition(".")
+    with pytest.warns(DeprecationWarning, match=f"{name} is now chaosblink"):
+        assert getattr(importlib.import_module(module), last)
+    assert not hasattr(importlib.import_module(module), "never_there")
+
+
 def test_a_module_that_stayed_is_not_redirected():
     assert present_name("chaosblink.faults.kill") is None
     assert present_name("chaosblink.faults.journal") == "chaosblink.injection.journal"

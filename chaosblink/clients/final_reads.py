@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol
 
 from chaosblink import components
+from chaosblink._moved import moved_names
 from chaosblink.clients.mail import Mailboxes
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Postgresql as Rows
@@ -111,3 +112,6 @@ READERS: dict[str, Callable[[Spec, str], Reader]] = {
     "dovecot": Mailboxes,
     "videoapp": Uploads,
 }
+
+
+__getattr__ = moved_names(__name__, LIST_WITHIN_S="clients.stores.vault")

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from chaosblink import components
+from chaosblink._moved import moved_names
 from chaosblink.clients import mid_batch
 from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
@@ -73,3 +74,8 @@ def redundant_again(target: Target, selector: str) -> None:
     """Wait until the selected component is redundant again; Timeout after a minute."""
     component = components.of(target, selector.partition("/")[0])
     until(lambda: component.redundant().ok, 60.0, f"{component.name} is redundant", every=0.2)
+
+
+__getattr__ = moved_names(
+    __name__, **dict.fromkeys(("WITHIN_S", "HOLD", "WAITS", "IN_HAND", "EVENTS_DATABASE"), "clients.mid_batch")
+)

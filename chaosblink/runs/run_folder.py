@@ -20,6 +20,7 @@ import click
 import psutil
 
 from chaosblink import __version__, text_files
+from chaosblink._moved import moved_names
 from chaosblink.environment import RUNS, commit
 from chaosblink.instances import is_ours
 from chaosblink.judgement.checkers.rounds import ADDED
@@ -161,3 +162,6 @@ def _machine() -> dict[str, Any]:
         "cores": psutil.cpu_count(),
         "memory_gib": round(psutil.virtual_memory().total / 2**30, 1),
     }
+
+
+__getattr__ = moved_names(__name__, LOCAL_STAND_INS="platforms.stand_ins", OPTIONAL_STAND_INS="platforms.stand_ins")

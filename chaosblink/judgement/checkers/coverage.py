@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from math import inf
 
+from chaosblink._moved import moved_names
 from chaosblink.history import OTHERS, OWN_LOAD
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
@@ -139,3 +140,6 @@ def others_share(recorded: Round) -> float:
 
 def _watched_until(recorded: Round) -> float:
     return inf if recorded.t0 is None else recorded.t0 + WATCHED_NS
+
+
+__getattr__ = moved_names(__name__, OTHERS_SHARE="judgement.machine")

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from importlib import import_module
-from typing import Any
 
+from chaosblink._moved import moved_names
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import Member
@@ -129,9 +128,6 @@ def check(api: Api, parts: Parts) -> None:
     refuse(problems(api, parts))
 
 
-def __getattr__(name: str) -> Any:
-    """Return the classes that earlier releases had here."""
-    homes = {"DescribedTarget": "described_target", "DescribedJob": "described_job"}
-    if name not in homes:
-        raise AttributeError(name)
-    return getattr(import_module(f"{__package__}.{homes[name]}"), name)
+__getattr__ = moved_names(
+    __name__, DescribedTarget="platforms.kubernetes.described_target", DescribedJob="platforms.kubernetes.described_job"
+)
