@@ -171,6 +171,8 @@ def test_shared_files_arrive_byte_for_byte(objects: Objects) -> None:
             files = [*own.iterdir(), *shared.iterdir()]
             if "kms.py" in maps[name]["data"]:
                 files += (CHART / "files" / "kms").iterdir()
+            if own.name in ("postgresql", "pgpool", "redis", "sentinel"):
+                files += (CHART / "files" / "readiness").iterdir()
             assert maps[name]["metadata"]["namespace"] == item["metadata"]["namespace"], name
             assert maps[name]["data"] == {path.name: path.read_bytes().decode() for path in files}, name
             assert volume["configMap"]["defaultMode"] == 0o555, name

@@ -7,7 +7,7 @@ import pytest
 from chaosblink.clients.stores import store
 from chaosblink.instances import Instance, PlatformError
 
-LEADER = Instance("list-0", "list", 0, "127.0.0.1", 1)
+LEADER = Instance("list-0", "list", 0, "127.0.0.1", 1, "")
 
 
 class Lists(store.Store):

@@ -25,7 +25,7 @@ def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
         for verb in rule["verbs"]
         for resource in rule["resources"]
     ]
-    changes = {(verb, resource, which) for verb, resource, which in rules if verb not in ("get", "list")}
+    changes = {(verb, resource, which) for verb, resource, which in rules if verb not in ("get", "list", "watch")}
     assert changes == {
         ("update", "leases", (names.LEASE,)),
         ("patch", "secrets", (names.TOKEN,)),
@@ -40,7 +40,7 @@ def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
         ("patch", "serviceaccounts", (names.IDENTITY,)),
         ("create", "serviceaccounts/token", (names.IDENTITY,)),
     }
-    assert not [rule for rule in rules if rule[1] == "secrets" and rule[0] in ("get", "list")]
+    assert not [rule for rule in rules if rule[1] == "secrets" and rule[0] in ("get", "list", "watch")]
     assert [rule for rule in rules if rule[1] == "namespaces"] == [
         ("get", "namespaces", ("kube-system", *names.PLATFORM_NAMESPACES))
     ]
