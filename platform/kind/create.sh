@@ -194,12 +194,18 @@ spec: {template: {spec: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnor
   {matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: DoesNotExist}]}]}}}}}}'
 }
 
+# Without a request, kube-proxy gets almost no CPU on a restarted node: the servers that wait for its route to the DNS use it.
+favour_proxy() {
+  kubectl --context "kind-$NAME" --namespace kube-system set resources daemonset kube-proxy --requests cpu=100m
+}
+
 if [[ $MODE == auto ]]; then if stock_possible; then MODE=stock; else MODE=registry-free; fi; fi
 check_needs
 say "cluster $NAME, $MODE"
 "${MODE//-/_}"
 timed "metrics-server" metrics_server
 ((${#NODES[@]} == 1)) || timed "names on workers" names_on_workers
+timed "CPU for kube-proxy" favour_proxy
 timed "all nodes ready" nodes_ready
 [[ -n $NODES_ONLY ]] || timed "all pods ready" pods_ready
 # the same folder has kubectl in the cluster's version
