@@ -1,8 +1,14 @@
-"""Chaos Toolkit control: before a node is broken, moves its victims from the control plane to a worker."""
+"""Chaos Toolkit control: before a node is broken, moves its victims from the control plane to a worker.
+
+A run does this before its clients start (`python -m chaosblink.runs.move_to_worker ARGUMENTS`, in JSON), because the
+checkers would take the move for part of the round.
+"""
 
 from __future__ import annotations
 
+import json
 import logging
+import sys
 from typing import Any
 
 from chaoslib.exceptions import ActivityFailed, InterruptExecution
@@ -43,3 +49,10 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
     except (ActivityFailed, PlatformError, Timeout) as error:
         raise InterruptExecution(f"nothing was done: {error}") from None
     logger.info(f"{victim} was moved away from the control plane first")
+
+
+if __name__ == "__main__":
+    try:
+        before_experiment_control({}, **json.loads(sys.argv[1]))
+    except InterruptExecution as refused:
+        sys.exit(str(refused))

@@ -44,6 +44,8 @@ EXPERIMENT_WITHIN = 600.0
 """Seconds for one run of an experiment's file, its waits for redundancy included; twice its own estimate if longer."""
 ENDED_WITHIN = 60.0
 """Seconds for the toolkit's rollbacks when it is ended."""
+MOVERS = ("chaosblink.runs.move_to_worker", "chaosblink.runs.placement", "chaosblink.placement")
+"""The control that moves victims away from the control plane, and its earlier names."""
 
 
 def run_rounds(
@@ -62,11 +64,14 @@ def run_rounds(
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
+    _move_victims(target, run, experiment)
     streams = Streams(target, run, experiment)
     with scratch.removed(target, streams, progress) as written, streams:
         for this in planned:
             which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
             progress(f"{this.experiment}: round {which}")
+            if this is not planned[0]:
+                _move_victims(target, run, experiment)
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
             with false_start.noticed(run / this.folder / GO_FILE):
@@ -74,6 +79,19 @@ def run_rounds(
                 written.append(under_way.told)
                 under_way.run(weakened)
         streams.until_recovered()
+
+
+def _move_victims(target: Target, run: Path, experiment: Experiment) -> None:
+    """Do the moves that the experiment's controls ask for, before the writers start; PlatformError if one fails."""
+    for provider in (control.get("provider", {}) for control in experiment.content.get("controls", ())):
+        if provider.get("module") in MOVERS:
+            command = [sys.executable, "-P", "-m", MOVERS[0], json.dumps(provider.get("arguments", {}))]
+            log = run / experiment.name / "moves.log"
+            log.parent.mkdir(exist_ok=True)
+            with Companion("the move to a worker", command, log, {"CHAOSBLINK_PLATFORM": target.name}) as move:
+                until(lambda: move.ended, EXPERIMENT_WITHIN, "the victims are on workers", every=0.2)
+                if move.wait(ENDED_WITHIN):
+                    move.check()
 
 
 class RoundUnderWay:

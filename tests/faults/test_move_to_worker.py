@@ -12,7 +12,10 @@ import pytest
 from chaoslib.exceptions import InterruptExecution
 
 from chaosblink.injection.journal import ROUND
-from chaosblink.runs import move_to_worker
+from chaosblink.platforms import PlatformError
+from chaosblink.runs import experiment, move_to_worker
+from chaosblink.runs import round as rounds
+from chaosblink.runs.options import Options
 
 
 @pytest.fixture
@@ -48,3 +51,12 @@ def test_a_leader_that_stays_there_ends_the_experiment(killed: list[str], monkey
     with pytest.raises(InterruptExecution, match="nothing was done: postgresql/primary is on a worker: not within"):
         move_to_worker.before_experiment_control({}, victim="postgresql/primary")
     assert len(killed) == 1
+
+
+def test_a_run_moves_before_any_client_starts_and_ends_if_it_cannot(tmp_path, monkeypatch):
+    """The real program runs, and finds no platform. A move during a round would look like a second leader."""
+    monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
+    monkeypatch.setattr(rounds, "Streams", lambda *_: pytest.fail("clients started first"))
+    (chosen,) = experiment.chosen(Options(experiments=("node-kill",)), print)
+    with pytest.raises(PlatformError, match="the move to a worker exited unexpectedly with code 1: "):
+        rounds.run_rounds(SimpleNamespace(name="absent"), tmp_path, chosen, [], False, print)
