@@ -17,6 +17,7 @@ import aiohttp
 import psutil
 
 from chaosblink import components
+from chaosblink._moved import present_name
 from chaosblink.clients import routes, sessions, spec, stores
 from chaosblink.clients.companion import Companion, what_went_wrong
 from chaosblink.clients.final_reads import read_all
@@ -44,8 +45,8 @@ EXPERIMENT_WITHIN = 600.0
 """Seconds for one run of an experiment's file, its waits for redundancy included; twice its own estimate if longer."""
 ENDED_WITHIN = 60.0
 """Seconds for the toolkit's rollbacks when it is ended."""
-MOVERS = ("chaosblink.runs.move_to_worker", "chaosblink.runs.placement", "chaosblink.placement")
-"""The control that moves victims away from the control plane, and its earlier names."""
+MOVER = "chaosblink.runs.move_to_worker"
+"""The control that moves victims away from the control plane."""
 
 
 def run_rounds(
@@ -84,8 +85,9 @@ def run_rounds(
 def _move_victims(target: Target, run: Path, experiment: Experiment) -> None:
     """Do the moves that the experiment's controls ask for, before the writers start; PlatformError if one fails."""
     for provider in (control.get("provider", {}) for control in experiment.content.get("controls", ())):
-        if provider.get("module") in MOVERS:
-            command = [sys.executable, "-P", "-m", MOVERS[0], json.dumps(provider.get("arguments", {}))]
+        module = provider.get("module", "")
+        if MOVER in (module, present_name(module)):
+            command = [sys.executable, "-P", "-m", MOVER, json.dumps(provider.get("arguments", {}))]
             log = run / experiment.name / "moves.log"
             log.parent.mkdir(exist_ok=True)
             with Companion("the move to a worker", command, log, {"CHAOSBLINK_PLATFORM": target.name}) as move:
