@@ -20,6 +20,7 @@ from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import inject
 from chaosblink.observer import agent_cpu
+from chaosblink.observer.processes import Process
 from chaosblink.observer.spec import AgentCpu
 from chaosblink.platforms import Instance, PlatformError, processes
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
@@ -184,6 +185,15 @@ def test_a_process_outside_the_pod_is_refused_whatever_the_run_says(agent: Any, 
     with pytest.raises(PlatformError, match="are not those of postgresql-0"):
         agent.client().ask("kill", _body([victim], "kill"))
     assert all(box.poll() is None for box in pods.boxes)
+
+
+def test_a_process_belongs_to_the_innermost_pod(tmp_path: Any) -> None:
+    outer, inner = (f"{digit * 8}-0000-0000-0000-000000000000" for digit in "12")
+    (tmp_path / "7").mkdir()
+    (tmp_path / "7" / "cgroup").write_text(f"0::/kubepods/pod{outer}/{'a' * 64}/kubepods/pod{inner}/{'b' * 64}\n")
+    process, cgroups = Process(7, 1, 0, 0.0, 0), Cgroups(tmp_path)
+    assert cgroups.owners([process]) == [(process, inner, "b" * 64)]
+    assert cgroups.of(inner) == {7: "b" * 64}
 
 
 def test_an_empty_uid_is_refused(pods: Any) -> None:

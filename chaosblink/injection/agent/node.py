@@ -53,9 +53,10 @@ class Cgroups:
         return found
 
     def _owner(self, pid: int) -> tuple[str, str] | None:
-        if not (match := IN_POD.search(self._read(pid, "cgroup"))):
+        if not (found := IN_POD.findall(self._read(pid, "cgroup"))):
             return None
-        return match[1].replace("_", "-"), "" if self._read(pid, "comm").strip() == "pause" else match[2]
+        uid, container = found[-1]  # the node itself may run in a pod
+        return uid.replace("_", "-"), "" if self._is_pause(pid) else container
 
     def anyone(self, uid: str) -> int | None:
         """Return a process in the pod's network namespace, possibly its pause process; None if the pod is gone."""
@@ -85,8 +86,11 @@ class Cgroups:
         return sorted(int(place.name) for place in self._proc.iterdir() if place.name.isdigit())
 
     def _without_sandbox(self, found: dict[int, str]) -> dict[int, str]:
-        paused = {container for pid, container in found.items() if self._read(pid, "comm").strip() == "pause"}
+        paused = {container for pid, container in found.items() if self._is_pause(pid)}
         return {pid: container for pid, container in found.items() if container not in paused}
+
+    def _is_pause(self, pid: int) -> bool:
+        return self._read(pid, "comm").strip() == "pause"
 
     def _read(self, pid: int, name: str) -> str:
         try:
