@@ -168,7 +168,7 @@ def test_shared_files_arrive_byte_for_byte(objects: Objects) -> None:
             if not name.endswith("-files"):
                 continue
             own, shared = CHART / "files" / name.removesuffix("-files"), CHART / "files" / "tls"
-            files = [path for path in (*own.iterdir(), *shared.iterdir()) if path.is_file()]
+            files = [path for path in (*own.iterdir(), *shared.iterdir()) if path.name != "__pycache__"]
             if "kms.py" in maps[name]["data"]:
                 files += (CHART / "files" / "kms").iterdir()
             if own.name in ("postgresql", "pgpool", "redis", "sentinel"):

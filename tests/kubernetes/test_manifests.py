@@ -25,8 +25,11 @@ def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
         for verb in rule["verbs"]
         for resource in rule["resources"]
     ]
-    changes = {(verb, resource, which) for verb, resource, which in rules if verb not in ("get", "list", "watch")}
+    changes = {(verb, resource, which) for verb, resource, which in rules if verb not in ("get", "list")}
     assert changes == {
+        ("watch", "pods", ()),
+        ("watch", "statefulsets", ()),
+        ("watch", "deployments", ()),
         ("update", "leases", (names.LEASE,)),
         ("patch", "secrets", (names.TOKEN,)),
         ("delete", "pods", ()),
