@@ -124,7 +124,7 @@ values of an earlier release, which has no list of databases.
 {{ toJson $on }}
 {{- end -}}
 
-{{/* A component's files, identical to those of the local target. */}}
+{{/* A component's files: those of the local target, and for a store the server of its readiness. */}}
 {{- define "blinkchamber.files" -}}
 {{- $shared := ternary "tls" "tls,kms" (empty (include "blinkchamber.hashicorpImage" .)) -}}
 {{- if has .component (list "postgresql" "pgpool" "redis" "sentinel") }}{{ $shared = print $shared ",readiness" }}{{ end -}}

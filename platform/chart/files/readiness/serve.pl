@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # serve.pl PORT COMMAND...: becomes COMMAND, while a child answers each HTTP request with the result of health.sh.
 #
-# An exec probe would enter the container through runc, which costs three times as much CPU as the check itself.
+# An exec probe would enter the container through runc, which costs more CPU than the check itself.
 # Perl, because every Debian image has it, and a shell cannot listen. Environment: FILES, and what health.sh needs.
 use strict;
 use warnings;
