@@ -17,9 +17,14 @@ kubeadmConfigPatches:
       extraArgs: {node-monitor-period: 2s, node-monitor-grace-period: 16s, leader-elect: "false"}
     scheduler:
       extraArgs: {leader-elect: "false"}
+    etcd:
+      local:
+        extraArgs: {heartbeat-interval: "500", election-timeout: "5000"}
   # Four kubelets share the machine with the platform, so they read their containers' statistics less often.
+  # The patches come from frugal/, which create.sh mounts.
   - |
     kind: InitConfiguration
+    patches: {directory: /etc/kubeadm-patches}
     nodeRegistration:
       kubeletExtraArgs: {housekeeping-interval: 30s}
   - |

@@ -76,17 +76,24 @@ name_low_limits() {
   ((${#low[@]} == 0)) || say "pods may fail with 'too many open files' unless you run: sudo sysctl ${low[*]}" >&2
 }
 
-# Print the cluster definition; for a registry-free cluster, it mounts each node's store.
-definition() {
-  local text node mounts
+# mount_of FROM TO: one of a node's mounts; FROM is below the cache.
+mount_of() { echo "{hostPath: '${CACHE//\'/\'\'}/$1', containerPath: $2}"; }
+
+# Write the cluster definition. Every node mounts the settings in frugal/, and a registry-free one its store too.
+write_definition() {
+  local text node mounts unit
+  cp -R "$KIND_DIR/frugal" "$CACHE" # a node must be able to restart after this folder has moved
   text=$(<"$KIND_DIR/cluster.yaml")
   ((${#NODES[@]} > 1)) || text=${text%%  - role: worker*}
   for node in "${NODES[@]}"; do
-    mounts='[]'
-    [[ $MODE == stock ]] || mounts="[{hostPath: $CACHE/nodes/$NAME/$node, containerPath: /var/lib/containerd}]"
-    text=${text//"\${MOUNTS_$node}"/$mounts}
+    mounts=$(mount_of frugal/patches /etc/kubeadm-patches)
+    for unit in kubelet containerd; do
+      mounts+=", $(mount_of "frugal/$unit.conf" "/etc/systemd/system/$unit.service.d/frugal.conf")"
+    done
+    [[ $MODE == stock ]] || mounts+=", $(mount_of "nodes/$NAME/$node" /var/lib/containerd)"
+    text=${text//"\${MOUNTS_$node}"/"[$mounts]"}
   done
-  printf '%s\n' "$text"
+  printf '%s\n' "$text" >"$CACHE/$NAME.yaml"
 }
 
 kind_itself() {
@@ -119,7 +126,7 @@ stock() {
   name_low_limits
   kind_itself
   refuse_existing
-  definition >"$CACHE/$NAME.yaml"
+  write_definition
   timed "create cluster $NAME" kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --wait 120s \
     --image "$STOCK_NODE_IMAGE"
   favour_suite docker || say "this Docker cannot give the suite's node priority, so times may be less exact"
@@ -167,7 +174,7 @@ registry_free() {
   "$KIND_DIR/../images/build.sh" --build-only
   timed "node stores" "$KIND_DIR/node-stores.sh" "$NAME" "${NODES[@]}"
   network_up
-  definition >"$CACHE/$NAME.yaml"
+  write_definition
   timed "create cluster $NAME" kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --image "$NODE_IMAGE" \
     --wait 120s
   registry_up
@@ -190,8 +197,12 @@ metrics_server() {
 # Move CoreDNS to the workers. It starts on the control plane, which is ready first, and would be lost together with it.
 names_on_workers() {
   kubectl --context "kind-$NAME" --namespace kube-system patch deployment coredns --patch '
-spec: {template: {spec: {affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [
-  {matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: DoesNotExist}]}]}}}}}}'
+spec:
+  template:
+    spec:
+      containers: [{name: coredns, env: [{name: GOMAXPROCS, value: "1"}]}] # as in frugal/
+      affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [
+        {matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: DoesNotExist}]}]}}}'
 }
 
 # Without a request, kube-proxy gets almost no CPU on a restarted node: the servers that wait for its route to the DNS use it.

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+import yaml
 
 from chaosblink.environment import ROOT
 
@@ -55,6 +56,15 @@ def test_a_second_cluster_gets_the_images_that_were_built_for_the_first(laptop: 
     first, second = laptop.calls("kind load docker-image")
     assert first == second
     assert len(laptop.calls("docker build")) == 2, "the base and Redis are built once"
+
+
+def test_every_node_mounts_its_settings_from_the_cache(tmp_path: Path) -> None:
+    (folder := tmp_path / "it's, here").mkdir()
+    assert Laptop(folder).run("scripts/create-kind-cluster.sh").returncode == 0
+    nodes = yaml.safe_load((folder / "cache/blinkchamber.yaml").read_text())["nodes"]
+    mounted = [Path(mount["hostPath"]) for node in nodes for mount in node["extraMounts"]]
+    assert len(mounted) == 12
+    assert all(path.exists() and folder in path.parents for path in mounted)
 
 
 def test_another_containerfile_is_built_on_the_base_that_it_names(laptop: Laptop) -> None:

@@ -1,0 +1,5 @@
+spec:
+  containers:
+    - name: kube-apiserver
+      env: [{name: GOMAXPROCS, value: "1"}, {name: GOGC, value: "200"}]
+      readinessProbe: {periodSeconds: 10}

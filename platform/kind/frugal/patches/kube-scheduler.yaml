@@ -1,0 +1,5 @@
+spec:
+  containers:
+    - name: kube-scheduler
+      env: [{name: GOMAXPROCS, value: "1"}, {name: GOGC, value: "200"}]
+      readinessProbe: {periodSeconds: 10}
