@@ -32,9 +32,12 @@ livenessProbe:
   failureThreshold: 30
 {{- end -}}
 
-{{/* The same for a pod that answers with the result of its health.sh: "probes" and "command" for "blinkchamber.pod". */}}
+{{/*
+The same for a pod that answers with the result of its health.sh: "probes" and "command" for "blinkchamber.pod". Liveness
+uses this port too: PostgreSQL forks for every connection, and PgPool's port is closed while there is no primary.
+*/}}
 {{- define "blinkchamber.servedProbes" -}}
-{{- $probes := include "blinkchamber.execProbes" (dict "port" . "ready" "httpGet: {path: /ready, port: 9180}") -}}
+{{- $probes := include "blinkchamber.execProbes" (dict "port" 9180 "ready" "httpGet: {path: /ready, port: 9180}") -}}
 {{ toJson (dict "probes" $probes "command" (list "/files/serve.pl" "9180" "/files/start.sh")) }}
 {{- end -}}
 

@@ -5,7 +5,7 @@
 ---
 {{ include "blinkchamber.account" $pgpool }}
 ---
-{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" 5432 | fromJson) (dict "env" $env
+{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" . | fromJson) (dict "env" $env
   "service" "postgresql-ha-pgpool-headless" "replicas" $values.replicaCount "run" "/var/run/postgresql"
   "secrets" (include "blinkchamber.databasePasswords" . | fromJsonArray)
   "ports" (dict "postgresql" 5432)) $pgpool) }}

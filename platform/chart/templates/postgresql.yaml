@@ -5,7 +5,7 @@
 ---
 {{ include "blinkchamber.account" $postgresql }}
 ---
-{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" 5432 | fromJson) (dict "env" $env
+{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" . | fromJson) (dict "env" $env
   "service" "postgresql-ha-postgresql" "replicas" $values.replicaCount "data" "volume" "run" "/var/run/postgresql"
   "secrets" (append (include "blinkchamber.databasePasswords" . | fromJsonArray) "repmgr-password")
   "ports" (dict "postgresql" 5432)) $postgresql) }}

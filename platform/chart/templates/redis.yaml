@@ -11,7 +11,7 @@
   "SENTINELS" (include "blinkchamber.sentinelPods" $) "EXTRA_BIND" "127.0.0.1") }}
 {{- $workload := merge (dict "matchLabels" (dict "app.kubernetes.io/name" $group.name)) $group $redis }}
 ---
-{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" 6379 | fromJson) (dict "env" $env
+{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" . | fromJson) (dict "env" $env
   "data" "volume" "apart" true "secrets" (list "redis-password") "ports" (dict "redis" 6379)) $workload) }}
 ---
 {{ include "blinkchamber.service" (merge (dict "headless" true "ports" (dict "redis" 6379)) $workload) }}

@@ -9,7 +9,7 @@
 ---
 {{ include "blinkchamber.account" $sentinel }}
 ---
-{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" 26379 | fromJson) (dict "env" $env
+{{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" . | fromJson) (dict "env" $env
   "service" "redis-sentinel" "replicas" .Values.redis.sentinel.replicaCount "data" "volume" "secrets" (list "redis-password")
   "ports" (dict "sentinel" 26379)) $sentinel) }}
 ---
