@@ -40,6 +40,8 @@ STEADY_WITHIN_S, STEADY_IN_CLUSTER_S = 15.0, 45.0
 two cores, a Sentinel in a new pod reports every master as down for over 17 s."""
 BACK_OFF_S = 330.0
 """A kubelet waits for up to five minutes before it restarts a container that has died again."""
+RESTS_FOR, LONGEST_REST_S = 5, 2.0
+"""A check of redundancy logs in to every server, which slows their recovery. It rests five times as long as it took."""
 
 __all__ = [
     "alert_comes",
@@ -94,11 +96,16 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
     """
     asked, began = _component(component), time.monotonic()
     said: list[components.Redundancy] = []
+    due = began
 
     def question() -> bool:
-        answer = _redundant(asked, said[-1] if said else None)
-        said.append(answer)
-        return answer.ok
+        nonlocal due
+        if (now := time.monotonic()) < due:
+            return False
+        said.append(_redundant(asked, said[-1] if said else None))
+        took = time.monotonic() - now
+        due = now + took + min(RESTS_FOR * took, LONGEST_REST_S)
+        return said[-1].ok
 
     try:
         until(question, within, f"{component} is redundant", every=0.2)

@@ -36,7 +36,7 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "") -> 
         secrets=str(target.secret_file("user-password").parent) if target.ours else "",
         focus_hz=20.0 / pace(target),
         others_hz=1.0,
-        cpu_hz=1.0,  # each sample reads every process of the machine
+        cpu_hz=1.0 / pace(target),  # each sample reads every process of the machine
         run=os.getpid(),
     )
 

@@ -1,0 +1,30 @@
+"""Probes that wait for a platform."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+
+from chaosblink import probes
+from chaosblink.components import Redundancy
+
+
+@pytest.mark.parametrize(("takes", "apart"), [(0.0, 0.25), (0.25, 1.5), (1.0, 3.0)])
+def test_a_slow_platform_is_asked_less_often(monkeypatch: pytest.MonkeyPatch, takes: float, apart: float) -> None:
+    clock, asked = SimpleNamespace(now=0.0), []
+
+    def redundant(*_):
+        asked.append(clock.now)
+        clock.now += takes
+        return Redundancy(len(asked) == 3, "")
+
+    def until(question, *_, **__):
+        while not question():
+            clock.now += 0.25
+
+    monkeypatch.setattr(probes, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    for name, stand_in in {"_component": str, "_redundant": redundant, "until": until}.items():
+        monkeypatch.setattr(probes, name, stand_in)
+    probes.becomes_redundant("postgresql")
+    assert asked == [0, apart, 2 * apart]
