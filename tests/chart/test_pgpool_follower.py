@@ -154,3 +154,16 @@ def test_pgpool_is_asked_which_backend_it_considers_primary(tmp_path: Path, role
     pcp = f"pcp() {{ echo host port 1 0.5 up up {role} primary; }}; "
     done = bash(tmp_path, 1, pcp + "taken_for_primary 0 && echo yes || echo no")
     assert done.stdout == ("yes\n" if right else "no\n"), done.stderr
+
+
+def test_pgpool_waits_at_the_successor_as_soon_as_a_hand_over_begins(tmp_path: Path) -> None:
+    done = bash(tmp_path, 1, "ask() { ANSWER=1; }; open_session() { :; }; refuses() { exit 9; }; follow 0")
+    assert "backend 0, the primary, hands over to backend 1" in done.stderr
+    assert (tmp_path / "restart").read_text() == "1:\n"
+
+
+@pytest.mark.parametrize(("commits", "used"), [("true", "1"), ("false", "0")])
+def test_pgpool_uses_the_successor_only_if_it_has_taken_over(tmp_path: Path, commits: str, used: str) -> None:
+    servers = f"commits() {{ {commits}; }}; real_primary() {{ echo 0; }}"
+    done = bash(tmp_path, 1, f"{servers}; request_restart why 1; wait_for_primary; echo $PRIMARY")
+    assert done.stdout == f"{used}\n", done.stderr

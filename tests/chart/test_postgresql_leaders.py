@@ -228,3 +228,25 @@ def test_all_scripts_choose_the_same_of_several_primaries(
     for number, each in enumerate(timelines):
         cluster.says(number, f"{each:08X}")
     assert cluster.bash("real_primary", "pgpool/settings", "pgpool/follow").stdout == f"{chosen}\n"
+
+
+@pytest.mark.parametrize(
+    ("fails", "steps"),
+    [
+        ("nothing", "start joined"),
+        ("register_standby", "start"),
+        ("leads", ""),
+        ("ensure_slot", ""),
+        ("streaming_or_ended", "start stop clone start stop"),
+    ],
+)
+def test_a_standby_is_cloned_only_if_it_cannot_stream_and_never_while_it_runs(
+    cluster: Cluster, fails: str, steps: str
+) -> None:
+    (cluster.folder / "pgdata").mkdir()
+    working = "same_cluster was_primary leads ensure_slot write_upstream streaming_or_ended register_standby"
+    script = "".join(f"{name}() {{ {str(name not in (fails, 'was_primary')).lower()}; }}; " for name in working.split())
+    script += """start_postgres() { echo start; POSTGRES=$$; }; stop_postgres() { echo stop; }; clone() { echo clone; }
+        wait_until() { "${@:2}"; }; ! become_standby postgresql-1 || echo joined"""
+    done = cluster.bash(script, "postgresql/settings", "postgresql/rejoin")
+    assert done.stdout.split() == steps.split(), done.stderr

@@ -9,6 +9,12 @@
 # LEFT_OUT: number of the backend that was frozen at PgPool's last restart.
 HEARD=0 LEFT_OUT=""
 
+# Answers "f" on a primary, "t" on a standby, and the successor's number once a hand-over has begun (hand-over.sh of
+# PostgreSQL, which also ends the sleep). A query that sleeps on the server fails immediately when the server ends.
+NEWS="DO \$\$ BEGIN PERFORM pg_sleep($PGPOOL_FOLLOW_INTERVAL); EXCEPTION WHEN query_canceled THEN END \$\$;
+  SELECT coalesce(max(split_part(application_name, ' ', 3)), left(pg_is_in_recovery()::text, 1))
+  FROM pg_stat_get_activity(NULL) WHERE application_name LIKE 'hand-over to %' AND usesysid = 'repmgr'::regrole"
+
 # follow NUMBER: return when PgPool, which uses this backend, must restart; `$DATA/restart` names the next backend.
 follow() {
   local used=$1 real status due=$((SECONDS + PGPOOL_STUCK_TIMEOUT))
@@ -16,9 +22,11 @@ follow() {
   HEARD=$SECONDS
   watch_primary "$used"
   until [[ -e $DATA/restart ]]; do
-    # A query that sleeps on the server fails immediately when the server ends.
-    ask "SELECT pg_is_in_recovery() FROM pg_sleep($PGPOOL_FOLLOW_INTERVAL)" && status=0 || status=$?
-    if [[ $status == 0 && $ANSWER == f ]]; then
+    ask "$NEWS" && status=0 || status=$?
+    if [[ $status == 0 && $ANSWER == [0-9]* ]]; then
+      request_restart "backend $used, the primary, hands over to backend $ANSWER" "$ANSWER"
+      continue
+    elif [[ $status == 0 && $ANSWER == f ]]; then
       HEARD=$SECONDS
       if left_out "$used"; then
         request_restart "PgPool has detached backend $used, the primary, which answers" "$used"
@@ -134,9 +142,7 @@ timeline_if_primary() {
 wait_for_primary() {
   PRIMARY=""
   [[ ! -e $DATA/restart ]] || IFS=: read -r PRIMARY LEFT_OUT <"$DATA/restart"
-  if [[ -n $PRIMARY ]]; then
-    commits "$PRIMARY" || true
-  fi
+  [[ -z $PRIMARY ]] || commits "$PRIMARY" || PRIMARY=$(real_primary) # a hand-over may have failed
   until [[ -n $PRIMARY ]] || first_that_commits; do
     PRIMARY=$(real_primary)
     [[ -z $PRIMARY ]] || commits "$PRIMARY" || true

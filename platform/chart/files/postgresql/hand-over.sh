@@ -11,11 +11,22 @@ VOTE_OF_STANDBY="SELECT CASE WHEN pg_try_advisory_lock($VOTE) THEN 'vote' ELSE '
 # hand_over: stop the server and promote a standby; false, without any change, if no standby can lead.
 hand_over() {
   local standbys successor="" other followers=""
-  standbys=$(streaming_standbys) && [[ -n $standbys ]] || return 1
-  ask_for_votes "$VOTE_OF_STANDBY" "$standbys"
+  [[ -n $POSTGRES ]] && was_primary || return 1
+  open_voters "$INSTANCE $(other_names)"
+  standbys=$(streaming_standbys) || standbys=""
+  for other in $(other_names); do
+    if [[ " $standbys " == *" $other "* ]]; then tell "$other" "$VOTE_OF_STANDBY" || true; else close_voter "$other"; fi
+  done
+  if ((${#VOTERS[@]} == 1)); then
+    give_votes_back
+    return 1
+  fi
+  # The shutdown's own checkpoint then has little to write.
+  tell "$INSTANCE" CHECKPOINT || true
   # Take the best standby that answers; one with slow logins would delay all clients.
-  wait_until "$REPMGR_CONNECT_TIMEOUT" all_answered || true
+  wait_for_answers "$REPMGR_CONNECT_TIMEOUT"
   for other in $standbys; do
+    [[ -v VOTERS[$other] ]] || continue # PEERS no longer names it
     hear "$other"
     if [[ $SAID != vote ]]; then
       log "$other will follow by itself"
@@ -31,13 +42,14 @@ hand_over() {
     return 1
   fi
   log "handing over to $successor"
-  reserve_slots "$successor" "$followers"
+  reserve_slots "$successor" "$followers $INSTANCE"
   stop_watching
-  # The shutdown's own checkpoint then has little to write.
-  sql "$INSTANCE" CHECKPOINT >/dev/null || true
+  tell_pgpools "$successor"
   stop_postgres INT
   if promoted "$successor" "$followers"; then
     tell_repmgr "$successor" "$followers"
+    # The successor has every record, so there is nothing to rewind.
+    turn_into_standby_of "$successor"
     log "handed over to $successor"
   else
     log "$successor did not take over: leaving it to repmgrd"
@@ -46,14 +58,32 @@ hand_over() {
   return 0 # a bare return would repeat the status of the interrupted command
 }
 
-# The standbys that stream from this server, best first; none if it is not a primary.
+# The standbys that stream from this server, best first; "none" if it is not a primary.
 streaming_standbys() {
-  sql "$INSTANCE" "SELECT string_agg(application_name, ' ' ORDER BY flush_lsn DESC, application_name)
-    FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE 'postgresql-%'
-    AND NOT pg_is_in_recovery()" 2>/dev/null
+  ask_voter "$INSTANCE" "SELECT coalesce(string_agg(application_name, ' ' ORDER BY flush_lsn DESC, application_name), 'none')
+    FROM pg_stat_replication WHERE state = 'streaming' AND NOT pg_is_in_recovery()" 10
 }
 
-all_answered() { [[ -z $(every_answer | awk 'NF == 1') ]]; }
+# wait_for_answers SECONDS: return when every voter has answered, or after SECONDS.
+wait_for_answers() {
+  local name deadline=$((SECONDS + $1))
+  for name in "${!VOTERS[@]}"; do
+    while hear "$name" && [[ -z $SAID ]] && ((SECONDS < deadline)); do pause 0.01; done
+  done
+}
+
+# tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, and give it a second to leave.
+# The PgPools then wait at the successor, and their clients' new logins do not delay the shutdown.
+tell_pgpools() {
+  local followers="FROM pg_stat_activity WHERE usename = 'pgpool' AND application_name LIKE '%-follower'"
+  ask_voter "$INSTANCE" "SET application_name = 'hand-over to ${1##*-}';
+    DO \$\$ BEGIN FOR i IN 1 .. 40 LOOP
+      PERFORM pg_stat_clear_snapshot();
+      PERFORM CASE WHEN wait_event = 'PgSleep' THEN pg_cancel_backend(pid) END $followers;
+      EXIT WHEN NOT FOUND;
+      PERFORM pg_sleep(0.025);
+    END LOOP; END \$\$; SELECT 1" 10 >/dev/null || true
+}
 
 # Start of the stopped server's last record, which is its checkpoint.
 last_record() {

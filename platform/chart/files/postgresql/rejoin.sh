@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Ways to become a standby of a living primary, cheapest first: stream, rewind, clone; sourced.
 
+UNFIT=2
+
 system_identifier() {
   LC_ALL=C pg_controldata -D "$PGDATA_DIR" | awk -F: '/system identifier/ { gsub(/ /, "", $2); print $2 }'
 }
@@ -28,21 +30,29 @@ streaming() {
 
 streaming_or_ended() { streaming || ! kill -0 "$POSTGRES" 2>/dev/null; }
 
-# try_standby PRIMARY: start as its standby; true once it streams.
-try_standby() {
-  leads "$1" && ensure_slot "$1" || return 1
+# turn_into_standby_of PRIMARY: make the stopped server a standby of this primary.
+turn_into_standby_of() {
   # Slots from its time as primary would hold back WAL forever.
   rm -rf "$PGDATA_DIR"/pg_replslot/*
   write_upstream "$1"
+}
+
+# try_standby PRIMARY: start as its standby; true once it streams and is registered. Returns UNFIT, with the server
+# stopped, if its data may be the reason. A primary that is slow to answer is no reason to replace the data.
+try_standby() {
+  leads "$1" && ensure_slot "$1" || return 1
+  turn_into_standby_of "$1"
   start_postgres
-  if wait_until "$PG_STREAM_TIMEOUT" streaming_or_ended && kill -0 "$POSTGRES" 2>/dev/null && leads "$1"; then
+  if wait_until "$PG_STREAM_TIMEOUT" streaming_or_ended && kill -0 "$POSTGRES" 2>/dev/null; then
+    leads "$1" || return 1
     rm -f "$DATA/superseded"
     log "streaming from $1"
-    return 0
+    wait_until 20 register_standby "$1" && return 0
+    return 1
   fi
   log "does not stream from $1"
   stop_postgres
-  return 1
+  return "$UNFIT"
 }
 
 # Undo what this instance wrote after the new primary's timeline had begun.
@@ -88,22 +98,17 @@ follow() {
 
 # become_standby PRIMARY: false if no way worked (the primary may have died): decide again.
 become_standby() {
-  local primary=$1
-  if [[ ! -d $PGDATA_DIR ]]; then
-    clone "$primary" && try_standby "$primary" && register_standby "$primary"
-    return
-  fi
-  if ! same_cluster "$primary"; then
+  local primary=$1 status=$UNFIT
+  if [[ -d $PGDATA_DIR ]] && ! same_cluster "$primary"; then
     log "$primary does not answer or belongs to another cluster: keeping the data, not joining"
     return 1
   fi
-  if [[ ! -e $DATA/rewinding ]]; then
-    if was_primary; then
-      touch "$DATA/superseded"
-      rewind "$primary" && try_standby "$primary" && register_standby "$primary" && return
-    else
-      try_standby "$primary" && register_standby "$primary" && return
+  if [[ -d $PGDATA_DIR && ! -e $DATA/rewinding ]]; then
+    ! was_primary || touch "$DATA/superseded"
+    if ! was_primary || rewind "$primary"; then
+      try_standby "$primary" && status=0 || status=$?
     fi
   fi
-  clone "$primary" && try_standby "$primary" && register_standby "$primary"
+  ((status == UNFIT)) || return "$status"
+  clone "$primary" && try_standby "$primary"
 }

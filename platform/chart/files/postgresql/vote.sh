@@ -17,15 +17,23 @@ VOTE_OF_ORPHAN="SELECT CASE WHEN NOT pg_is_in_recovery() THEN 'primary'
 
 # ask_for_votes STATEMENT NAMES: in parallel, in sessions that stay open until `give_votes_back`.
 ask_for_votes() {
+  local name
+  open_voters "$2"
+  for name in $2; do
+    tell "$name" "$1" || true
+  done
+}
+
+# open_voters NAMES: begin to log in to each of them.
+open_voters() {
   local name server session
   # Writing to an ended session must return an error, not end this shell.
   trap '' PIPE
-  for name in $2; do
+  for name in $1; do
     : >"$DATA/vote-$$-$name"
     server="$(conninfo_of "$name") connect_timeout=$PG_VOTE_TIMEOUT"
     exec {session}> >(exec psql -XAtqw -d "$server" >>"$DATA/vote-$$-$name" 2>/dev/null)
     VOTERS[$name]=$session VOTER_PIDS[$name]=$!
-    tell "$name" "$1" || true
   done
 }
 
@@ -151,14 +159,18 @@ attach() {
   done
 }
 
-# Kill the sessions: closing them is not enough, because a server started meanwhile has inherited their other ends.
 give_votes_back() {
-  local name session
+  local name
   for name in "${!VOTERS[@]}"; do
-    kill "${VOTER_PIDS[$name]}" 2>/dev/null || true
-    session=${VOTERS[$name]}
-    exec {session}>&-
-    rm -f "$DATA/vote-$$-$name"
+    close_voter "$name"
   done
-  VOTERS=() VOTER_PIDS=()
+}
+
+# Kill the session: closing it is not enough, because a server started meanwhile has inherited its other end.
+close_voter() {
+  local session=${VOTERS[$1]}
+  kill "${VOTER_PIDS[$1]}" 2>/dev/null || true
+  exec {session}>&-
+  rm -f "$DATA/vote-$$-$1"
+  unset "VOTERS[$1]" "VOTER_PIDS[$1]"
 }
