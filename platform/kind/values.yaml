@@ -2,9 +2,17 @@
 scheduling:
   avoidSuiteNode: true # the worker labelled chaosblink.io/suite never gets a fault
   tolerateControlPlane: true # three instances need two workers and the control plane
-# CPU requests are weights when the machine is full. A new primary must log all its clients in before they give up, and
-# the optional servers must still fit on nodes of two cores.
+# CPU requests are weights when the machine is full, and a new primary must log all its clients in before they give up.
+# Five larger requests for PostgreSQL would not fit on nodes of two cores. So all others are two fifths of their usual
+# size, also those of the control plane (frugal/patches).
 resources:
-  postgresql: {requests: {cpu: 500m}}
-  server: {requests: {cpu: 10m}}
+  vault: {requests: {cpu: 100m}}
+  hashicorp: {requests: {cpu: 100m}}
+  sentinel: {requests: {cpu: 100m}}
+  pgpool: {requests: {cpu: 40m}}
+  redis: {requests: {cpu: 40m}}
+  identity: {requests: {cpu: 40m}}
+  edge: {requests: {cpu: 40m}}
+  server: {requests: {cpu: 20m}}
+  eventrelay: {requests: {cpu: 12m}}
 # The machine's size determines which components are deployed (chaosblink/platforms/capacity.py).

@@ -2,4 +2,4 @@ spec:
   containers:
     - name: kube-controller-manager
       env: [{name: GOMAXPROCS, value: "1"}, {name: GOGC, value: "200"}]
-      resources: {requests: {cpu: 50m}} # leaves room for PostgreSQL's request in ../../values.yaml
+      resources: {requests: {cpu: 20m}}
