@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import ABOUT_DATA, ABOUT_LEADERS, ignored, only_late, to_repeat
+from chaosblink.judgement.reruns import ABOUT_DATA, ABOUT_LEADERS, ignored, not_ignored, only_late, to_repeat
 from chaosblink.judgement.verdicts import Verdict, Word
 
 
@@ -64,6 +64,12 @@ def test_on_a_slow_machine_late_times_cause_no_rerun_and_no_failure(tmp_path: Pa
     assert to_repeat(run, slow_machine=True) == ()
     assert [verdict.promise for verdict in only_late(run)] == ["redis-writes-back"]
     assert ignored(only_late(run)).endswith("--slow-machine ignores: redis-writes-back in redis-master-kill")
+    assert not not_ignored(run)
+
+
+def test_on_a_slow_machine_the_promise_that_fails_the_run_is_named(tmp_path: Path) -> None:
+    run = _judged(tmp_path, LATE, ("vault-leader-kill", "vault-writes-back", "unknown"))
+    assert not_ignored(run).startswith("--slow-machine does not ignore: vault-writes-back in vault-leader-kill (")
 
 
 @pytest.mark.parametrize(("time", "repeated"), [("fail", ()), ("not timed", ()), ("pass", ("vault-leader-kill",))])

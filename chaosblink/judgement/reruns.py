@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from textwrap import shorten
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
@@ -66,6 +67,15 @@ def ignored(late: list[Verdict]) -> str:
     """Return what `--slow-machine` tells about the broken promises that it keeps out of the exit code."""
     told = names([f"{verdict.promise} in {verdict.experiment}" for verdict in late])
     return f"The report stays BROKEN. The exit code is 0 only because --slow-machine ignores: {told}"
+
+
+def not_ignored(run: Path) -> str:
+    """Return the broken promises of a judged run that count even with `--slow-machine`, and the first one's reason."""
+    checkers = _checkers(run)
+    if not (left := [verdict for verdict in _broken(run) if not _late(verdict, checkers)]):
+        return ""
+    told = names([f"{verdict.promise} in {verdict.experiment}" for verdict in left])
+    return f"--slow-machine does not ignore: {told} ({shorten(left[0].why, 400)})"
 
 
 def _timing(name: str | None) -> bool:

@@ -130,9 +130,12 @@ def _once(
         if run_folder.begun(folder):
             (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
             run_folder.conclude(folder, earlier)
-    if options.slow_machine and code != suites.INTERRUPTED and (late := reruns.only_late(folder)):
-        click.echo(reruns.ignored(late) + "; it also ignores that your own tests failed" * bool(code))
-        return 0
+    if options.slow_machine and code != suites.INTERRUPTED:
+        if late := reruns.only_late(folder):
+            click.echo(reruns.ignored(late) + "; it also ignores that your own tests failed" * bool(code))
+            return 0
+        if why := reruns.not_ignored(folder):
+            click.echo(why)
     return code or (0 if kept(folder) else BROKEN)
 
 
