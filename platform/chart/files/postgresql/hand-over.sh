@@ -13,20 +13,18 @@ hand_over() {
   local standbys successor="" other followers=""
   [[ -n $POSTGRES ]] && was_primary || return 1
   open_voters "$INSTANCE $(other_names)"
-  standbys=$(streaming_standbys) || standbys=""
-  for other in $(other_names); do
-    if [[ " $standbys " == *" $other "* ]]; then tell "$other" "$VOTE_OF_STANDBY" || true; else close_voter "$other"; fi
-  done
-  if ((${#VOTERS[@]} == 1)); then
+  if ! standbys=$(streaming_standbys) || [[ $standbys == none ]]; then
     give_votes_back
     return 1
   fi
+  for other in $(other_names); do
+    if [[ " $standbys " == *" $other "* ]]; then tell "$other" "$VOTE_OF_STANDBY" || true; else close_voter "$other"; fi
+  done
   # The shutdown's own checkpoint then has little to write.
   tell "$INSTANCE" CHECKPOINT || true
   # Take the best standby that answers; one with slow logins would delay all clients.
   wait_for_answers "$REPMGR_CONNECT_TIMEOUT"
   for other in $standbys; do
-    [[ -v VOTERS[$other] ]] || continue # PEERS no longer names it
     hear "$other"
     if [[ $SAID != vote ]]; then
       log "$other will follow by itself"
@@ -58,10 +56,11 @@ hand_over() {
   return 0 # a bare return would repeat the status of the interrupted command
 }
 
-# The standbys that stream from this server, best first; "none" if it is not a primary.
+# The peers that stream from this server, best first; "none" if there is none, or if it is not a primary.
 streaming_standbys() {
   ask_voter "$INSTANCE" "SELECT coalesce(string_agg(application_name, ' ' ORDER BY flush_lsn DESC, application_name), 'none')
-    FROM pg_stat_replication WHERE state = 'streaming' AND NOT pg_is_in_recovery()" 10
+    FROM pg_stat_replication WHERE state = 'streaming' AND NOT pg_is_in_recovery()
+    AND application_name = ANY (string_to_array('$(other_names | paste -sd ' ')', ' '))" 10
 }
 
 # wait_for_answers SECONDS: return when every voter has answered, or after SECONDS.
