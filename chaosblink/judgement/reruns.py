@@ -46,7 +46,7 @@ def to_repeat(run: Path, slow_machine: bool = False) -> tuple[str, ...]:
     timed = [each.verdict for each in read_verdicts(run) if _timing(checkers.get(each.promise))]
     if is_strict(run) and {"fail", "not timed"} & {*timed}:
         return ()
-    left = [verdict for verdict in _broken(run) if not (slow_machine and _late(verdict, checkers))]
+    left = _not_late(run) if slow_machine else _broken(run)
     final = [
         verdict
         for verdict in left
@@ -59,8 +59,7 @@ def to_repeat(run: Path, slow_machine: bool = False) -> tuple[str, ...]:
 
 def only_late(run: Path) -> list[Verdict]:
     """Return the broken promises of a judged run if all are missed time limits; else none."""
-    broken, checkers = _broken(run), _checkers(run)
-    return broken if all(_late(verdict, checkers) for verdict in broken) else []
+    return [] if _not_late(run) else _broken(run)
 
 
 def ignored(late: list[Verdict]) -> str:
@@ -71,8 +70,7 @@ def ignored(late: list[Verdict]) -> str:
 
 def not_ignored(run: Path) -> str:
     """Return the broken promises of a judged run that count even with `--slow-machine`, and the first one's reason."""
-    checkers = _checkers(run)
-    if not (left := [verdict for verdict in _broken(run) if not _late(verdict, checkers)]):
+    if not (left := _not_late(run)):
         return ""
     told = names([f"{verdict.promise} in {verdict.experiment}" for verdict in left])
     return f"--slow-machine does not ignore: {told} ({shorten(left[0].why, 400)})"
@@ -84,6 +82,12 @@ def _timing(name: str | None) -> bool:
 
 def _broken(run: Path) -> list[Verdict]:
     return [verdict for verdict in read_verdicts(run) if verdict.verdict in ("fail", "unknown")]
+
+
+def _not_late(run: Path) -> list[Verdict]:
+    """Return the broken promises that `--slow-machine` does not excuse."""
+    checkers = _checkers(run)
+    return [verdict for verdict in _broken(run) if not _late(verdict, checkers)]
 
 
 def _checkers(run: Path) -> dict[str, str]:
