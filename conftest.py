@@ -57,6 +57,7 @@ def pytest_configure(config: pytest.Config) -> None:
     )
     config.addinivalue_line("markers", "disturbs: takes an instance away for a moment, so no other test runs beside it")
     config.addinivalue_line("markers", "measures_time: is sensitive to a busy machine's delays, so it runs alone")
+    config.addinivalue_line("markers", "changes_checkout: adds files that other tests would read, so it runs alone")
     config.addinivalue_line("markers", "long: runs in `make test-long`, to keep `make test` short")
     config.addinivalue_line("markers", "kind: creates a kind cluster of its own; runs only with -m kind")
     config.addinivalue_line("markers", "only_on(kind, why): what is tested exists on this kind of target alone")

@@ -47,6 +47,7 @@ sys.exit(suites.try_own(SimpleNamespace(experiments=["vault-leader-kill"], recor
 """
 
 
+@pytest.mark.changes_checkout
 @pytest.mark.parametrize(("verdict", "code"), [("pass", 0), ("fail", 1), ("not run", 0)])
 def test_it_is_judged_whatever_settings_the_current_folder_has(verdict: str, code: int, tmp_path: Path) -> None:
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --no-such-option\n")
