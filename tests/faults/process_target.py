@@ -21,9 +21,11 @@ import psutil
 from chaosblink.injection import guardian
 from chaosblink.platforms import Instance, Lifetime, PlatformError, Target
 from chaosblink.platforms.local.target import LocalTarget
+from chaosblink.waiting import until
 
 TREE = ["sh", "-c", "sleep 600 & sleep 600 & wait"]
 """A main process with two children."""
+TREE_SIZE = 3
 
 
 class ProcessTarget:
@@ -67,6 +69,8 @@ class ProcessTarget:
         process = subprocess.Popen(command, stdout=subprocess.DEVNULL, start_new_session=True)
         self._own.append(process)
         (self.state / f"{instance.name}.pid").write_text(str(process.pid))
+        if command == TREE:
+            until(lambda: len(self.processes(instance)) == TREE_SIZE, 5, "the tree stands", every=0.01)
 
     def removed(self, instance: Instance) -> bool:
         return instance not in self.instances()
