@@ -181,13 +181,17 @@ keep_asking() {
 
 # commits NUMBER: true as soon as this backend is a primary that can acknowledge commits, false after some seconds. The
 # server does the waiting, because repeated logins would cost half a core during an election.
+# The first yes counts: a standby pauses when it changes timeline, and a second login would queue behind all the clients.
 commits() {
   local can="NOT pg_is_in_recovery() AND (current_setting('synchronous_standby_names') = ''
     OR current_setting('synchronous_commit') IN ('off', 'local')
     OR EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE state = 'streaming' AND sync_state IN ('sync', 'quorum')))"
   [[ $(timeout $((PGPOOL_COMMIT_TIMEOUT + 3)) psql -XAtqw -d "$(conninfo_of "$1")" -c "DO \$\$ BEGIN
-    FOR i IN 1 .. 40 * $PGPOOL_COMMIT_TIMEOUT LOOP EXIT WHEN $can; PERFORM pg_sleep(0.025); END LOOP;
-  END \$\$" -c "SELECT $can" 2>/dev/null) == t ]]
+    FOR i IN 1 .. 40 * $PGPOOL_COMMIT_TIMEOUT LOOP
+      EXIT WHEN set_config('follower.commits', ($can)::text, false)::boolean;
+      PERFORM pg_sleep(0.025);
+    END LOOP;
+  END \$\$" -c "SHOW follower.commits" 2>/dev/null) == true ]]
 }
 
 # PgPool's own status file, one word per backend: read at start, written at each change.
