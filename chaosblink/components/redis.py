@@ -85,9 +85,9 @@ class Redis(Server):
     def bound(self) -> Bound:
         """Sentinels notice and fail over; with min-replicas-to-write, writes wait until the old master is a replica.
 
-        down-after and failover-timeout are the Sentinels' live settings. The formula assumes one election. A split vote
-        would add twice the failover timeout (listed in the inputs), but is rare, because a Sentinel asks for votes only
-        if it sees the master down.
+        down-after and failover-timeout are the Sentinels' live settings. A master is down once a quorum says so. The
+        formula assumes one election. A split vote would add twice the failover timeout (listed in the inputs), but
+        the Sentinels beyond the quorum wait longer and break the tie.
         """
         sentinel = self.neighbour("sentinel")
         masters = {instance.name: sentinel.masters(instance) for instance in sentinel.instances()}
@@ -95,7 +95,7 @@ class Redis(Server):
         if silent:
             raise PlatformError(f"{', '.join(silent)} did not report the sets it watches: the outage bound is unknown")
         every = [master for answer in masters.values() for master in answer.values()]
-        down_after = max(float(master["down-after-milliseconds"]) for master in every)
+        down_after = max(_down_after([one for one in every if one["name"] == master["name"]]) for master in every)
         lost = 2 * max(float(master["failover-timeout"]) for master in every)
         replicas = max(_min_replicas(self._target, instance) for instance in self._target.instances("redis"))
         rejoin = REJOIN_MS if replicas else 0.0
@@ -181,6 +181,12 @@ INFO_MS = 1000.0
 REJOIN_MS = 2000.0
 """The old master's start script asks the Sentinels (every 0.2 s), loads its AOF and is synchronised: replication cron
 1 s, transfer of a small data set 0.5 s. The restart itself happens while the Sentinels are still waiting."""
+
+
+def _down_after(views: list[dict[str, Any]]) -> float:
+    """Return the milliseconds until a quorum of Sentinels misses a master, given each one's view of it."""
+    quorum = max(int(view["quorum"]) for view in views)
+    return sorted(float(view["down-after-milliseconds"]) for view in views)[:quorum][-1]
 
 
 def _min_replicas(target: Deployment, instance: Instance) -> int:

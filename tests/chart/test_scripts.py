@@ -114,6 +114,17 @@ def test_a_sentinel_announces_its_current_address_and_keeps_its_id(render: Rende
     assert announced("redis-sentinel-1", "127.0.0.4")[0] != identity
 
 
+@pytest.mark.parametrize(("ordinal", "waits"), [(0, 2000), (1, 2000), (2, 2500)])
+def test_the_sentinel_beyond_the_quorum_waits_longer(
+    render: Render, tmp_path: Path, show: Path, ordinal: int, waits: int
+) -> None:
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data" / "sentinel.conf").write_text("sentinel myid abc\n")
+    variables = env(pod_templates(render(""))["redis-sentinel"])
+    said = start("sentinel", tmp_path, variables, INSTANCE=f"redis-sentinel-{ordinal}", REDIS_SERVER=str(show))
+    assert f"sentinel down-after-milliseconds set-1 {waits}" in said.splitlines()
+
+
 def test_a_sentinel_learns_of_new_sets_and_forgets_old_ones(render: Render, tmp_path: Path, show: Path) -> None:
     data = tmp_path / "data"
     data.mkdir()

@@ -77,6 +77,19 @@ def test_the_bound_comes_from_the_live_settings(redis_set: ProcessTarget) -> Non
     assert bound.ms == 2000 + 500 + 1000 + 2000
 
 
+def test_the_bound_waits_for_a_quorum_of_sentinels(redis_set: ProcessTarget) -> None:
+    sentinel = of(redis_set, "sentinel")
+    waits = []
+    for instance in sentinel.instances()[1:]:
+        with sentinel.client(instance) as client:
+            client.execute_command("SENTINEL SET", "set-1", "down-after-milliseconds", 2500)
+        waits.append(of(redis_set, "redis").bound().inputs["down_after_ms"])
+    for instance in sentinel.instances():
+        with sentinel.client(instance) as client:
+            client.execute_command("SENTINEL SET", "set-1", "down-after-milliseconds", 2000)
+    assert waits == [2000, 2500]
+
+
 def test_versions_come_from_the_servers(redis_set: ProcessTarget) -> None:
     assert of(redis_set, "redis").version() == of(redis_set, "sentinel").version() != ""
 

@@ -23,11 +23,17 @@ fi
 
 CONF="$DATA/sentinel.conf"
 
+# All Sentinels miss a crashed master at the same moment. If they all stood for election, each would vote for itself.
+# So those beyond the quorum wait a little longer, and break the tie.
+down_after() {
+  echo $((${SENTINEL_DOWN_AFTER_MS:-2000} + (${INSTANCE##*-} < ${SENTINEL_QUORUM:-2} ? 0 : 500)))
+}
+
 master() {
   cat <<CONF
 sentinel monitor $1 $2 6379 ${SENTINEL_QUORUM:-2}
 sentinel auth-pass $1 $PASSWORD
-sentinel down-after-milliseconds $1 ${SENTINEL_DOWN_AFTER_MS:-2000}
+sentinel down-after-milliseconds $1 $(down_after)
 sentinel failover-timeout $1 ${SENTINEL_FAILOVER_TIMEOUT_MS:-3000}
 sentinel parallel-syncs $1 1
 CONF
