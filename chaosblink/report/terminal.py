@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from textwrap import shorten
 
 from rich.console import Console
@@ -38,7 +38,9 @@ PASSING = re.compile(r"^\s|: round \d+ (of \d+|again)$")
 class Terminal:
     """Shows a run's progress; in a pipe every line stays."""
 
-    def __init__(self) -> None:
+    def __init__(self, titles: Mapping[str, str] | None = None) -> None:
+        """`titles` by experiment: a described platform's experiments share names with ours, but differ."""
+        self._titles = titles or {}
         self._console = Console(highlight=False, width=None if sys.stdout.isatty() else UNCUT)
         self._live = is_live(self._console)
         cut = Column(ratio=1, no_wrap=True, overflow="ellipsis")
@@ -50,7 +52,7 @@ class Terminal:
     def show(self, text: str) -> None:
         """Show what the run does now; a terminal replaces finished steps with the next line."""
         name, colon, rest = text.partition(": ")
-        text = f"{title(name)}{colon}{rest}"
+        text = f"{self._title(name)}{colon}{rest}"
         if not self._live or not PASSING.search(text):
             self._console.print(Text(text))
             return
@@ -66,7 +68,8 @@ class Terminal:
         """Show the promises of an experiment that is over."""
         self.close()
         kept = sum(verdict.verdict == PASS for verdict in verdicts)
-        self._console.print(Text(f"{title(verdicts[0].experiment)}: {kept} of {len(verdicts)} promises kept", "bold"))
+        named = self._title(verdicts[0].experiment)
+        self._console.print(Text(f"{named}: {kept} of {len(verdicts)} promises kept", "bold"))
         reasons: dict[str, list[Verdict]] = {}
         for verdict in verdicts:
             reasons.setdefault("" if verdict.verdict == PASS else verdict.why, []).append(verdict)
@@ -84,6 +87,9 @@ class Terminal:
         if self._line.task_ids:
             self._line.stop()
             self._line.remove_task(self._line.task_ids[0])
+
+    def _title(self, experiment: str) -> str:
+        return self._titles.get(experiment) or title(experiment)
 
 
 def is_live(console: Console) -> bool:

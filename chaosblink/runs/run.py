@@ -119,7 +119,7 @@ def _once(
     terms: Terms | None = None,
 ) -> int:
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
-    terminal = Terminal()
+    terminal = Terminal({each.name: each.title for each in chosen})
     try:
         with opened(target, chosen, options, terminal.show, folder, terms) as session:
             for name in session.experiments:

@@ -10,6 +10,8 @@ import sys
 
 import pytest
 
+from chaosblink.report.terminal import Terminal
+
 RUN = """
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.report.terminal import Terminal
@@ -74,3 +76,9 @@ def test_on_a_terminal_one_line_is_updated_and_then_cleared() -> None:
     assert "\x1b[2K" in text, "the line is wiped"
     assert "\nThe Vault leader is killed: round" not in text
     assert text.rindex("\x1b[?25h") > text.rindex("\x1b[?25l"), "the cursor is shown again"
+
+
+def test_a_round_has_the_title_of_the_experiment_that_runs(capsys: pytest.CaptureFixture[str]) -> None:
+    terminal = Terminal({"postgresql-new-leader-dies": "Two primaries are killed"})
+    terminal.show("postgresql-new-leader-dies: round 1 of 1")
+    assert capsys.readouterr().out == "Two primaries are killed: round 1 of 1\n"
