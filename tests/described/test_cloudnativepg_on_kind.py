@@ -37,7 +37,8 @@ def installed(name: str, settings: dict) -> str:
     image = {"imageName": own} if (own := os.environ.get("CHAOSBLINK_CNPG_POSTGRESQL")) else {}
     spec = {"instances": 3, "storage": {"size": "1Gi"}, "resources": {"requests": {"cpu": "50m"}}, **image, **settings}
     body = {"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "metadata": {"name": "orders"}, "spec": spec}
-    kubectl(name, "delete", "clusters.postgresql.cnpg.io", "--all", "--all-namespaces", "--cascade=foreground")
+    for earlier in kubectl(name, "get", "clusters", "-A", "-ojsonpath={.items[*].metadata.namespace}").split():
+        kubectl(earlier, "delete", "cluster/orders", "--cascade=foreground")
     kubectl(name, "create", "namespace", name)
     until(lambda: kubectl(name, "apply", "-f-", given=json.dumps(body)), 60, "the operator's webhook answers", every=2)
     kubectl(name, "wait", "--for=jsonpath={.status.readyInstances}=3", "cluster/orders", "--timeout=600s")
@@ -53,7 +54,8 @@ def test_with_safe_settings_it_loses_nothing_but_a_stalled_disk_causes_no_failov
     assert [run.lost(experiment) for experiment in (KILL, ISOLATE, DELETE, STALL)] == [0, 0, 0, 0]
     assert "failed over" in run.of(KILL, "one-failover")["why"]
     assert "nothing failed over" in run.of(STALL, "one-failover")["why"]
-    assert run.of(STALL, "writes-within")["verdict"] == "fail"
+    outage = run.of(STALL, "writes-within")
+    assert outage["measured"]["max"] > outage["bound"]
 
 
 def test_with_its_defaults_an_isolated_primary_acknowledges_writes_beside_its_successor() -> None:
