@@ -164,3 +164,8 @@ def test_a_leader_that_only_restarted_is_told_from_a_failover() -> None:
     assert not killed("postgresql-0", FAILED_OVER)
     assert not killed("postgresql-1", resumed), "the leader was not the victim"
     assert "nothing failed over" in failover_checker.check(a_round(SERVED, resumed), 1).why
+
+
+def test_a_leader_that_outlasts_its_fault_is_not_said_to_have_restarted() -> None:
+    stayed = a_round(SERVED, [*BEFORE, role(300, "postgresql-0", "primary")])
+    assert failover_checker.check(stayed, 1).why == "nothing failed over: postgresql-0 led after 298 ms"

@@ -117,6 +117,17 @@ def test_an_old_leader_that_wakes_steps_down_within_its_bound() -> None:
     assert (kept.verdict, kept.measured) == ("pass", 1)
 
 
+@pytest.mark.parametrize(("gone_ms", "verdict", "took"), [(99_000, "pass", 0), (140_000, "fail", 40_000)])
+def test_a_leader_need_not_step_down_before_it_is_replaced(gone_ms: float, verdict: str, took: float) -> None:
+    said = [
+        (20_000.0, "postgresql-0", "primary"),
+        (100_000.0, "postgresql-1", "primary"),
+        (gone_ms, "postgresql-0", ""),
+    ]
+    finding = steps_down.check(a_round([], [*roles(*sorted(said)), reverted(15_000)]), 30_000)
+    assert (finding.verdict, finding.measured) == (verdict, took)
+
+
 def test_an_old_leader_that_never_steps_down_is_named() -> None:
     finding = steps_down.check(held(), 60_000)
     assert finding.verdict == "fail"

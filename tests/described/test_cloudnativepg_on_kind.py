@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.kind, pytest.mark.skipif(not MANIFEST, reason="set CHA
 KILL, ISOLATE, DELETE, STALL = (
     f"postgresql-primary-{fault}" for fault in ("kill", "isolate", "pod-delete", "stalled-disk")
 )
+SMART_SHUTDOWN_MS = 180_000
 SAFE = {"smartShutdownTimeout": 0, "postgresql": {"synchronous": {"method": "any", "number": 1}}}
 
 
@@ -58,7 +59,8 @@ def test_with_safe_settings_it_loses_nothing_but_a_stalled_disk_causes_no_failov
     assert outage["measured"]["max"] > outage["bound"]
 
 
-def test_with_its_defaults_an_isolated_primary_acknowledges_writes_beside_its_successor() -> None:
+def test_with_its_defaults_an_isolated_primary_loses_writes_during_its_smart_shutdown() -> None:
     run = Run(installed("cnpg-default", {}), f"{KILL} {ISOLATE} {DELETE}")
     assert run.lost(ISOLATE) > 0
-    assert run.of(ISOLATE, "one-leader-acknowledges")["verdict"] == "fail"
+    for experiment in (ISOLATE, DELETE):
+        assert run.of(experiment, "writes-within")["measured"]["max"] > SMART_SHUTDOWN_MS

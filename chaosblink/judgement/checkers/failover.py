@@ -39,7 +39,9 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     changes = len(found.promotions)
     if changes > bound:
         return Finding("fail", changes, f"{changes} leader changes for one fault: {' then '.join(found.promotions)}")
-    kind = f"{found.kind}, nothing failed over" if found.kind == "restarted in place" else found.kind
+    kind: str = found.kind
+    if kind == "restarted in place":  # or the leader outlasted a fault that did not end it
+        kind = f"{kind}, " * only_restarted(recorded) + "nothing failed over"
     return Finding("pass", changes, f"{kind}: {found.new_leader} led after {found.new_leader_ms:g} ms")
 
 
@@ -210,7 +212,7 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     """After the end of the fault, a victim claims for at most `bound` ms to lead while another instance leads.
 
     The figure is the time from the fault's end to the victim's first other answer (or silence) after its last claim; 0
-    if it claims nothing or was not replaced.
+    if it claims nothing or was not replaced. If the successor comes only after the fault's end, it counts from there.
     """
     healed = recorded.reverted
     if healed is None:
@@ -220,6 +222,7 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     others = [event for event in roles if says_it_leads(event) and event.data["instance"] not in victims]
     if not others:
         return Finding("pass", 0.0, "no other server led during the fault")
+    replaced = max(healed, others[0].at)
     mine = [event for event in roles if event.data["instance"] in victims and event.at > healed]
     if not mine:
         return unknown("the victim's role was not recorded after the fault")
@@ -228,6 +231,9 @@ def steps_down(recorded: Round, bound: float) -> Finding:
         return Finding("pass", 0.0, "the old leader did not claim to lead again")
     if claims[-1] + 1 == len(mine):
         return Finding("fail", None, f"{mine[-1].data['instance']} still claims to lead, beside its successor")
-    took = milliseconds(mine[claims[-1] + 1].at - healed)
-    told = f"the old leader claimed to lead until {took:g} ms after the fault"
+    took = milliseconds(mine[claims[-1] + 1].at - replaced)
+    if took <= 0:
+        return Finding("pass", 0.0, "the old leader stepped down before its successor led")
+    since = "the fault" if replaced == healed else "it was replaced"
+    told = f"the old leader claimed to lead until {took:g} ms after {since}"
     return Finding("pass" if took <= bound else "fail", took, told)
