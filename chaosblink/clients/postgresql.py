@@ -75,10 +75,8 @@ RECONNECT_APART_S = 0.1
 
 # No key and no unique constraint: a write done twice must show as a duplicate.
 TABLE = "CREATE TABLE IF NOT EXISTS chaos_ops (run text NOT NULL, id text NOT NULL)"
-ALWAYS = "true"
-"""The condition of a write until one was left unanswered; from then on it is `HAS_ROOM`."""
 INSERT = (
-    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {ALWAYS} RETURNING host(inet_server_addr()), NULL"
+    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} RETURNING host(inet_server_addr()), NULL"
 )
 
 ACCOUNTS = """
@@ -90,15 +88,17 @@ OPEN_ACCOUNTS = "INSERT INTO chaos_accounts VALUES (%(run)s, 'a', '', 0), (%(run
 TRANSFER_EVERY_S = 1.0
 """At this interval, an INSERT's transaction also moves 1 from account a to b, which needs no extra commit."""
 TRANSFER = f"""
-WITH held AS (
-  SELECT account, last, balance FROM chaos_accounts WHERE run = %(run)s AND {ALWAYS} FOR UPDATE SKIP LOCKED
+WITH room AS (
+  SELECT WHERE {HAS_ROOM}
+), held AS (
+  SELECT account, last, balance FROM chaos_accounts WHERE run = %(run)s AND EXISTS (TABLE room) FOR UPDATE SKIP LOCKED
 ), moved AS (
   UPDATE chaos_accounts AS now
   SET last = %(id)s, balance = held.balance + CASE held.account WHEN 'a' THEN -1 ELSE 1 END
   FROM held WHERE now.run = %(run)s AND now.account = held.account AND (SELECT count(*) FROM held) = 2
   RETURNING held.*
 )
-INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {ALWAYS}
+INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s FROM room
 RETURNING host(inet_server_addr()), (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved)
 """
 """Skips the transfer if another one has locked an account, because a measured write must not wait for a lock."""
@@ -165,9 +165,6 @@ class PostgresqlPath:
         try:
             written = await self._insert(connection, attempt)
             sound = not connection.closed
-        except psycopg.OperationalError:
-            self._sweeper.unanswered = True
-            raise
         finally:
             attempt.abort = None
             await self._release(connection, sound)
@@ -222,8 +219,6 @@ class PostgresqlPath:
         now, statement = time.monotonic(), INSERT
         if now >= self._transfer_at:
             self._transfer_at, statement = now + TRANSFER_EVERY_S, TRANSFER
-        if self._sweeper.unanswered:
-            statement = statement.replace(ALWAYS, HAS_ROOM)
         left_ms = max(0, ceil(1000 * (attempt.start / 1e9 + attempt.deadline_s - now)))
         return self._sweeper.marked(self._sql(statement), None if self._patient else left_ms)
 

@@ -29,10 +29,15 @@ from chaosblink.instances import Instance
 
 WAITING_LIMIT = 45
 """The most writes of the suite that wait on one server. The clients wait for at most 36 at a time."""
-HAS_ROOM = f"""(
-  SELECT count(*) FROM pg_stat_get_activity(NULL) WHERE state = 'active' AND starts_with(application_name, 'chaosblink')
-) <= {WAITING_LIMIT}"""
-"""The condition under which a statement may write. It keeps the limit if the sweeper cannot reach the server."""
+PLACES = int.from_bytes(b"Blnk")
+"""The first key of our advisory locks."""
+HAS_ROOM = f"""EXISTS (
+  SELECT FROM generate_series(1, {WAITING_LIMIT}) AS place WHERE pg_try_advisory_xact_lock({PLACES}, place)
+)"""
+"""The condition under which a statement may write. It keeps the limit if the sweeper cannot reach the server.
+
+A write holds its place until its commit ends. Counting pg_stat_activity instead would triple the cost of a write.
+"""
 
 SWEEP = """
 DO $$
@@ -72,8 +77,6 @@ class Sweeper:
 
     def __init__(self) -> None:
         self.name = f"chaosblink-{secrets.token_hex(8)}"
-        self.unanswered = False
-        """Whether a write was ever left without an answer, so that its session may still wait."""
         self._pipe: int | None = None
 
     def marked(self, statement: str, within_ms: int | None = None) -> str:
@@ -85,7 +88,6 @@ class Sweeper:
 
     def wake(self) -> None:
         """Tell the sweeper that a statement was abandoned."""
-        self.unanswered = True
         if self._pipe is not None:
             with suppress(OSError):  # the pipe is full, or the sweeper was killed
                 os.write(self._pipe, b".")
