@@ -64,7 +64,7 @@ rewind() {
   rm -f "$PGDATA_DIR/standby.signal"
   write_server_conf
   log "rewinding to $1"
-  nice pg_rewind -D "$PGDATA_DIR" --no-sync --source-server="$(conninfo_of "$1")" >&2 || return 1
+  nice -n 19 pg_rewind -D "$PGDATA_DIR" --no-sync --source-server="$(conninfo_of "$1")" >&2 || return 1
   rm -f "$DATA/rewinding"
 }
 
@@ -75,7 +75,7 @@ clone() {
   leads "$1" || return 1
   log "cloning from $1"
   ensure_slot "$1" || return 1
-  nice pg_basebackup -d "$(conninfo_of "$1")" -D "$new" -X stream -c fast -w --no-manifest --no-sync >&2 || return 1
+  nice -n 19 pg_basebackup -d "$(conninfo_of "$1")" -D "$new" -X stream -c fast -w --no-manifest --no-sync >&2 || return 1
   rm -rf "$PGDATA_DIR"
   mv "$new" "$PGDATA_DIR"
   rm -f "$DATA/rewinding"

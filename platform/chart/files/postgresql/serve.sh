@@ -6,10 +6,13 @@ POSTGRES="" REPMGRD="" GUARD=""
 answers() { pg_isready -q -h "$(host_of "$INSTANCE")" -p "$PG_PORT" -t 2; }
 
 start_postgres() {
+  local alone=()
   write_server_conf
   remove_stale_pid_file
+  # A high priority is for the postmaster alone: its sessions would starve the other servers.
+  (($(nice) >= 0)) || alone=(chrt --reset-on-fork --other 0)
   # Symbols are resolved once, and not again for each login.
-  LD_BIND_NOW=1 postgres -D "$PGDATA_DIR" &
+  LD_BIND_NOW=1 "${alone[@]}" postgres -D "$PGDATA_DIR" &
   POSTGRES=$!
 }
 
