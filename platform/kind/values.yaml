@@ -3,13 +3,14 @@ scheduling:
   avoidSuiteNode: true # the worker labelled chaosblink.io/suite never gets a fault
   tolerateControlPlane: true # three instances need two workers and the control plane
 # CPU requests are weights when the machine is full, and a new primary must log all its clients in before they give up.
-# Five larger requests for PostgreSQL would not fit on nodes of two cores. So all others are two fifths of their usual
-# size, also those of the control plane (frugal/patches).
+# Five larger requests for PostgreSQL would not fit on nodes of two cores. So the others are two fifths of their usual
+# size, also those of the control plane (frugal/patches). PgPool is the exception, because every client waits for its
+# restart after a change of primary.
 resources:
   vault: {requests: {cpu: 100m}}
   hashicorp: {requests: {cpu: 100m}}
   sentinel: {requests: {cpu: 100m}}
-  pgpool: {requests: {cpu: 40m}}
+  pgpool: {requests: {cpu: 200m}}
   redis: {requests: {cpu: 40m}}
   identity: {requests: {cpu: 40m}}
   edge: {requests: {cpu: 40m}}

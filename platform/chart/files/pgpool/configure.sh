@@ -120,7 +120,7 @@ health_check_database = 'postgres'
 health_check_max_retries = $PGPOOL_HEALTH_CHECK_RETRIES
 health_check_retry_delay = 1
 log_destination = 'stderr'
-log_line_prefix = '%t [%p] '
+log_line_prefix = '%m [%p] '
 CONF
 }
 

@@ -142,12 +142,14 @@ timeline_if_primary() {
 wait_for_primary() {
   PRIMARY=""
   [[ ! -e $DATA/restart ]] || IFS=: read -r PRIMARY LEFT_OUT <"$DATA/restart"
+  # Before the wait, because after it every process that starts here prolongs the outage.
+  rm -rf "$DATA/restart" "$DATA/run" # files of a killed PgPool
+  mkdir "$DATA/run"
   [[ -z $PRIMARY ]] || commits "$PRIMARY" || PRIMARY=$(real_primary) # a hand-over may have failed
   until [[ -n $PRIMARY ]] || first_that_commits; do
     PRIMARY=$(real_primary)
     [[ -z $PRIMARY ]] || commits "$PRIMARY" || true
   done
-  rm -f "$DATA/restart"
   write_status "$PRIMARY"
 }
 
@@ -196,11 +198,10 @@ commits() {
 
 # PgPool's own status file, one word per backend: read at start, written at each change.
 write_status() {
-  local number
-  rm -rf "$DATA/run" # files of a killed PgPool
-  mkdir "$DATA/run"
+  local number backends
+  read -ra backends <<<"$BACKENDS"
   : >"$DATA/run/started"
-  for number in $(backend_numbers); do
+  for number in "${!backends[@]}"; do
     if [[ $number == "$1" ]]; then echo up; else echo down; fi
   done >"$DATA/run/pgpool_status"
 }

@@ -42,6 +42,7 @@ hand_over() {
   log "handing over to $successor"
   reserve_slots "$successor" "$followers $INSTANCE"
   stop_watching
+  end_cached_sessions
   tell_pgpools "$successor"
   stop_postgres INT
   if promoted "$successor" "$followers"; then
@@ -69,6 +70,18 @@ wait_for_answers() {
   for name in "${!VOTERS[@]}"; do
     while hear "$name" && [[ -z $SAID ]] && ((SECONDS < deadline)); do pause 0.01; done
   done
+}
+
+# End the sessions that PgPool keeps for reuse. Most sessions are of this kind, and the shutdown would have to
+# wait for each. They end one by one, because PgPool must see that a session is gone before it offers it to a client.
+end_cached_sessions() {
+  local cached="state = 'idle' AND btrim(query) = 'DISCARD ALL'"
+  ask_voter "$INSTANCE" "DO \$\$ DECLARE session int; BEGIN
+    FOR session IN SELECT pid FROM pg_stat_activity WHERE $cached ORDER BY state_change DESC LOOP
+      EXIT WHEN clock_timestamp() > statement_timestamp() + '1 s';
+      PERFORM pg_stat_clear_snapshot();
+      PERFORM pg_terminate_backend(pid), pg_sleep(0.005) FROM pg_stat_get_activity(session) WHERE $cached;
+    END LOOP; END \$\$; SELECT 1" 3 >/dev/null || true
 }
 
 # tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, and give it a second to leave.
