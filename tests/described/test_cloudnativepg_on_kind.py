@@ -53,7 +53,7 @@ def installed(name: str, settings: dict) -> str:
 def test_with_safe_settings_it_loses_nothing_but_a_stalled_disk_causes_no_failover() -> None:
     run = Run(installed("cnpg-safe", SAFE), f"{KILL} {ISOLATE} {DELETE} {STALL}")
     assert [run.lost(experiment) for experiment in (KILL, ISOLATE, DELETE, STALL)] == [0, 0, 0, 0]
-    assert "failed over" in run.of(KILL, "one-failover")["why"]
+    assert ": failed over:" in run.of(KILL, "one-failover")["why"]
     assert "nothing failed over" in run.of(STALL, "one-failover")["why"]
     outage = run.of(STALL, "writes-within")
     assert outage["measured"]["max"] > outage["bound"]

@@ -144,7 +144,7 @@ def test_every_described_server_is_killed_and_comes_back() -> None:
     for kind in ("postgresql", "redis", "vault", "identity"):
         assert verdicts[kind, "fault-bites"]["verdict"] == "pass"
         assert verdicts[kind, f"{kind}-logins-within"]["measured"]["n"] >= 1
-    assert "failed over" in verdicts["redis", "one-failover"]["why"]
+    assert ": failed over:" in verdicts["redis", "one-failover"]["why"]
 
 
 def test_no_fault_stays_open_although_a_killed_pod_was_replaced() -> None:

@@ -64,7 +64,7 @@ def test_asynchronous_patroni_loses_writes_in_a_partition_while_locust_logs_in()
     assert run.lost(ISOLATE) > 0
     assert "synchronous_standby_names is empty" in run.page
     for experiment in (KILL, FREEZE, ISOLATE, DELETE):
-        assert "failed over" in run.of(experiment, "one-failover")["why"]
+        assert ": failed over:" in run.of(experiment, "one-failover")["why"]
         assert run.of(experiment, "logins-within")["measured"]["n"] == 1
         assert sum(each["ok"] for each in read_requests(run.folder / experiment / "round-01/logins.jsonl")) > 10
 
@@ -91,7 +91,7 @@ def test_a_hand_over_and_the_users_own_path_load_and_experiment() -> None:
     Path("own.yaml").write_text(OWN)
     allow("more.yaml", "hand-over")
     run = Run("more.yaml", "postgresql-switchover own.yaml")
-    assert "failed over" in run.of("postgresql-switchover", "one-failover")["why"]
+    assert ": failed over:" in run.of("postgresql-switchover", "one-failover")["why"]
     for experiment in ("postgresql-switchover", "own"):
         assert run.lost(experiment) == 0
         assert [run.of(experiment, f"{name}-within")["measured"]["n"] for name in ("realm", "locustfile")] == [1, 1]
@@ -104,7 +104,7 @@ def test_valkey_fails_over_and_is_reported_with_its_own_version() -> None:
     described("valkey.yaml", "redis", "sentinel")
     allow("valkey.yaml")
     run = Run("valkey.yaml", "")
-    assert "failed over" in run.of("redis-master-kill", "one-failover")["why"]
+    assert ": failed over:" in run.of("redis-master-kill", "one-failover")["why"]
     assert run.of("redis-master-kill", "applications-within")["measured"]["n"] == 1
     assert json.loads((run.folder / "run.json").read_text())["versions"]["redis"].startswith("Valkey 9")
     kubectl(products.VALKEY, "scale", "--replicas=0", "statefulset", "--all")
@@ -120,6 +120,6 @@ def test_a_package_adds_etcd_whose_leader_is_killed_and_frozen(tmp_path: Path, m
     run = Run("etcd.yaml", "etcd-leader-kill etcd-leader-freeze")
     for experiment in ("etcd-leader-kill", "etcd-leader-freeze"):
         assert run.lost(experiment) == 0
-        assert "failed over" in run.of(experiment, "one-failover")["why"]
+        assert ": failed over:" in run.of(experiment, "one-failover")["why"]
         assert run.of(experiment, "writes-within")["measured"]["max"] > 0
     assert "The etcd leader is frozen" in run.page
