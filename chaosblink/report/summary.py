@@ -6,7 +6,7 @@ The first page, the end of a run in the terminal, summary.md and summary.json al
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
@@ -111,7 +111,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
     judged = whole(verdicts, bool(options.get("release")), bool(options.get("strict")), left_out)
     promised = with_promises(run, verdicts)
     faults = [_fault(experiment, verdicts, promised.get(experiment.name, [])) for experiment in experiments]
-    names = {fault.experiment for fault in faults}
+    titles = {fault.experiment: fault.title for fault in faults}
     every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
     return Summary(
         verdict=judged.word,
@@ -125,9 +125,9 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         commit=conditions.text(run.facts.get("commit"))[:40],
         when=conditions.moment(run.facts.get("wall")),
         faults=sorted(faults, key=lambda fault: ORDER.index(fault.verdict)),
-        broken=_broken(verdict for verdict in verdicts if verdict.get("experiment") not in names),
+        broken=_broken(verdict for verdict in verdicts if verdict.get("experiment") not in titles),
         not_run=_not_run(verdicts, left_out),
-        timed_again=[*_timed_again(verdicts), *_started_again(experiments)],
+        timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
     )
 
@@ -244,18 +244,18 @@ def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[s
     return found
 
 
-def _timed_again(verdicts: list[Row]) -> list[str]:
+def _timed_again(verdicts: list[Row], titles: Mapping[str, str]) -> list[str]:
     """List each round whose good time did not count, with its first reason; the promise's row has all the reasons."""
     found: dict[tuple[str, str], str] = {}
     for verdict in verdicts:
         for number, why in (verdict.get("not_counted") or {}).items():
             found.setdefault((str(verdict.get("experiment")), number), str(why).partition("; ")[0])
-    return [f"{title(name)}, round {number}: {why}" for (name, number), why in found.items()]
+    return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in found.items()]
 
 
 def _started_again(experiments: Sequence[ExperimentFigures]) -> list[str]:
     return [
-        f"{title(experiment.name)}, round {one.recorded.number}: it did not reach its fault at first"
+        f"{experiment.title}, round {one.recorded.number}: it did not reach its fault at first"
         for experiment in experiments
         for one in experiment.rounds
         if one.false_starts

@@ -68,5 +68,6 @@ def test_it_fails_only_a_strict_run(late: Path, tmp_path: Path) -> None:
 
 def test_the_first_page_has_the_time_of_a_repeated_round_and_its_promise_has_the_reason() -> None:
     verdict = {"experiment": "redis-master-kill", "verdict": "pass", "not_counted": {"2": "6079 ms; tasks waited"}}
-    assert _timed_again([verdict]) == ["The master of a Redis set is killed, round 2: 6079 ms"]
+    titles = {"redis-master-kill": "The Valkey primary is killed"}  # a described platform has its own
+    assert _timed_again([verdict], titles) == ["The Valkey primary is killed, round 2: 6079 ms"]
     assert verdict_view._row(verdict, {})["why"] == "round 2 did not count: 6079 ms; tasks waited"
