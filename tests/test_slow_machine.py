@@ -17,7 +17,7 @@ from chaosblink.judgement.verdicts import Verdict, judge_experiment, still_distu
 from chaosblink.platforms import PlatformError
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import run
-from tests.synthetic_history import T0, a_round, around
+from tests.synthetic_history import T0, a_round, around, role
 from tests.synthetic_scenarios import MS, SECOND
 
 EXPERIMENT = "redis-master-kill"
@@ -65,6 +65,30 @@ def test_a_late_time_that_the_machine_explains_is_not_timed_and_shows_its_figure
 @pytest.mark.parametrize("events", [[], signals()])
 def test_without_a_signal_nothing_is_excused(events: list[Event]) -> None:
     assert judged(back_after(8, events)).verdict == "fail"
+
+
+@pytest.mark.parametrize(
+    ("held_s", "successor_s", "victim", "verdict"),
+    [
+        (6.5, 7.5, "redis-master-1", "fail"),
+        (6.5, None, "redis-master-1", "fail"),
+        (6.5, 6.2, "redis-master-1", "not timed"),
+        (2.0, 7.5, "redis-master-1", "not timed"),
+        (12.0, None, "redis-master-1", "not timed"),
+        (6.5, None, "redis-replica-1", "not timed"),
+    ],
+)
+def test_a_slow_machine_does_not_excuse_a_failover_that_came_only_with_the_faults_end(
+    held_s: float, successor_s: float | None, victim: str, verdict: str
+) -> None:
+    """A fault that ends at the bound leaves an outage just above it, however long the platform would have taken."""
+    events = [*signals(work=1.5), role(-500, "redis-master-1", "master", "redis")]
+    events.append(Event(T0 + round(held_s * SECOND), "fault", {"event": "reverted"}))
+    if successor_s:
+        events.append(role(1000 * successor_s, "redis-replica-1", "master", "redis"))
+    found = judged(back_after(8, events, victims=[victim]))
+    assert found.verdict == verdict
+    assert ("no other server led" in found.why) == (verdict == "fail")
 
 
 def test_tasks_that_waited_for_a_cpu_excuse_nothing() -> None:

@@ -14,6 +14,7 @@ from chaosblink import text_files
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import disturbance
+from chaosblink.judgement.checkers.failover import unreplaced_ms
 from chaosblink.judgement.checkers.finding import Finding, Judgement, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
@@ -26,6 +27,8 @@ TIMING_REPEATS = 2
 """A disturbed round is repeated at most twice: measuring rule 11."""
 Allowed = Mapping[str, float]
 """The longest outage (ms) that a component's live settings may allow: nothing excuses settings beyond that."""
+FROM_T0 = ("outage", "each_outage", "applications")
+"""The checkers of an outage that counts from t0. If only the fault's end stopped it, it might have lasted for ever."""
 COMPARES = "cheaper_than"
 """The checker that compares the medians of all rounds, so that its figure is no sample of one round."""
 CONFORMANCE = "conformance.json"
@@ -254,7 +257,11 @@ def _excused(recorded: Round, promise: Promise, late: Finding, allowed: Allowed)
     if (configured or 0) > allowed.get(recorded.component, inf):
         return replace(late, why=f"{late.why}; its live settings alone allow {configured:g} ms")
     (factor, why), bound = allowance(recorded), configured if promise.bound is None else promise.bound
-    if not why or bound is None or late.measured is None:  # without a figure, it never came back
+    if bound is None or late.measured is None:  # without a figure, it never came back
+        return late
+    if promise.checker in FROM_T0 and 0 < bound <= unreplaced_ms(recorded) <= late.measured:
+        return replace(late, why=f"{late.why}; no other server led before the experiment ended the fault")
+    if not why:
         return late
     # Where no operation may fail, the only time to stretch is that of each operation.
     if _found(recorded if bound else without_slow(recorded, factor), promise, bound * factor).verdict != "pass":

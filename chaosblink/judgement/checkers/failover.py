@@ -62,6 +62,16 @@ def only_restarted(recorded: Round) -> bool:
     return found.kind == "restarted in place" and found.new_leader in killed
 
 
+def unreplaced_ms(recorded: Round) -> float:
+    """Return how long the fault lasted if it hit the leader and no other server led before its end, otherwise 0."""
+    roles, ended = sorted(roles_under_fault(recorded), key=lambda event: event.at), recorded.reverted
+    if recorded.t0 is None or ended is None:
+        return 0.0
+    old = _leader(roles, recorded.t0)
+    led = {event.data["instance"] for event in roles if recorded.t0 < event.at <= ended and says_it_leads(event)}
+    return milliseconds(ended - recorded.t0) if old in recorded.settings.get("victims", []) and led <= {old} else 0.0
+
+
 def failover(roles: list[Event], t0: int) -> Failover:
     """Follow the `role` events (in order of time) of one group of peers across the fault at `t0` (ns)."""
     leader = _leader(roles, t0)
