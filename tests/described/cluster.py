@@ -1,4 +1,4 @@
-"""A kind cluster of one node with platforms that are not ours: shop.yaml, and Vault from its official chart."""
+"""A kind cluster with platforms that are not ours: shop.yaml, and Vault from its official chart."""
 
 from __future__ import annotations
 
@@ -47,11 +47,12 @@ def build(*wanted: str | Path, **variables: str) -> None:
     call(ROOT / "platform/images/build.sh", "--name", NAME, *wanted, **variables)
 
 
-def create() -> None:
+def create(one_node: bool = True) -> None:
     """Create the cluster with the context `mine` in KUBECONFIG, and with the suite's image."""
     servers = (each.name for each in (ROOT / "platform/chart/files").iterdir())
     others = " ".join({"openbao", "injector", "identity", "postgresql", "redis", *servers})
-    call(ROOT / "scripts/create-kind-cluster.sh", "--name", NAME, "--one-node", LEFT_OUT=others, HASHICORP_VAULT="")
+    size = ["--one-node"] * one_node
+    call(ROOT / "scripts/create-kind-cluster.sh", "--name", NAME, *size, LEFT_OUT=others, HASHICORP_VAULT="")
     build("suite")
     call("kubectl", "config", "rename-context", f"kind-{NAME}", "mine")
     kubectl("kube-system", "scale", "deployment/coredns", "--replicas=1")  # leaves room on two cores

@@ -22,15 +22,15 @@ NODE = f"{cluster.NAME}-control-plane"
 
 
 @pytest.fixture(scope="module")
-def mine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """An empty cluster, and an empty folder as the current one."""
+def mine(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Iterator[Path]:
+    """An empty cluster, and an empty folder as the current one; a module may set ONE_NODE to False."""
     folder = tmp_path_factory.mktemp("mine")
     with pytest.MonkeyPatch.context() as patch:
         patch.chdir(folder)
         patch.setenv("KUBECONFIG", str(folder / "kubeconfig"))
         patch.setenv("PATH", f"{Path(sys.executable).parent}:{names.kept() / 'bin'}", prepend=":")
         try:
-            cluster.create()
+            cluster.create(getattr(request.module, "ONE_NODE", True))
             yield folder
         finally:
             delete()
@@ -52,8 +52,8 @@ def typed(line: str, *codes: int, answer: str = "") -> str:
     return done.stdout + done.stderr
 
 
-def allow(file: str, *also: str) -> None:
-    kubectl("default", "label", "--overwrite", "node", NODE, f"{names.SUITE_NODE}=true")
+def allow(file: str, *also: str, node: str = NODE) -> None:
+    kubectl("default", "label", "--overwrite", "node", node, f"{names.SUITE_NODE}=true")
     typed(
         f"chaosblink allow --context mine --platform {file} --image $IMAGE --yes"
         + "".join(f" --also {a}" for a in also)
