@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
 from itertools import cycle
@@ -87,6 +86,9 @@ class Kept(Generic[C]):
     If all are in use, an operation waits in line. If its deadline comes first, it was never sent: the prober records it
     as a certain failure (`deadline-before-sending`), just as a user's request fails when an application's pool is
     exhausted by requests that hang.
+
+    The newest operation in line goes first. After an outage the oldest has no time left: it would give up on a server
+    that answers, and close the connection. The next would do the same, and the pool would prolong the outage.
     """
 
     def __init__(self, connect: Callable[[], Awaitable[C]], limit: int, apart_s: float = 0, full: bool = False) -> None:
@@ -103,7 +105,7 @@ class Kept(Generic[C]):
         self._apart_s, self._failed, self._door = apart_s, False, asyncio.Lock()
         self._idle: list[C] = []
         self._free = limit
-        self._line: deque[asyncio.Future[None]] = deque()
+        self._line: list[asyncio.Future[None]] = []
 
     async def take(self) -> C:
         """Return a connection for one operation; the caller then calls `give`, or `drop` if it broke."""
@@ -167,7 +169,7 @@ class Kept(Generic[C]):
 
     def _next(self) -> None:
         while self._line:
-            turn = self._line.popleft()
+            turn = self._line.pop()
             if not turn.done():
                 turn.set_result(None)
                 return

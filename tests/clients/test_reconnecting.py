@@ -58,6 +58,30 @@ def test_an_operation_that_gives_up_leaves_its_connection_to_the_next() -> None:
     asyncio.run(give_up_and_take())
 
 
+def test_a_free_connection_goes_to_the_operation_with_the_most_time_left() -> None:
+    served = []
+
+    async def connect() -> str:
+        return "the only one"
+
+    async def operate(kept: connections.Kept[str], name: str) -> None:
+        connection = await kept.take()
+        served.append(name)
+        kept.give(connection)
+
+    async def queue_up() -> None:
+        kept = connections.Kept(connect, 1)
+        held = await kept.take()
+        waiting = [asyncio.ensure_future(operate(kept, name)) for name in ("oldest", "older", "newest", "gave up")]
+        await asyncio.sleep(0)
+        waiting.pop().cancel()
+        kept.give(held)
+        await asyncio.wait_for(asyncio.gather(*waiting), 5)
+
+    asyncio.run(queue_up())
+    assert served == ["newest", "older", "oldest"]
+
+
 def test_an_application_waits_longer_after_each_failure_and_never_for_long() -> None:
     assert applications.pause(0) == applications.EVERY_S
     for failed in range(1, 2000):
