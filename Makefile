@@ -4,6 +4,7 @@ VENV   ?= .venv
 TOX    := $(VENV)/bin/tox
 KIND_TESTS := node-kill
 KIND_ENV   := kind-whole
+KIND_OPTIONS := --slow-machine
 
 .PHONY: help chaos defects track-record check test test-long kind test-kind test-your-platform load packages packages-kind packages-remove browser clean
 .NOTPARALLEL: # tox needs the packages
@@ -30,7 +31,7 @@ kind: packages-kind $(TOX) ## `make chaos` on a kind cluster: built, deployed, c
 	$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
 
 test-kind: packages-kind $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
-	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm --slow-machine $(KIND_TESTS:%=--experiment %)
+	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm $(KIND_OPTIONS) $(KIND_TESTS:%=--experiment %)
 
 test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs vault, mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
 	$(TOX) run -q -e your-platform
