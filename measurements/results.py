@@ -25,12 +25,16 @@ from chaosblink.report.figures import ExperimentFigures, measure_run
 from chaosblink.report.summary import with_promises
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import FAIL, NOT_TIMED, UNKNOWN, Row, amount, word_of
+from chaosblink.runs import experiment
 
 BROKEN, INTERRUPTED, KEPT = "broken", "interrupted", "kept"
 OUTCOMES = (BROKEN, INTERRUPTED, "not judged", "not timed", KEPT)
 """How a run or one of its experiments ended; the first that applies."""
 INCIDENTAL = ("--seed", "--name", "--context", "--baseline", "--history", "--experiment")
 """Options whose values do not change what is measured, or stand in the table's rows."""
+ROW = re.compile(r"^\| `([\w.-]+)` \| ([^|]+) \| ([^|]+) \|$", re.MULTILINE)
+"""An experiment with its results on both targets."""
+UNSUPPORTED, NO_RUNS = "-", (answers.NOT_MEASURED, answers.NOT_MEASURED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,9 +71,9 @@ def _outcome(verdicts: list[Row], experiments: Iterable[ExperimentFigures]) -> s
     return OUTCOMES[applies.index(True)]
 
 
-def _interrupted(experiment: ExperimentFigures) -> bool:
+def _interrupted(figures: ExperimentFigures) -> bool:
     """Return whether rounds are missing although none ended with an error, after which the rest is skipped."""
-    settings = [one.recorded.settings for one in experiment.rounds]
+    settings = [one.recorded.settings for one in figures.rounds]
     errors = {each["ended_early"] for each in settings if each.get("ended_early")}
     return INTERRUPTED in errors if errors else not all(settings)
 
@@ -79,20 +83,46 @@ def tagged(tag: str) -> set[str]:
     return {file.stem for file in EXPERIMENTS.rglob("*.yaml") if tag in text_files.read_yaml(file).get("tags", ())}
 
 
-def blocks(results: Results) -> dict[str, str]:
-    """Return the Markdown for each pair of markers that has results; each result goes into exactly one."""
+def blocks(results: Results, page: str) -> dict[str, str]:
+    """Return the Markdown for each pair of markers that has results."""
     default = tagged("default")
     staged = tagged("staged") | {each.figures.name for each in results if any(one.hits for one in each.figures.rounds)}
 
     def block_of(result: Result) -> str:
         whole = {each.name for each in result.run.experiments} | {*result.run.plan.get("not_run", ())} == default
-        return "staged" if result.figures.name in staged else "default" if whole else "experiments"
+        return "staged" if result.figures.name in staged else "default" if whole else ""
 
-    return {
+    tables = {
         name: "\n\n".join(
             _table(name, alike) for alike in _grouped(mine, lambda each, n=name: _setup(each, n)).values()
         )
         for name, mine in _grouped(results, block_of).items()
+        if name
+    }
+    return tables | {"experiments": _by_target(results, page)}
+
+
+def _by_target(results: Results, page: str) -> str:
+    """Return a row for each shipped experiment. A cell without new results keeps what the page says."""
+    earlier = {name: cells for name, *cells in ROW.findall(page.partition("<!-- results: experiments -->")[2])}
+    columns = [_cells([each for each in results if (each.run.target == "local") == local]) for local in (True, False)]
+    lines = ["| experiment | local | kind |", "|---|---|---|"]
+    for each in sorted(map(experiment.read, EXPERIMENTS.rglob("*.yaml")), key=lambda each: each.name):
+        supported = (not each.needs_cluster, "local" not in each.tags and each.component != "backup")
+        cells = [
+            new.get(each.name, old) if runs else UNSUPPORTED
+            for new, old, runs in zip(columns, earlier.get(each.name, NO_RUNS), supported, strict=True)
+        ]
+        lines.append(f"| `{each.name}` | {' | '.join(cells)} |")
+    return "\n".join(lines)
+
+
+def _cells(results: Results) -> dict[str, str]:
+    """Return how each experiment of these runs ended, or why it was not run."""
+    left_out = {name: why for each in results for name, why in each.run.plan.get("not_run", {}).items()}
+    return {name: f"not run: {plain(why).replace('|', '/')}" for name, why in left_out.items()} | {
+        name: f"{_tally(each.outcome for each in mine)} at {_commits(mine)}"
+        for name, mine in _grouped(results, lambda each: each.figures.name).items()
     }
 
 
@@ -138,7 +168,7 @@ def _table(block: str, results: Results) -> str:
     runs = {each.run.folder: each.run_outcome for each in results}
     commands = sorted({_command(each.run, block) for each in results})
     caption = _setup(results[0], block) + f": {', '.join(commands)}" * (block != "default")
-    caption += f" at commit{'s' * (', ' in commits)} {commits}" * ("commit" not in columns)
+    caption += f" at commit{'s' * (', ' in commits)} {commits}"
     caption += f". {len(runs)} run{'s' * (len(runs) > 1)}: {_tally(runs.values())}."
     lines = [f"| {' | '.join(row)} |" for row in [["experiment", *columns], *rows]]
     return "\n".join([caption, "", lines[0], "|---" * (len(columns) + 1) + "|", *lines[1:]])
@@ -218,12 +248,10 @@ CELLS: dict[str, Callable[[Results], str]] = {
     "stage, rounds that hit it": _stages,
     "worst reaction": _reaction,
     "runs": lambda results: _tally(each.outcome for each in results),
-    "commit": _commits,
 }
 COLUMNS = {
     "default": ("rounds", WRITES, "failed logins", "writes lost", "runs"),
     "staged": ("stage, rounds that hit it", "worst reaction", WRITES, "writes lost", "runs"),
-    "experiments": (WRITES, "writes lost", "runs", "commit"),
 }
 
 
@@ -263,11 +291,14 @@ def runs_in(folders: Iterable[Path]) -> Iterator[Path]:
 )
 @clear_errors_of("results", "the page is unchanged")
 def main(folders: tuple[Path, ...], page: Path) -> None:
-    """Rewrite each table for which FOLDERS hold runs, from all those runs and no others."""
-    runs = list(runs_in(folders))
-    tables = blocks([result for run in runs for result in read(run)])
-    text_files.write_text(page, filled(text_files.read_text(page), tables))
-    click.echo(f"{page}: wrote {', '.join(tables) or 'nothing'} from {len(runs)} run{'s' * (len(runs) > 1)}")
+    """Rewrite each table for which FOLDERS hold runs, from all those runs and no others.
+
+    In the table of all experiments, only the cells of these runs change.
+    """
+    runs, old = list(runs_in(folders)), text_files.read_text(page)
+    tables = blocks([result for run in runs for result in read(run)], old)
+    text_files.write_text(page, filled(old, tables))
+    click.echo(f"{page}: wrote {', '.join(tables)} from {len(runs)} run{'s' * (len(runs) > 1)}")
 
 
 if __name__ == "__main__":

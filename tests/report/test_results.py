@@ -39,7 +39,7 @@ def written(tmp_path, *folders, text=PAGE):
     return done, page.read_text(encoding="utf-8")
 
 
-def test_every_run_is_counted_and_each_experiment_is_in_one_table(runs, tmp_path, monkeypatch):
+def test_every_run_is_counted(runs, tmp_path, monkeypatch):
     monkeypatch.setattr(results, "tagged", lambda tag: DEFAULT if tag == "default" else set())
     done, page = written(tmp_path, runs, runs / "first")
     assert done.exit_code == 0, done.output
@@ -50,17 +50,20 @@ def test_every_run_is_counted_and_each_experiment_is_in_one_table(runs, tmp_path
     assert "| `postgresql-primary-kill` | 1 | 13.1 s (12 s) |" in page
     assert "| plain writes: 1 of " in page
     assert "| `vault-leader-kill` | promoting 1/2 | 3.10 ms |" in page
-    assert [page.count(f"`{name}`") for name in DEFAULT] == [1, 1, 1]
-    assert "old experiments" in page, "a table without runs stays"
+    assert "| `postgresql-primary-kill` | 1 interrupted, **1 broken** at aaaaaaa, bbbbbbb | not measured |" in page
     assert [line for line in page.splitlines() if line.startswith(("Prose", "<!--"))] == [
         line for line in PAGE.splitlines() if not line.startswith("old")
     ]
 
 
-def test_other_runs_are_listed_with_their_commit_and_writing_again_changes_nothing(runs, tmp_path):
-    _, page = written(tmp_path, runs / "second")
-    assert "| `redis-master-kill` | not measured | not measured | 1 interrupted | bbbbbbb |" in page
-    assert "`chaosblink run --rounds 2 NAME`" in page
+def test_every_experiment_has_a_row_and_a_run_changes_only_its_own_cells(runs, tmp_path):
+    earlier = "| `redis-master-kill` | 1 kept at 0000000 | 2 kept at 1111111 |\n| `removed` | 1 kept at 0000000 | - |"
+    _, page = written(tmp_path, runs / "second", text=PAGE.replace("old experiments", earlier))
+    assert "| `redis-master-kill` | 1 interrupted at bbbbbbb | 2 kept at 1111111 |" in page
+    assert "| `node-kill` | - | not measured |" in page
+    assert "| `storm` | not measured | - |" in page
+    assert page.count("\n| `") == len(list(results.EXPERIMENTS.rglob("*.yaml")))
+    assert "old staged" in page, "a table without runs stays"
     assert written(tmp_path, runs / "second", text=page)[1] == page
 
 
