@@ -20,11 +20,12 @@ class Overlap:
     first: Operation
     late: list[Operation]
     interleaved: bool
-    """True when `new` acknowledged again afterwards: two leaders at once, not a leadership that went back."""
+    """True when `new` acknowledged again afterwards, so the leadership did not simply go back."""
 
     def __str__(self) -> str:
         after = milliseconds(self.late[-1].start - self.first.end)
-        kind = "while both acknowledged writes" if self.interleaved else f"and {self.new} acknowledged no more"
+        again = "again later (two leaders at once, or repeated elections)"
+        kind = f"and {self.new} acknowledged {again if self.interleaved else 'no more'}"
         told = f"{self.old} acknowledged {len(self.late)} writes up to {after:g} ms after {self.new}'s first, {kind}"
         return f"{told}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
