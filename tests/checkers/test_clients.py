@@ -47,6 +47,20 @@ def test_a_login_that_failed_before_the_fault_was_not_in_flight(start_ms: float,
     assert logins.check(a_round([*steady_logins(), failed], [INJECTING, bitten]), 0).verdict == verdict
 
 
+@pytest.mark.parametrize(
+    ("agents", "bracket_ms", "start_ms", "verdict"),
+    [(["worker"], 48, 10, "pass"), (["worker"], 48, 49, "fail"), (["worker"], 5000, 201, "fail"), ([], 48, 10, "fail")],
+)
+def test_a_login_is_in_flight_if_an_agent_may_have_killed_after_it_began(
+    agents: list[str], bracket_ms: int, start_ms: int, verdict: str
+) -> None:
+    proof = {"agents": agents, "bracket": {"earliest": T0, "latest": T0 + bracket_ms * MS}}
+    bitten = Event(T0, "fault", {"event": "bitten", "proof": proof})
+    recorded = a_round([*steady_logins(), a_login(start_ms, start_ms + 32)], [INJECTING, bitten])
+    assert logins.check(recorded, 0).verdict == verdict
+    assert logins.steady(recorded, 0, paths=["login"]).verdict == verdict
+
+
 def test_too_few_logins_prove_nothing() -> None:
     assert logins.check(a_round(around([("ok", 10)], "login", 200)), 0).verdict == "unknown"
     assert logins.check(a_round([]), 0).verdict == "unknown"

@@ -13,6 +13,8 @@ from chaosblink.judgement.checkers.outage import outage
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
 PATH = "login"
+LONGEST_DOUBT_NS = 200_000_000
+"""The interval between two logins, so that doubt about t0 excuses one at most."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,15 +59,20 @@ def logins(recorded: Round) -> Logins:
     begun = max([begun, *[at for at in hurt if at is not None and at <= t0]])
     attempted = recorded.on(PATH)
     failed = [op for op in attempted if op.outcome != "ok"]
-    in_flight = [op for op in failed if op.start <= t0 and op.end >= begun]
+    in_flight = [op for op in failed if op.start <= t0 + _doubt(recorded) and op.end >= begun]
     return Logins(len(attempted), [op for op in failed if op not in in_flight], in_flight)
+
+
+def _doubt(recorded: Round) -> int:
+    """Return how long after t0 the victim may still have lived (ns): an agent's clock is only known roughly."""
+    return min(recorded.unsure, LONGEST_DOUBT_NS) if recorded.proof.get("agents") else 0
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """At most `bound` operations on all of `paths` together, begun after t0, did not succeed; those in flight may."""
     named = [recorded.named(path) for path in paths]
-    return _steady(recorded, named, bound, recorded.hit_at)
+    return _steady(recorded, named, bound, recorded.hit_at + _doubt(recorded))
 
 
 def _steady(recorded: Round, paths: Sequence[str], bound: float, t0: int) -> Finding:
@@ -94,4 +101,4 @@ def bystanders(recorded: Round, bound: float) -> Finding:
     paths = [path for path in recorded.paths() if store_of(path) in others]
     if not paths:
         return unknown("round.json names no path on another store")
-    return _steady(recorded, paths, bound, recorded.hit_at)
+    return _steady(recorded, paths, bound, recorded.hit_at + _doubt(recorded))
