@@ -14,7 +14,7 @@ from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, s
 
 PATH = "login"
 LONGEST_DOUBT_NS = 200_000_000
-"""The interval between two logins, so that doubt about t0 excuses one at most."""
+"""Doubt about t0 excuses at most one login, or four writes on a 50 ms path."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +59,8 @@ def logins(recorded: Round) -> Logins:
     begun = max([begun, *[at for at in hurt if at is not None and at <= t0]])
     attempted = recorded.on(PATH)
     failed = [op for op in attempted if op.outcome != "ok"]
-    in_flight = [op for op in failed if op.start <= t0 + _doubt(recorded) and op.end >= begun]
+    latest = t0 + _doubt(recorded)
+    in_flight = [op for op in failed if op.start <= latest and op.end >= begun]
     return Logins(len(attempted), [op for op in failed if op not in in_flight], in_flight)
 
 
@@ -72,11 +73,12 @@ def _doubt(recorded: Round) -> int:
 def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """At most `bound` operations on all of `paths` together, begun after t0, did not succeed; those in flight may."""
     named = [recorded.named(path) for path in paths]
-    return _steady(recorded, named, bound, recorded.hit_at + _doubt(recorded))
+    return _steady(recorded, named, bound)
 
 
-def _steady(recorded: Round, paths: Sequence[str], bound: float, t0: int) -> Finding:
-    """Judge the same for named paths that must be steady from any moment (ns) on."""
+def _steady(recorded: Round, paths: Sequence[str], bound: float) -> Finding:
+    """Judge the same for paths whose names are already resolved."""
+    t0 = recorded.hit_at + _doubt(recorded)
     found = [outage(recorded.on(path), t0, path) for path in paths]
     failed = sum(each.failed for each in found)
     if failed > bound:
@@ -101,4 +103,4 @@ def bystanders(recorded: Round, bound: float) -> Finding:
     paths = [path for path in recorded.paths() if store_of(path) in others]
     if not paths:
         return unknown("round.json names no path on another store")
-    return _steady(recorded, paths, bound, recorded.hit_at + _doubt(recorded))
+    return _steady(recorded, paths, bound)

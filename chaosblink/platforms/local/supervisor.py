@@ -51,8 +51,7 @@ def _precedence(layout: Layout, instance: Instance) -> list[str]:
 
     Identity, PostgreSQL and Vault get a higher one, which only root may give. The kernel shares the CPU by thread.
     After a failover, identity's single thread and the postmaster compete with dozens of new processes, while logins
-    queue up. Vault has the largest CPU request in a cluster: each write passes through three servers, and a leader that
-    falls behind misses its heartbeats.
+    queue up. Each write to Vault passes through three servers, and a leader that falls behind misses its heartbeats.
     """
     if instance.component in ("identity", "postgresql", "vault") and os.geteuid() == 0:
         return ["nice", "-n", "-10"]
