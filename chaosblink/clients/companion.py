@@ -90,6 +90,11 @@ class Companion:
         counts = self.status.get(path, {})
         return counts.get("fail", 0) + counts.get("unknown", 0)
 
+    def in_flight(self, path: str) -> int:
+        """Return a path's operations that have begun and not ended."""
+        counts = self.status.get(path, {})
+        return max(0, counts.get("due", 0) - sum(counts.get(outcome, 0) for outcome in ("ok", "fail", "unknown")))
+
     def check(self) -> None:
         """Raise PlatformError if the process has ended unexpectedly."""
         code = self._process.poll()

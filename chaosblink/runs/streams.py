@@ -62,7 +62,8 @@ class Span:
 class Calm:
     """Tells whether every path has had the successes it needs (by its name) and no failure for 4 s.
 
-    It notices failures only when it is called: call it from the fault on.
+    It notices failures only when it is called: call it from the fault on. Operations that were in flight at the first
+    call or at a failure do not count, because they may end before the recovery.
 
     An outage ends if a path then stays up for 3 s and 50 successes, or for 10 s (rule 5); no round may end before.
     """
@@ -79,7 +80,7 @@ class Calm:
     def _calm(self, path: str) -> bool:
         now, succeeded, failed = time.monotonic(), self._writers.succeeded(path), self._writers.failed(path)
         if self._failed.get(path) != failed:
-            self._failed[path], self._since[path] = failed, (now, succeeded)
+            self._failed[path], self._since[path] = failed, (now, succeeded + self._writers.in_flight(path))
         began, had = self._since[path]
         return now - began >= CALM_S and succeeded - had >= self._needed[path]
 

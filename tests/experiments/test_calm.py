@@ -17,6 +17,10 @@ class Writers:
     def __init__(self) -> None:
         self.ok: Counter[str] = Counter()
         self.not_ok: Counter[str] = Counter()
+        self.open: Counter[str] = Counter()
+
+    def in_flight(self, path: str) -> int:
+        return self.open[path]
 
     def succeeded(self, path: str) -> int:
         return self.ok[path]
@@ -56,6 +60,18 @@ def test_successes_accumulate_and_a_failure_resets_the_count(clock: list[float])
     assert not calm()
     writers.ok["vault/persistent"] = 30
     clock[0] += CALM_S
+    assert calm()
+
+
+def test_events_that_waited_for_a_dead_consumer_are_no_successes_after_its_recovery(clock: list[float]) -> None:
+    writers, path = Writers(), "eventrelay/persistent"
+    writers.open[path] = 12
+    calm = Calm(writers, {path: 100})  # type: ignore[arg-type]
+    calm()
+    clock[0] += CALM_S
+    writers.open[path], writers.ok[path] = 0, 111
+    assert not calm()
+    writers.ok[path] = 112
     assert calm()
 
 
