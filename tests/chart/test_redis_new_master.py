@@ -68,8 +68,13 @@ class Set:
             command = [f"{variables['FILES']}/{script}", *arguments]
             return subprocess.Popen(command, env=variables | more, stdout=log, stderr=log, start_new_session=True)
 
-    def start(self, *names: str) -> None:
-        self._running |= {name: self.script(name, "start.sh") for name in names}
+    def start(self, *names: str, **more: str) -> None:
+        self._running |= {name: self.script(name, "start.sh", **more) for name in names}
+
+    def shut_down(self, name: str) -> None:
+        """Stop an instance as a kubelet does."""
+        self._running[name].terminate()
+        self._running.pop(name).wait(20)
 
     def signal(self, name: str, number: signal.Signals) -> None:
         """Signal every process of one instance."""
@@ -261,6 +266,27 @@ def test_an_old_master_that_was_frozen_follows_as_soon_as_it_thaws(watched: Set)
     until(lambda: role(SECOND) == "master", 20, "the second server is promoted")
     watched.signal("redis-master-0", signal.SIGCONT)
     until(lambda: is_complete(SECOND), 5, "the second server has its replica")
+
+
+def test_a_replica_that_stopped_before_its_master_does_not_replace_it(watched: Set) -> None:
+    """An upgrade restarts masters and replicas at the same time, and the replica may be back first."""
+    answer(FIRST, "CONFIG", "SET", "min-replicas-to-write", "0")  # as in the moment before it misses its replica
+    watched.shut_down("redis-replica-0")
+    answer(FIRST, "SET", "last", "write")
+    watched.shut_down("redis-master-0")
+    watched.start("redis-replica-0")
+    with pytest.raises(Timeout):
+        until(lambda: role(SECOND), 3, "the replica starts alone")
+    watched.start("redis-master-0")
+    until(lambda: is_complete(FIRST), 20, "the first server leads with its replica")
+    assert answer(FIRST, "GET", "last") == answer(SECOND, "GET", "last") == "write"
+
+
+def test_a_stopped_replica_replaces_a_master_that_never_returns(watched: Set) -> None:
+    watched.shut_down("redis-replica-0")
+    watched.stop("redis-master-0")
+    watched.start("redis-replica-0", REDIS_WAITS_FOR_MASTER="1")
+    until(lambda: role(SECOND) == "master", 30, "the second server is promoted")
 
 
 def test_a_restarted_sentinel_has_one_script_per_set(watched: Set) -> None:

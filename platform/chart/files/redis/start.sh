@@ -4,7 +4,7 @@
 # Environment: INSTANCE ADDRESS PEERS DATA SECRETS FILES (docs/reference/configuration.md; PEERS: those of this set, masters first),
 # RUN_AS, SET (1..3), or SETS, the number of sets in PEERS (pods of one kind share one environment: SET then follows from
 # the number in the name), SENTINELS (name=address ...), INITIAL_ROLE (master or replica), REDIS_SERVER (redis-server),
-# REDIS_MAXMEMORY (64mb), EXTRA_BIND (more addresses to listen on, 127.0.0.1 in a pod),
+# REDIS_MAXMEMORY (64mb), EXTRA_BIND (more addresses to listen on, 127.0.0.1 in a pod), REDIS_WAITS_FOR_MASTER (60 s),
 # REDIS_APPENDFSYNC (everysec): if a server is killed during an fsync, or loses power, it loses up to 2 s of this copy. The
 # promise relies on the second copy, so everysec is the default; always costs one disk flush per round of the event
 # loop.
@@ -17,6 +17,7 @@ if [ "$(id -u)" = 0 ] && [ "${RUN_AS:-root}" != root ]; then
 fi
 
 CONF="$DATA/redis.conf"
+STOPPED="$DATA/stopped" # exists from an orderly stop until the next start
 # shellcheck source=/dev/null
 . "$FILES/peers.sh"
 
@@ -55,14 +56,25 @@ failover_window() {
   echo $(($1 + 6000))
 }
 
+answers() {
+  ask "$1" PING 2>/dev/null | grep -q PONG
+}
+
+is_alone() {
+  for peer in $PEERS; do
+    [ "${peer%%=*}" = "$INSTANCE" ] || ! answers "${peer#*=}" || return 1
+  done
+}
+
 # The supervisor restarts a dead master before the Sentinels have noticed, and they still name it. An immediate start
 # could race with their failover: wait until they name another, or until the window has passed and none of them is
-# failing over. Prints the newest view.
+# failing over. No window is needed after an orderly stop if the replicas are down too. Prints the newest view.
 wait_for_failover() {
   view=$1
   # shellcheck disable=SC2086 # the view's fields
   set -- $view
   deadline=$(($(now_ms) + $(failover_window "$3")))
+  if [ "$2" = "$SELF" ] && [ -e "$STOPPED" ] && is_alone; then deadline=0; fi
   while [ "$2" = "$SELF" ]; do
     case $6 in *failover_in_progress*) busy=yes ;; *) busy=no ;; esac
     [ "$busy" = no ] && [ "$(now_ms)" -ge "$deadline" ] && break
@@ -123,11 +135,24 @@ decide_again() {
   # shellcheck disable=SC2086
   set -- $view
   if [ "$2" = "$SELF" ]; then
-    say "starts in place as master: no failover within $(failover_window "$3") ms"
+    say "starts in place as master: no failover within $(($(now_ms) - began)) ms"
   else
     LEADER=$2
     say "starts as replica of $LEADER: the Sentinels name it (waited $(($(now_ms) - began)) ms)"
   fi
+}
+
+# An upgrade may stop a replica just before its master, which then has the only copy of the last writes. If the replica
+# started first, the Sentinels would promote it. So it waits for its master, but not for one that never returns.
+wait_for_master() {
+  [ -e "$STOPPED" ] && [ -n "$LEADER" ] && ! answers "$LEADER" || return 0
+  say "waits for $LEADER, which may have newer writes"
+  deadline=$(($(now_ms) + ${REDIS_WAITS_FOR_MASTER:-60} * 1000))
+  until answers "$LEADER" || [ "$(now_ms)" -ge "$deadline" ]; do
+    sleep 0.5
+  done
+  LEADER=
+  decide_again
 }
 
 # Create $DATA/empty if this server must still copy its master's data, not if both are empty. A master that does not
@@ -195,6 +220,7 @@ SELF=$(self)
 LEADER=
 if [ -e "$CONF" ]; then
   decide_again
+  wait_for_master
 else
   decide_first "$(newest_view)"
   [ -z "$LEADER" ] || note_emptiness
@@ -204,6 +230,7 @@ else
 fi
 render >"$CONF.new"
 mv "$CONF.new" "$CONF"
+rm -f "$STOPPED"
 "${REDIS_SERVER:-redis-server}" "$CONF" &
 SERVER=$!
 [ ! -e "$DATA/empty" ] || until_filled &
@@ -219,6 +246,7 @@ hand_over() {
 stop() {
   trap '' TERM INT USR1
   hand_over
+  true >"$STOPPED" || true
   kill -TERM "$SERVER" 2>/dev/null || true
   wait "$SERVER" || true
   exit 0
