@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
+from collections import defaultdict
 from collections.abc import Callable
 
 from redis.asyncio import Connection
@@ -263,14 +264,20 @@ class RedisReadPath:
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to Redis, or no member of the set."""
         store = path.path.split("/")[0]
-        number = int(store.removeprefix("redis-"))
-        self._members = [member for member in spec.of("redis") if member.ordinal == number - 1]
-        if spec.redis is None or not self._members:
+        self._spec, self._ordinal = spec, int(store.removeprefix("redis-")) - 1
+        self._answered = ""
+        if spec.redis is None or not self._members():
             raise ValueError(f"{path.path} needs a redis route and the members of its set")
         self._password = secret(spec.redis.password_file)
         self._timeout_s = path.deadline_ms / 1e3
         self._key = key(spec.run, f"{store}/persistent")
-        self._links: dict[str, list[Connection]] = {member.name: [] for member in self._members}
+        self._links: defaultdict[str, list[Connection]] = defaultdict(list)
+        """Idle connections by address, which changes when a pod is replaced."""
+
+    def _members(self) -> list[Instance]:
+        """Return the set's servers where they are now, first the one that answered last."""
+        members = [member for member in self._spec.of("redis") if member.ordinal == self._ordinal]
+        return sorted(members, key=lambda member: member.name != self._answered)
 
     async def open(self) -> None:
         """Nothing to prepare."""
@@ -281,7 +288,7 @@ class RedisReadPath:
         Raises the last one's error when none answers.
         """
         attempt.sent = True
-        waiting, asked = list(self._members), dict[asyncio.Task[None], Instance]()
+        waiting, asked = self._members(), dict[asyncio.Task[None], Instance]()
         failure: BaseException | None = None
         try:
             while waiting or asked:
@@ -293,8 +300,7 @@ class RedisReadPath:
                 answers = {asked.pop(task).name: task.exception() for task in done}
                 for name, failure in answers.items():
                     if failure is None:
-                        attempt.server = name
-                        self._members.sort(key=lambda member: member.name != attempt.server)
+                        attempt.server = self._answered = name
                         return
         finally:
             for task in asked:
@@ -304,9 +310,9 @@ class RedisReadPath:
 
     async def _ask(self, member: Instance) -> None:
         """Use a kept connection or a new one, because Sentinels close a promoted replica's connections."""
-        while self._links[member.name]:
+        while self._links[member.address]:
             with contextlib.suppress(Lost):
-                await self._read(member, self._links[member.name].pop())
+                await self._read(member, self._links[member.address].pop())
                 return
         await self._read(member, connection(member.address, member.port, self._password, self._timeout_s))
 
@@ -317,7 +323,7 @@ class RedisReadPath:
         except BaseException:
             await link.disconnect(nowait=True)
             raise
-        self._links[member.name].append(link)
+        self._links[member.address].append(link)
 
     async def close(self) -> None:
         """Close every idle connection."""

@@ -7,6 +7,7 @@ import os
 import socket
 import subprocess
 import sys
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 from types import SimpleNamespace
@@ -20,7 +21,7 @@ from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import Addresses
 from chaosblink.clients.postgresql import Connection, cut_off
 from chaosblink.clients.redis import ANSWER_WITHIN_S, RedisPath, RedisReadPath
-from chaosblink.clients.spec import PathSpec, RedisRoute, Spec
+from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, update_instances
 from chaosblink.platforms import Instance
 
 LOADTESTS = Path(__file__).parents[2] / "loadtests"
@@ -166,6 +167,23 @@ def test_the_only_server_that_can_answer_a_read_may_take_its_time(tmp_path: Path
         return attempt.server
 
     assert asyncio.run(asked()) == ("redis-replica-0" if place == ALIVE else "redis-master-0")
+
+
+def test_a_read_follows_a_server_whose_pod_was_replaced(tmp_path: Path) -> None:
+    async def asked() -> str:
+        server = await asyncio.start_server(FakeRedis().serve, ALIVE, 0)
+        async with server:
+            spec, one = redis_spec(tmp_path, server.sockets[0].getsockname()[1], "redis-1/read")
+            master, replica = spec.instances
+            spec.instances[:] = [master, replace(replica, address=DEAD)]
+            client = RedisReadPath(spec, one)
+            update_instances(spec.instances, [master, replica])
+            attempt = Attempt("1", 0, 0, 1.0)
+            await client.operate(attempt)
+            await client.close()
+        return attempt.server
+
+    assert asyncio.run(asked()) == "redis-replica-0"
 
 
 def test_a_kept_connection_that_its_server_closed_costs_no_read(tmp_path: Path) -> None:
