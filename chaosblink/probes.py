@@ -30,7 +30,7 @@ from chaosblink.injection import driver, journal
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target, in_cluster, open_target
-from chaosblink.platforms.selectors import CONTROL_PLANE, resolve
+from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")
@@ -235,16 +235,18 @@ def healthy(component: str) -> bool:
 
 
 def on_a_worker(victim: str) -> bool:
-    """Return whether `victim` is on a worker and not on the control plane, as the driver of node faults sees it.
+    """Return whether `victim` is on a worker and not on the control plane.
 
     The loss of the control plane would also hit the cluster's own leader, which is another fault.
     """
+    from chaosblink.platforms.kubernetes import changes
+
     target = _target()
     if not in_cluster(target):
         raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")
     try:
-        (node,) = target.host().ask("lifetimes", {"pods": [{"role": CONTROL_PLANE}]}).result
-        unsuitable = [i.name for i in resolve(target, victim) if i.node == node["instance"]]
+        placed = [each for each in resolve(target, victim) if each.node]
+        unsuitable = [each.name for each in placed if changes.is_control_plane(changes.node(target.api, each.node))]
     except PlatformError as error:
         raise ActivityFailed(str(error)) from None
     if unsuitable:

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from chaoslib.exceptions import InterruptExecution
 
+from chaosblink import probes
 from chaosblink.injection.journal import ROUND
 from chaosblink.platforms import PlatformError
 from chaosblink.runs import experiment, move_to_worker
@@ -51,6 +52,16 @@ def test_a_leader_that_stays_there_ends_the_experiment(killed: list[str], monkey
     with pytest.raises(InterruptExecution, match="nothing was done: postgresql/primary is on a worker: not within"):
         move_to_worker.before_experiment_control({}, victim="postgresql/primary")
     assert len(killed) == 1
+
+
+@pytest.mark.parametrize(("node", "on_a_worker"), [("first", False), ("second", True)])
+def test_the_control_plane_is_known_without_the_driver_of_node_faults(node, on_a_worker, monkeypatch):
+    labels = {"first": {"node-role.kubernetes.io/control-plane": ""}, "second": {}}
+    api = SimpleNamespace(ask=lambda _, path: {"metadata": {"labels": labels[path.rpartition("/")[2]]}})
+    monkeypatch.setattr(probes, "_target", lambda: SimpleNamespace(api=api))
+    monkeypatch.setattr(probes, "in_cluster", lambda _: True)
+    monkeypatch.setattr(probes, "resolve", lambda *_: [SimpleNamespace(name="edge-0", node=node)])
+    assert probes.on_a_worker("edge/*") is on_a_worker
 
 
 def test_a_run_moves_before_any_client_starts_and_ends_if_it_cannot(tmp_path, monkeypatch):

@@ -63,6 +63,11 @@ def cordon(api: Api, name: str, on: bool) -> None:
     api.ask(f"{'cordon' if on else 'uncordon'} node {name}", f"{CORE}/nodes/{name}", "PATCH", body)
 
 
+def is_control_plane(node: Json) -> bool:
+    """Return whether the node runs the cluster's API."""
+    return "node-role.kubernetes.io/control-plane" in node["metadata"].get("labels", {})
+
+
 def set_aside(node: Json) -> bool:
     """Return whether the node is reserved for the suite's runs; no fault ever affects it."""
     return bool(node["metadata"].get("labels", {}).get(names.SUITE_NODE) == "true")

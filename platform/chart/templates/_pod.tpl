@@ -165,7 +165,8 @@ affinity:
         - matchExpressions:
             - {key: chaosblink.io/suite, operator: NotIn, values: ["true"]}
     {{- end }}
-    {{- if or .moves (not $scheduling.avoidSuiteNode) }}
+    {{- $prefersWorkers := or .moves (has .component (list "edge" "pgpool")) }}
+    {{- if or $prefersWorkers (not $scheduling.avoidSuiteNode) }}
     preferredDuringSchedulingIgnoredDuringExecution:
       {{- if not $scheduling.avoidSuiteNode }}
       - weight: 100
@@ -173,8 +174,8 @@ affinity:
           matchExpressions:
             - {key: chaosblink.io/suite, operator: NotIn, values: ["true"]}
       {{- end }}
-      {{- if .moves }}
-      # While the control plane is down, a dead edge stays in its Service, so avoid losing one together with that node.
+      {{- if $prefersWorkers }}
+      # While the control plane is down, a dead pod stays in its Service, so avoid losing one together with that node.
       - weight: 50
         preference:
           matchExpressions:
