@@ -39,7 +39,7 @@ REPORTS = {
     "vault": Report(lambda each: DEFAULT in each.tags, "--strict --set vault.product=vault"),
     STAGED: Report(lambda each: STAGED in each.tags, "--strict"),
     "all-local": Report(lambda each: not each.needs_cluster, "--strict"),
-    "all-kind": Report(lambda each: not {"local", STAGED} & {*each.tags}, "--strict --target kind"),
+    "all-kind": Report(lambda each: not each.needs_local, "--strict --target kind"),
 }
 
 

@@ -3,7 +3,7 @@ description: >-
   PostgreSQL, Vault and Redis are backed up, take writes for a little longer, and are killed. Each store is then
   restored beside the platform from its backup alone and compared with the acknowledged writes; the old servers restart
   at the end.
-tags: [backup, postgresql, vault, redis]
+tags: [backup, postgresql, vault, redis, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 90}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

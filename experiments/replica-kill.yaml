@@ -2,7 +2,7 @@ title: A replica of the volume is killed
 description: >-
   SIGKILL for one of three replicas of the Longhorn stand-in's volume. Writes continue with the other two. The killed
   replica is back within a second with outdated data. It must not serve reads, and is rebuilt while people upload.
-tags: [replica, volume, videoapp, kill, heals-itself, with-uploads]
+tags: [replica, volume, videoapp, kill, heals-itself, with-uploads, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -3,7 +3,7 @@ description: >-
   SIGKILL for the controller of the Longhorn stand-in, through which every write goes. Its replicas may differ by the
   writes in flight. The next controller starts with a replica that has every acknowledged write and rebuilds the others;
   the mounted file system waits meanwhile.
-tags: [volume, videoapp, kill, heals-itself, with-uploads]
+tags: [volume, videoapp, kill, heals-itself, with-uploads, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

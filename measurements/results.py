@@ -108,7 +108,7 @@ def _by_target(results: Results, page: str) -> str:
     columns = [_cells([each for each in results if (each.run.target == "local") == local]) for local in (True, False)]
     lines = ["| experiment | local | kind |", "|---|---|---|"]
     for each in sorted(map(experiment.read, EXPERIMENTS.rglob("*.yaml")), key=lambda each: each.name):
-        supported = (not each.needs_cluster, "local" not in each.tags and each.component != "backup")
+        supported = (not each.needs_cluster, not each.needs_local)
         cells = [
             new.get(each.name, old) if runs else UNSUPPORTED
             for new, old, runs in zip(columns, earlier.get(each.name, NO_RUNS), supported, strict=True)
@@ -121,7 +121,7 @@ def _cells(results: Results) -> dict[str, str]:
     """Return how each experiment of these runs ended, or why it was not run."""
     left_out = {name: why for each in results for name, why in each.run.plan.get("not_run", {}).items()}
     return {name: f"not run: {plain(why).replace('|', '/')}" for name, why in left_out.items()} | {
-        name: f"{_tally(each.outcome for each in mine)} at {_commits(mine)}"
+        name: f"{_tally((each.outcome for each in mine), counted=len(mine) > 1)} ({_commits(mine)})"
         for name, mine in _grouped(results, lambda each: each.figures.name).items()
     }
 
@@ -174,9 +174,9 @@ def _table(block: str, results: Results) -> str:
     return "\n".join([caption, "", lines[0], "|---" * (len(columns) + 1) + "|", *lines[1:]])
 
 
-def _tally(outcomes: Iterable[str]) -> str:
+def _tally(outcomes: Iterable[str], counted: bool = True) -> str:
     counts = Counter(outcomes)
-    said = {word: f"{counts[word]} {word}" for word in reversed(OUTCOMES) if counts[word]}
+    said = {word: f"{counts[word]} " * counted + word for word in reversed(OUTCOMES) if counts[word]}
     return ", ".join(f"**{told}**" if word == BROKEN else told for word, told in said.items())
 
 

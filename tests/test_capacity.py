@@ -54,6 +54,23 @@ def test_one_line_names_what_is_left_out_and_how_to_enable_it() -> None:
     assert capacity.said("local", large, without) == "8 cores and 32 GiB of memory: room for every part"
 
 
+@pytest.mark.parametrize(
+    ("component", "part", "cores"),
+    [("prometheus", "monitoring", 3.2), ("dovecot", "mail", 3.4), ("videoapp", "storage", 3.5)],
+)
+def test_a_missing_server_names_the_cores_on_which_it_fits(component: str, part: str, cores: float) -> None:
+    values = load_values((json.dumps(capacity.fitting("kind", Machine(2, 24))),))
+    assert capacity.why_absent(component, "kind", values) == f"{component} is not deployed ({part} needs {cores} cores)"
+    assert part in parts("kind", cores, 24)
+
+
+def test_more_cores_are_not_offered_where_they_would_not_help() -> None:
+    values = load_values(("storage.enabled=false",))
+    assert capacity.why_absent("volume", "kind", values) == "volume needs a local platform"
+    assert capacity.why_absent("dovecot", "local", values) == "dovecot is not deployed"
+    assert capacity.why_absent("redis", "kind", {}) == "redis is not deployed"
+
+
 def test_an_explicit_setting_wins(monkeypatch: pytest.MonkeyPatch) -> None:
     by_size = json.dumps(capacity.fitting("local", Machine(1, 1)))
     values = load_values((by_size, "mail.enabled=true"))

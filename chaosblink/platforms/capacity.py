@@ -65,6 +65,19 @@ def fitting(target: str, machine: Machine) -> dict[str, Any]:
     return values
 
 
+def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
+    """Return that a component is not deployed; if its part is switched off, with the cores on which it would fit."""
+    server, absent = values.get("servers", {}).get(component) or {}, f"{component} is not deployed"
+    part = server.get("part", "")
+    if server.get("onlyOn", target) != target:
+        return f"{component} needs a local platform"
+    if part not in PARTS or values.get(part, {}).get("enabled", True):
+        return absent
+    before_it = list(PARTS)[: list(PARTS).index(part)]
+    cores = CORE[target].cores + sum(PARTS[each].cores for each in (*before_it, part))
+    return f"{absent} ({part} needs {round(cores, 2):g} cores)"
+
+
 def too_small(machine: Machine, values: dict[str, Any]) -> str:
     """Return which limit would kill a local platform's servers at random, and the next step; empty if none would."""
     if machine.memory_gib < (least := CORE["local"].memory_gib):

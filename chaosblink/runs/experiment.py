@@ -25,7 +25,7 @@ from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
 from chaosblink.judgement import promises
-from chaosblink.platforms import PlatformError, Target, selectors
+from chaosblink.platforms import PlatformError, Target, capacity, selectors
 from chaosblink.runs.given import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
@@ -89,6 +89,11 @@ class Experiment:
         return bool(self.faults & set(BY_CLUSTER))
 
     @property
+    def needs_local(self) -> bool:
+        """Whether its file says that it breaks or reads what only a local platform has."""
+        return "local" in self.tags
+
+    @property
     def argument(self) -> str:
         """Its name on a command line, valid in any current folder."""
         return self.called or (self.name if known().get(self.name) == self.file else str(self.file))
@@ -110,15 +115,16 @@ class Experiment:
         """Return the capability that the platform lacks for it, empty when it can be run there."""
         if self.needs_cluster and target.kind != "kubernetes":
             return NEEDS_CLUSTER
-        if self.storm_s and target.kind != "local" and "local" in self.tags:
+        if self.storm_s and target.kind != "local" and self.needs_local:
             return STORM_IS_LOCAL
-        if self.staging and target.kind != "local" and ("local" in self.tags or self.staging.refused_by(target)):
+        if self.staging and target.kind != "local" and (self.needs_local or self.staging.refused_by(target)):
             return NEEDS_LOCAL
         if self.component == "backup" and target.kind != "local":
             return "restored data is compared only on a local platform; a cluster has its own nightly drill"
         for name in self.tags:
             if name in components.KNOWN and not target.instances(name):
-                return f"{name} is not deployed"
+                values = target.settings if target.ours else {}
+                return capacity.why_absent(name, "local" if target.kind == "local" else "kind", values)
         return "; ".join(filter(None, (refusal(fault, target) for fault in sorted(self.faults))))
 
 

@@ -37,7 +37,8 @@ def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert set(others) <= {"chaosblink.runs.move_to_worker"}
     assert one.faults <= {*faults.NAMES, *faults.BY_CLUSTER}
     assert one.faults or one.storm_s
-    assert ("local" in one.tags) == bool(one.storm_s or one.staging or one.faults & {*faults.IN_NAMESPACES})
+    local_servers = {*one.tags} & {"backup", "volume"}
+    assert one.needs_local == bool(one.storm_s or one.staging or one.faults & {*faults.IN_NAMESPACES} or local_servers)
 
 
 @each
@@ -96,6 +97,7 @@ def test_the_list_shows_each_experiment_with_its_default_flag_and_duration() -> 
 def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why() -> None:
     target = object.__new__(LocalTarget)
     target.layout = Layout("x", load_values(), "127.18.0", namespaces=False)
+    target.settings = target.layout.values
     refused = {one.name: why for one in EVERY if (why := one.refused_by(target))}
     in_clusters = {one.name for one in EVERY if one.needs_cluster}
     isolated = {"postgresql-primary-isolate", "redis-master-isolate", "vault-leader-isolate", "vault-leader-one-way"}

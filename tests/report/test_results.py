@@ -50,16 +50,16 @@ def test_every_run_is_counted(runs, tmp_path, monkeypatch):
     assert "| `postgresql-primary-kill` | 1 | 13.1 s (12 s) |" in page
     assert "| plain writes: 1 of " in page
     assert "| `vault-leader-kill` | promoting 1/2 | 3.10 ms |" in page
-    assert "| `postgresql-primary-kill` | 1 interrupted, **1 broken** at aaaaaaa, bbbbbbb | not measured |" in page
+    assert "| `postgresql-primary-kill` | 1 interrupted, **1 broken** (aaaaaaa, bbbbbbb) | not measured |" in page
     assert [line for line in page.splitlines() if line.startswith(("Prose", "<!--"))] == [
         line for line in PAGE.splitlines() if not line.startswith("old")
     ]
 
 
 def test_every_experiment_has_a_row_and_a_run_changes_only_its_own_cells(runs, tmp_path):
-    earlier = "| `redis-master-kill` | 1 kept at 0000000 | 2 kept at 1111111 |\n| `removed` | 1 kept at 0000000 | - |"
+    earlier = "| `redis-master-kill` | kept (0000000) | 2 kept (1111111) |\n| `removed` | kept (0000000) | - |"
     _, page = written(tmp_path, runs / "second", text=PAGE.replace("old experiments", earlier))
-    assert "| `redis-master-kill` | 1 interrupted at bbbbbbb | 2 kept at 1111111 |" in page
+    assert "| `redis-master-kill` | interrupted (bbbbbbb) | 2 kept (1111111) |" in page
     assert "| `node-kill` | - | not measured |" in page
     assert "| `storm` | not measured | - |" in page
     assert page.count("\n| `") == len(list(results.EXPERIMENTS.rglob("*.yaml")))
