@@ -247,13 +247,12 @@ def main() -> None:
     signer = Signer(servers, f"{told['TLS']}/ca.crt", password, float(told.get("CERTIFICATE_HOURS", "24")))
     place = place_of(told)
     renewal = Renewal(place, signer)
-    wanted = threading.Event()
-    signal.signal(signal.SIGUSR1, lambda *_: wanted.set())
+    # A handler would not end the wait below if one of the exporter's threads received the signal.
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
     threading.Thread(target=exporter(renewal.metrics).serve_forever, daemon=True).start()
     asked = False
     while True:
-        asked = wanted.wait(place.look_s) or asked
-        wanted.clear()
+        asked = bool(signal.sigtimedwait([signal.SIGUSR1], place.look_s)) or asked
         try:
             if asked:
                 renewal.next_authority()

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import datetime
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -100,3 +102,28 @@ def test_an_externally_created_ca_waits_until_it_is_trusted(signer: Signer, tmp_
     renewal.look()
     assert place.certificates() != before
     assert trusted_by_all(place)
+
+
+ASKED_WHILE_SERVING = """
+import os, signal, sys, threading, types
+from chaosblink.servers import certificates
+
+def serve():
+    # The kernel gives a signal to any thread that does not block it.
+    if signal.SIGUSR1 in signal.pthread_sigmask(signal.SIG_BLOCK, []):
+        os.kill(os.getpid(), signal.SIGUSR1)
+    else:
+        signal.raise_signal(signal.SIGUSR1)
+
+certificates.place_of = lambda _: types.SimpleNamespace(look_s=600, certificates=dict)
+certificates.exporter = lambda _: types.SimpleNamespace(serve_forever=lambda: threading.Timer(0.3, serve).start())
+certificates.Renewal.next_authority = lambda _: sys.exit(7)
+certificates.main()
+"""
+
+
+def test_a_request_for_a_new_ca_is_not_lost_to_a_thread_of_the_exporter(tmp_path):
+    (tmp_path / "vault-certificates-password").write_text("only-for-this-test")
+    variables = {"VAULT_SERVERS": "", "SECRETS": str(tmp_path), "TLS": str(tmp_path)}
+    done = subprocess.run([sys.executable, "-c", ASKED_WHILE_SERVING], env=variables, timeout=30, check=False)
+    assert done.returncode == 7
