@@ -3,6 +3,7 @@
 # shellcheck source=platform/kind/step.sh
 source "$(dirname "${BASH_SOURCE[0]}")/step.sh"
 
+STOCK_NODE_IMAGE=${CHAOSBLINK_NODE_IMAGE:-$STOCK_NODE_IMAGE}
 NAME=blinkchamber MODE=auto BUILD_ONLY='' NODES_ONLY=''
 NODES=(control-plane worker worker2 worker3)
 PROGRAMS=(kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl kubeadm etcd coredns
