@@ -25,7 +25,7 @@ SHARDS = "shards"
 """In the run.json of a combined run: the experiments, seed and machine of each shard."""
 ALIKE = ("commit", "target", "chaosblink", "records", "described", "values", "versions", "stand_ins")
 """Keys of run.json that say what was tested, and so must be the same in all shards."""
-GENERATED = ("values.tls.caBundle", "values.tls.certificates")
+GENERATED = ("values.tls.caBundle", "values.tls.caChecksum", "values.tls.certificates")
 """Values that every installation generates anew."""
 OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
 """Keys of run.json that stay with their shard even if all shards agree."""

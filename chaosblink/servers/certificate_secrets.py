@@ -8,11 +8,11 @@ from contextlib import suppress
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
+from chaosblink._moved import moved_names
 from chaosblink.platforms.kubernetes import cert_manager, generated, names
 from chaosblink.platforms.kubernetes.api import Api, Missing
 from chaosblink.platforms.kubernetes.changes import restart
 
-WEBHOOK = f"/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/{names.INJECTOR}"
 PLACES = {name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in generated.CERTIFICATES}
 """Namespace and name of each server's Secret."""
 
@@ -38,9 +38,7 @@ class Secrets:
         pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
         for server in self.certificates():
             generated.put_secret(self._api, *PLACES[server], {"ca.crt": pem}, generated.TLS)
-        with suppress(Missing):  # if Vault's own chart installed another injector
-            bundle = {"name": "vault.hashicorp.com", "clientConfig": {"caBundle": base64.b64encode(pem).decode()}}
-            self._api.ask("change the CA of the injector's webhook", WEBHOOK, "PATCH", {"webhooks": [bundle]})
+        generated.put_webhook_ca(self._api, base64.b64encode(pem).decode())
         cert_manager.trust(self._api, pem)
         for namespace in generated.HOLDERS:
             generated.put_ca(self._api, namespace, pem.decode())
@@ -56,3 +54,6 @@ class Secrets:
 
     def install(self, server: str, certificate: bytes, key: bytes) -> None:
         generated.put_secret(self._api, *PLACES[server], {"tls.crt": certificate, "tls.key": key}, generated.TLS)
+
+
+__getattr__ = moved_names(__name__, WEBHOOK="platforms.kubernetes.generated")

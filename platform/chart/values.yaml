@@ -199,6 +199,7 @@ storage:
   sentinel: 64Mi
 tls:
   caBundle: "" # the CA of all certificates, PEM in base64; set by the installer
+  caChecksum: "" # a change replaces all pods; set by the installer, which keeps it when the CA was only renewed
   certManager: true # let the cluster's cert-manager, if there is one, renew the certificates; Vault signs
   certificates: [] # those it renews; set by the installer
   everywhere: false # true: identity, PostgreSQL, PgPool, Redis and Sentinel also use TLS. A login through PgPool then costs

@@ -188,3 +188,47 @@ def test_images_of_servers_that_are_off_are_not_built() -> None:
 
     assert {"backup", "prometheus"} <= unused("false")
     assert not {"backup", "prometheus", "suite", "postgresql"} & unused("true")
+
+
+def release_on(api: Api) -> Release:
+    release = Release.__new__(Release)
+    release.api, release._progress = api, lambda _: None
+    return release
+
+
+def replace_ca(api: Api) -> None:
+    for namespace in generated.HOLDERS:
+        generated.put_ca(api, namespace, NEXT_CA)
+
+
+NEXT_CA = Authority("next", generated.LIFETIME).certificate().decode()
+
+
+def test_an_upgrade_replaces_pods_for_new_certificates_but_not_for_a_renewed_ca(api: Api, kept: Kept) -> None:
+    release, usual = release_on(api), {"certManager": False}
+    first = release._generated({"tls": usual})["tls"]
+    replace_ca(api)
+    for given in (first, {"caBundle": first["caBundle"]}):  # earlier releases had no checksum
+        second = release._generated({"tls": usual | given})["tls"]
+        assert (second["caBundle"] == first["caBundle"], second["caChecksum"]) == (False, first["caChecksum"])
+    del kept.secrets["ingress", "edge-tls"]
+    assert release._generated({"tls": usual | second})["tls"]["caChecksum"] != first["caChecksum"]
+
+
+def test_a_rollback_leaves_the_renewed_ca_in_the_webhook_even_if_it_fails(
+    api: Api, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    release, trusted = release_on(api), []
+    replace_ca(api)
+
+    def roll_back(*_: object) -> None:
+        assert trusted == ["earlier"]
+        raise PlatformError("refused")
+
+    monkeypatch.setattr(generated, "put_webhook_ca", lambda _, bundle: trusted.append(bundle))
+    monkeypatch.setattr(Release, "given", lambda *_: {"tls": {"caBundle": "earlier"}})
+    monkeypatch.setattr(Release, "_settle", lambda *_: None)
+    monkeypatch.setattr(Release, "_roll_back", roll_back)
+    with pytest.raises(PlatformError, match="refused"):
+        release.rollback(3)
+    assert base64.b64decode(trusted[-1]).decode() == NEXT_CA

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import datetime
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 from cryptography import x509
@@ -20,6 +21,7 @@ from chaosblink.platforms.local import secret_files
 from chaosblink.platforms.local.certificates import Authority
 from chaosblink.platforms.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 
+WEBHOOK = f"/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/{known.INJECTOR}"
 SECRET, CA = known.SECRETS, known.CA
 TLS = "kubernetes.io/tls"
 """The type of a Secret with a certificate."""
@@ -190,6 +192,18 @@ def _ca(api: Api, namespace: str) -> str | None:
 def put_ca(api: Api, namespace: str, pem: str) -> None:
     """Make the pods of a namespace trust these CAs."""
     api.put(f"{CORE}/namespaces/{namespace}/configmaps", {"metadata": _metadata(CA), "data": {"ca.crt": pem}})
+
+
+def put_webhook_ca(api: Api, bundle: str) -> None:
+    """Make the API server trust the injector under these CAs (PEM in base64); no error without its webhook."""
+    webhook = {"name": "vault.hashicorp.com", "clientConfig": {"caBundle": bundle}}
+    with suppress(Missing):
+        api.ask("change the CA of the injector's webhook", WEBHOOK, "PATCH", {"webhooks": [webhook]})
+
+
+def bundle_in_use(api: Api) -> str:
+    """Return the CAs that are trusted now, as the chart's `tls.caBundle`; empty if there are none."""
+    return base64.b64encode((_ca(api, known.NAMESPACE) or "").encode()).decode()
 
 
 def _metadata(name: str) -> Json:

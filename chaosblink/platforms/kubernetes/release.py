@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -150,10 +151,24 @@ class Release:
             )
 
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
-        """Roll back to a revision, by default the previous one."""
+        """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
         with helm.Chart.load(CHART) as chart:
             self._settle(chart, self.given(revision))
-        self._do(lambda _: self._helm.rollback(RELEASE, version=revision, wait="watcher", timeout=within), "rollback")
+        earlier = self.given(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
+        now = generated.bundle_in_use(self.api)
+        if not earlier or now in ("", earlier):
+            self._roll_back(revision, "watcher", within)
+            return
+        # Helm refuses to overwrite the renewed webhook, and with the earlier CA no identity pod can be created.
+        generated.put_webhook_ca(self.api, earlier)
+        try:
+            self._roll_back(revision, "hookOnly", within)
+        finally:
+            generated.put_webhook_ca(self.api, now)
+        self._wait("every pod is ready", lambda: all(each.whole for each in self.workloads()), within)
+
+    def _roll_back(self, revision: int | None, wait: str, within: int) -> None:
+        self._do(lambda _: self._helm.rollback(RELEASE, version=revision, wait=wait, timeout=within), "rollback")
 
     def uninstall(self, purge: bool = False, within: int = 180) -> None:
         """Remove the release. Volumes and secrets stay for the next one; `purge` removes them with the namespaces."""
@@ -215,7 +230,11 @@ class Release:
         authority, created = generated.ensure_certificates(self.api, renewed)
         self._progress(f"secrets: {made} made; certificates: {'made' if created else 'kept'}")
         certificates = cert_manager.wanted(self.api, authority) if renewed and whole["tls"]["certManager"] else []
-        return {"tls": {"caBundle": base64.b64encode(authority.encode()).decode(), "certificates": certificates}}
+        bundle, before = base64.b64encode(authority.encode()).decode(), whole["tls"]
+        checksum = _checksum(bundle)
+        if renewed and not created and before["caBundle"]:  # running servers have read a renewed CA by themselves
+            checksum = before.get("caChecksum") or _checksum(before["caBundle"])
+        return {"tls": {"caBundle": bundle, "caChecksum": checksum, "certificates": certificates}}
 
     def _namespaces(self, allow_chaos: bool) -> None:
         for name in generated.HOLDERS:
@@ -309,6 +328,10 @@ def _helm_errors(what: str, unready: Callable[[], list[str]] = list) -> Iterator
         pods = unready()
         reasons = f"; not ready: {'; '.join(pods)}" if pods else ""
         raise PlatformError(f"{what} of {RELEASE} failed: {_line(error)}{reasons}") from None
+
+
+def _checksum(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
 
 
 def _line(error: Exception) -> str:

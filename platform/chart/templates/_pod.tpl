@@ -22,7 +22,7 @@ metadata:
   annotations:
     # Replaces pods when a file changes, because servers read their files only at start.
     checksum/files: {{ include "blinkchamber.files" . | sha256sum }}
-    checksum/ca: {{ $values.tls.caBundle | sha256sum }}
+    checksum/ca: {{ $values.tls.caChecksum | default (sha256sum $values.tls.caBundle) | quote }}
     {{- with .annotations }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
