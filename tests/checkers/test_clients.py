@@ -61,6 +61,14 @@ def test_a_login_is_in_flight_if_an_agent_may_have_killed_after_it_began(
     assert logins.steady(recorded, 0, paths=["login"]).verdict == verdict
 
 
+@pytest.mark.parametrize(("dying_ms", "start_ms", "verdict"), [(496, 92, "pass"), (50, 92, "fail"), (496, 201, "fail")])
+def test_a_login_is_in_flight_while_a_killed_node_still_has_processes(dying_ms, start_ms, verdict) -> None:
+    proof = {"agents": ["host"], "victims": [{"first_gone_at": T0, "gone_at": T0 + dying_ms * MS}]}
+    bitten = Event(T0, "fault", {"event": "bitten", "proof": proof})
+    recorded = a_round([*steady_logins(), a_login(start_ms, start_ms + 32)], [INJECTING, bitten])
+    assert logins.check(recorded, 0).verdict == verdict
+
+
 def test_too_few_logins_prove_nothing() -> None:
     assert logins.check(a_round(around([("ok", 10)], "login", 200)), 0).verdict == "unknown"
     assert logins.check(a_round([]), 0).verdict == "unknown"

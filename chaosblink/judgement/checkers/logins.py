@@ -65,8 +65,16 @@ def logins(recorded: Round) -> Logins:
 
 
 def _doubt(recorded: Round) -> int:
-    """Return how long after t0 the victim may still have lived (ns): an agent's clock is only known roughly."""
-    return min(recorded.unsure, LONGEST_DOUBT_NS) if recorded.proof.get("agents") else 0
+    """Return how long after t0 the victim may still have lived (ns).
+
+    An agent's clock is only known roughly, and the processes of a killed node end one after another.
+    """
+    if not recorded.proof.get("agents"):
+        return 0
+    dying = [
+        each["gone_at"] - each["first_gone_at"] for each in recorded.proof.get("victims", ()) if "first_gone_at" in each
+    ]
+    return int(min(max([recorded.unsure, *dying]), LONGEST_DOUBT_NS))
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
