@@ -12,7 +12,7 @@ import httpx
 import psycopg
 import pytest
 from standin_login import AUTHORIZE, Login, bearer, complete
-from standin_servers import USER_PASSWORD, Platform, until
+from standin_servers import USER_PASSWORD, Node, Platform, until
 
 Clients = list[httpx.Client]
 
@@ -155,3 +155,16 @@ def test_a_restarted_node_serves_the_first_request_that_reaches_it(platform: Pla
         slow.rollback()
         starting.result()
     assert clients[1].get("/oauth/v2/keys").status_code == 200
+
+
+def test_a_node_with_a_stop_delay_serves_until_the_edge_has_dropped_it(platform: Platform, tmp_path) -> None:
+    node = Node("leaving", platform.nodes[0].environment | {"STOP_DELAY_S": "3"}, tmp_path / "log")
+    node.start()
+    try:
+        node.wait_until_ready()
+        node.process.terminate()
+        until(lambda: node.status("/debug/ready") == 412, 2, "it is not ready")
+        assert node.status("/.well-known/openid-configuration") == 200
+        node.process.wait(10)
+    finally:
+        node.stop()

@@ -2,15 +2,34 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import signal
+import socket
 import sys
+from typing import cast
 
 import uvicorn
+from starlette.applications import Starlette
 
 from zitadel_standin import app
+from zitadel_standin.node import Node
 from zitadel_standin.settings import SettingsError, from_environment
+
+
+class Server(uvicorn.Server):
+    """Leaves the edge before it stops, because a request that arrives during the shutdown would be lost.
+
+    This stands in for an ingress controller, which drops a terminating pod while its preStop hook waits.
+    """
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Fail the edge's checks for the delay, then finish the open requests."""
+        node: Node = cast("Starlette", self.config.app).state.node
+        node.leaving = True
+        await asyncio.sleep(node.settings.stop_delay)
+        await super().shutdown(sockets)
 
 
 def main() -> None:
@@ -40,7 +59,7 @@ def main() -> None:
     config.load()
     if certificate and (context := config.ssl):
         signal.signal(signal.SIGHUP, lambda *_: context.load_cert_chain(certificate, key))
-    uvicorn.Server(config).run()
+    Server(config).run()
 
 
 if __name__ == "__main__":

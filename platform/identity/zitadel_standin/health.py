@@ -24,8 +24,10 @@ async def healthz(_: Request) -> Response:
 
 
 async def ready(request: Request) -> Response:
-    """GET /debug/ready: 412 while the database is unavailable or not prepared."""
+    """GET /debug/ready: 412 while the database is unavailable or not prepared, and before the node stops."""
     node = node_of(request)
+    if node.leaving:
+        return PlainTextResponse("shutting down", 412)
     if node.key is None or await _count(request, "SELECT 1 AS n") is None:
         return PlainTextResponse("database is not available", 412)
     return PlainTextResponse("ok")

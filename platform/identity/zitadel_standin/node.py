@@ -19,6 +19,7 @@ class Node:
     database: Database
     cache: Cache
     key: RSAKey | None = None
+    leaving: bool = False
 
     @property
     def signing_key(self) -> RSAKey:

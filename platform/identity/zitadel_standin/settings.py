@@ -39,6 +39,8 @@ class Settings:
     acquire_timeout: float
     connection_lifetime: float
     breaker_open: float
+    stop_delay: float = field(default=0, kw_only=True)
+    """How long the node still serves after SIGTERM, while it reports that it is not ready."""
     database_password: str = field(repr=False)
     redis_password: str = field(repr=False)
     login_client_token: str = field(repr=False)
@@ -92,6 +94,7 @@ def from_environment(environment: Mapping[str, str]) -> Settings:
         acquire_timeout=read.number("DATABASE_ACQUIRE_TIMEOUT_S", 5, at_least=1),
         connection_lifetime=read.number("DATABASE_MAX_CONN_LIFETIME_S", 60, at_least=1),
         breaker_open=read.number("CACHE_BREAKER_OPEN_S", 60, at_least=1),
+        stop_delay=read.number("STOP_DELAY_S", 0, at_least=0),
     )
 
 
