@@ -77,6 +77,8 @@ class Experiment:
     """Its name on the user's command line, if its file is somewhere else here."""
     back_within_s: int = 0
     """The outage that a platform file accepts, which a round must wait for."""
+    kind_cores: int = 0
+    """The cores that it needs on kind, where all nodes share one machine."""
 
     @property
     def takes_a_node(self) -> bool:
@@ -110,6 +112,11 @@ class Experiment:
             told["runtime"] = {**told.get("runtime", {}), "rollbacks": {"strategy": "always"}}
         file.write_text(json.dumps(told, indent=1, default=str), encoding="utf-8")
         return file
+
+    def too_heavy(self, target: Target, cores: int) -> str:
+        """Return the cores that it needs, if the target is a kind cluster on a machine with fewer; else ``."""
+        fits = cores >= self.kind_cores or not target.options.startswith("--target kind")
+        return "" if fits else f"needs {self.kind_cores} cores on kind"
 
     def refused_by(self, target: Target) -> str:
         """Return the capability that the platform lacks for it, empty when it can be run there."""
@@ -184,6 +191,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         redis_set=int(found[1]) if victims and (found := re.search(r"@(\d+)", victims[0])) else 0,
         seconds=_setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
         rounds=_setting(file, extensions, "rounds", scalars.whole, ROUNDS, least=1),
+        kind_cores=_setting(file, extensions, "kind_cores", scalars.whole, 0),
         also_used=also_used,
         storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
         redis_wait=redis_wait,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -198,6 +199,9 @@ class Session:
         self._repeats = 0 if options.slow_machine else verdicts.TIMING_REPEATS  # repeats only serve the times
         self._chosen = {each.name: each for each in chosen}
         self._not_run = {each.name: why for each in chosen if (why := each.refused_by(target))}
+        if options.everything and not options.slow_machine:  # an experiment that is named runs on any machine
+            heavy = {each.name: why for each in chosen if (why := each.too_heavy(target, os.cpu_count() or 1))}
+            self._not_run = heavy | self._not_run
         self._not_run |= terms.not_run if terms else {}
         possible = [each for each in chosen if each.name not in self._not_run]
         self._plan = plan.make(possible, options, target.options)

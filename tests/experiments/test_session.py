@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from contextlib import nullcontext
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -193,3 +194,21 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
         session.recording("edge-kill")
     assert {each.verdict for each in verdicts.judge(session.folder) if each.experiment == "edge-kill"} == {"unknown"}
     assert (session.folder / "edge-kill/round-02").is_dir()
+
+
+@pytest.mark.parametrize(
+    ("where", "cores", "options", "left_out"),
+    [
+        ("--target kind", 2, {"everything": True}, True),
+        ("--target kind", 3, {"everything": True}, False),
+        ("--target kubernetes --context own", 2, {"everything": True}, False),
+        ("--target kind", 2, {"everything": True, "slow_machine": True}, False),
+        ("--target kind", 2, {"experiments": (CHOSEN[0].name,)}, False),
+    ],
+)
+def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatch, where, cores, options, left_out):
+    monkeypatch.setattr(run.os, "cpu_count", lambda: cores)
+    monkeypatch.setattr(session._target, "options", where)
+    heavy = replace(CHOSEN[0], kind_cores=3)
+    made = run.Session(session._target, [heavy], Options(seed=5, **options), print, tmp_path / "heavy")
+    assert made._not_run == ({heavy.name: "needs 3 cores on kind"} if left_out else {})
