@@ -65,8 +65,10 @@ class Terminal:
             self._line.update(self._line.task_ids[0], description=f"{self._round}, {text.strip()}")
 
     def decided(self, verdicts: Sequence[Verdict]) -> None:
-        """Show the promises of an experiment that is over."""
+        """Show the promises of an experiment that is over; nothing if it was not run, which its own line has said."""
         self.close()
+        if all(verdict.verdict == NOT_RUN for verdict in verdicts):
+            return
         kept = sum(verdict.verdict == PASS for verdict in verdicts)
         named = self._title(verdicts[0].experiment)
         self._console.print(Text(f"{named}: {kept} of {len(verdicts)} promises kept", "bold"))

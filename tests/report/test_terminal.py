@@ -28,6 +28,7 @@ terminal.show("vault-leader-kill: round 2 of 2")
 late = "round 1: [bold]late[/bold]"
 votes, leads = verdict("It votes", "fail", late), verdict("It leads", "fail", late)
 terminal.decided([votes, verdict("Vault writes", "pass"), leads])
+terminal.decided([verdict("It needs a cluster", "not run")])
 terminal.show("vault-leader-kill: round 1 of 1")
 terminal.close()
 """
