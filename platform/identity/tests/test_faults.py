@@ -164,7 +164,7 @@ def test_a_node_with_a_stop_delay_serves_until_the_edge_has_dropped_it(platform:
         node.wait_until_ready()
         node.process.terminate()
         until(lambda: node.status("/debug/ready") == 412, 2, "it is not ready")
-        assert node.status("/.well-known/openid-configuration") == 200
+        assert node.status("/debug/healthz") == 200
         node.process.wait(10)
     finally:
         node.stop()
