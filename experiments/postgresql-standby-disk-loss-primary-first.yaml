@@ -2,7 +2,7 @@ title: A PostgreSQL standby comes back empty after the primary
 description: >-
   The primary and a standby are down, and the disk of the standby is replaced. The primary starts first, and the empty
   server 5 s later: it has to copy the server that leads by then.
-tags: [postgresql, repmgr, disk, empty-disk-alone]
+tags: [postgresql, repmgr, disk, empty-disk-alone, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A PostgreSQL standby comes back empty while the primary is down
 description: >-
   The primary is down for 10 s and the disk of a standby is replaced meanwhile. One standby alone is no majority, so
   none is promoted. The primary comes back, checks that no other server leads, and gives the empty standby a copy.
-tags: [postgresql, repmgr, disk, empty-disk-alone]
+tags: [postgresql, repmgr, disk, empty-disk-alone, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

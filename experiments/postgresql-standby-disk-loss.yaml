@@ -2,7 +2,7 @@ title: A PostgreSQL standby comes back with an empty disk
 description: >-
   The disk of one standby is replaced. A commit waits for any one of the two standbys, so writes continue with the other
   one while the empty one copies the whole database.
-tags: [postgresql, repmgr, disk, empty-disk]
+tags: [postgresql, repmgr, disk, empty-disk, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A Redis replica comes back empty after its master
 description: >-
   Both servers of one set are down, and the disk of the replica is replaced. The master starts first, and the empty
   replica 5 s later: it has to copy the master, and writes wait until it has.
-tags: [redis, sentinel, disk, empty-disk-alone]
+tags: [redis, sentinel, disk, empty-disk-alone, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A Redis replica comes back empty while its master is down
 description: >-
   The master of one set is down for 10 s and the disk of its replica is replaced meanwhile. A Sentinel that promoted
   the empty replica would lose the whole set, since the master would copy it: writes wait for the master.
-tags: [redis, sentinel, disk, empty-disk-alone]
+tags: [redis, sentinel, disk, empty-disk-alone, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A Redis replica comes back with an empty disk
 description: >-
   The disk of the replica of one set is replaced. The master refuses writes until the replica has a whole copy, because
   a set accepts no write that only one server would have.
-tags: [redis, sentinel, disk, empty-disk]
+tags: [redis, sentinel, disk, empty-disk, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -2,7 +2,7 @@ title: A Vault standby comes back empty after the leader
 description: >-
   The leader and a standby are down, and the disk of the standby is replaced. The leader starts first, which makes a
   majority that has the data, and the empty server joins 5 s later.
-tags: [vault, disk, empty-disk-alone]
+tags: [vault, disk, empty-disk-alone, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

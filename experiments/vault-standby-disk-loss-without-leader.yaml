@@ -2,7 +2,7 @@ title: A Vault standby comes back empty while the leader is down
 description: >-
   The leader is down for 10 s and the disk of a standby is replaced meanwhile, so one server alone has the data. It
   cannot become the leader alone, and an empty server must not: writes wait for the old leader.
-tags: [vault, disk, empty-disk-alone]
+tags: [vault, disk, empty-disk-alone, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -1,7 +1,7 @@
 title: A Vault standby comes back with an empty disk
 description: >-
   The disk of one of three servers is replaced. The other two continue, and the leader sends all data to the empty one.
-tags: [vault, disk, empty-disk]
+tags: [vault, disk, empty-disk, local]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

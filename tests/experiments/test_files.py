@@ -38,7 +38,9 @@ def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert one.faults <= {*faults.NAMES, *faults.BY_CLUSTER}
     assert one.faults or one.storm_s
     local_servers = {*one.tags} & {"backup", "volume"}
-    assert one.needs_local == bool(one.storm_s or one.staging or one.faults & {*faults.IN_NAMESPACES} or local_servers)
+    assert one.needs_local == bool(
+        one.storm_s or one.staging or one.faults & {"disk-loss", *faults.IN_NAMESPACES} or local_servers
+    )
 
 
 @each
