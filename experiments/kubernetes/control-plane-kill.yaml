@@ -5,7 +5,7 @@ description: >-
   this node are down as well.
 tags: [identity, node, control-plane, kill, kubernetes, node-lost]
 contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 240}]
+extensions: [{name: chaosblink, round_takes_s: 240, kind_cores: 3}] # on two, the restart starves the other nodes
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
 controls:
   - {name: chaosblink, provider: {type: python, module: chaosblink.controls}}
