@@ -282,6 +282,27 @@ def test_a_replica_that_stopped_before_its_master_does_not_replace_it(watched: S
     assert answer(FIRST, "GET", "last") == answer(SECOND, "GET", "last") == "write"
 
 
+def test_a_stopped_replica_waits_until_the_sentinels_see_its_master_again(watched: Set) -> None:
+    """They would promote it beside a master that accepts writes. A wrong password stands in for an old address."""
+
+    def use(password: str) -> None:
+        for address in SENTINELS.values():
+            with redis.Redis(address, 26379) as sentinel:
+                sentinel.execute_command("SENTINEL", "SET", "set-1", "auth-pass", password)
+
+    def sees_it_down() -> bool:
+        return "s_down" in ask_sentinel(SENTINELS["sentinel-0"], "MASTER")["flags"]
+
+    watched.shut_down("redis-replica-0")
+    use("wrong")
+    until(sees_it_down, 10, "a Sentinel misses the master")
+    watched.start("redis-replica-0")
+    with pytest.raises(Timeout):
+        until(lambda: role(SECOND), 3, "the replica starts")
+    use(PASSWORD)
+    until(lambda: is_complete(FIRST), 20, "the first server leads with its replica")
+
+
 def test_a_stopped_replica_replaces_a_master_that_never_returns(watched: Set) -> None:
     watched.shut_down("redis-replica-0")
     watched.stop("redis-master-0")

@@ -142,13 +142,23 @@ decide_again() {
   fi
 }
 
+# A Sentinel needs up to 15 s to find a master at a new address. Until then, it would promote any replica that starts.
+master_is_back() {
+  answers "$LEADER" || return 1
+  for sentinel in $SENTINELS; do
+    case $(timeout 1 redis-cli -h "${sentinel#*=}" -p 26379 SENTINEL MASTER "set-$SET" 2>/dev/null) in
+    *s_down*) return 1 ;;
+    esac
+  done
+}
+
 # An upgrade may stop a replica just before its master, which then has the only copy of the last writes. If the replica
 # started first, the Sentinels would promote it. So it waits for its master, but not for one that never returns.
 wait_for_master() {
-  [ -e "$STOPPED" ] && [ -n "$LEADER" ] && ! answers "$LEADER" || return 0
+  [ -e "$STOPPED" ] && [ -n "$LEADER" ] && ! master_is_back || return 0
   say "waits for $LEADER, which may have newer writes"
   deadline=$(($(now_ms) + ${REDIS_WAITS_FOR_MASTER:-60} * 1000))
-  until answers "$LEADER" || [ "$(now_ms)" -ge "$deadline" ]; do
+  until master_is_back || [ "$(now_ms)" -ge "$deadline" ]; do
     sleep 0.5
   done
   LEADER=
