@@ -68,6 +68,7 @@ def test_more_cores_are_not_offered_where_they_would_not_help() -> None:
     values = load_values(("storage.enabled=false",))
     assert capacity.why_absent("volume", "kind", values) == "volume needs a local platform"
     assert capacity.why_absent("dovecot", "local", values) == "dovecot is not deployed"
+    assert capacity.why_absent("videoapp", "kubernetes", values) == "videoapp is not deployed"
     assert capacity.why_absent("redis", "kind", {}) == "redis is not deployed"
 
 

@@ -71,7 +71,7 @@ def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
     part = server.get("part", "")
     if server.get("onlyOn", target) != target:
         return f"{component} needs a local platform"
-    if part not in PARTS or values.get(part, {}).get("enabled", True):
+    if target not in CORE or part not in PARTS or values.get(part, {}).get("enabled", True):
         return absent
     before_it = list(PARTS)[: list(PARTS).index(part)]
     cores = CORE[target].cores + sum(PARTS[each].cores for each in (*before_it, part))

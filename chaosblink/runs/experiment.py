@@ -26,6 +26,7 @@ from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError, Target, capacity, selectors
+from chaosblink.platforms.kubernetes.names import selects_kind
 from chaosblink.runs.given import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
@@ -115,7 +116,7 @@ class Experiment:
 
     def too_heavy(self, target: Target, cores: int) -> str:
         """Return the cores that it needs, if the target is a kind cluster on a machine with fewer; else ``."""
-        fits = cores >= self.kind_cores or not target.options.startswith("--target kind")
+        fits = cores >= self.kind_cores or not selects_kind(target.options)
         return "" if fits else f"needs {self.kind_cores} cores on kind"
 
     def refused_by(self, target: Target) -> str:
@@ -130,8 +131,8 @@ class Experiment:
             return "restored data is compared only on a local platform; a cluster has its own nightly drill"
         for name in self.tags:
             if name in components.KNOWN and not target.instances(name):
-                values = target.settings if target.ours else {}
-                return capacity.why_absent(name, "local" if target.kind == "local" else "kind", values)
+                where = "kind" if target.kind != "local" and selects_kind(target.options) else target.kind
+                return capacity.why_absent(name, where, target.settings if target.ours else {})
         return "; ".join(filter(None, (refusal(fault, target) for fault in sorted(self.faults))))
 
 

@@ -201,6 +201,7 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
     [
         ("--target kind", 2, {"everything": True}, True),
         ("--target kind", 3, {"everything": True}, False),
+        ("--target kubernetes --context kind-own", 2, {"everything": True}, True),
         ("--target kubernetes --context own", 2, {"everything": True}, False),
         ("--target kind", 2, {"everything": True, "slow_machine": True}, False),
         ("--target kind", 2, {"experiments": (CHOSEN[0].name,)}, False),

@@ -21,7 +21,8 @@ from chaosblink.platforms.local import secret_files
 from chaosblink.platforms.local.certificates import Authority
 from chaosblink.platforms.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 
-WEBHOOK = f"/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/{known.INJECTOR}"
+WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
+WEBHOOK = f"{WEBHOOKS}/{known.INJECTOR}"
 SECRET, CA = known.SECRETS, known.CA
 TLS = "kubernetes.io/tls"
 """The type of a Secret with a certificate."""

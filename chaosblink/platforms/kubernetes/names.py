@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from itertools import pairwise
 from pathlib import Path
 
 from chaosblink.instances import PlatformError
@@ -71,6 +72,12 @@ PREFIX = "kind-"
 def is_kind(context: str) -> bool:
     """Return whether the context is a kind cluster's; such clusters exist only for tests."""
     return context.startswith(PREFIX)
+
+
+def selects_kind(options: str) -> bool:
+    """Return whether a target's `options` select a kind cluster; in a pod, the suite knows no context."""
+    given = dict(pairwise(options.split()))
+    return given.get("--target") == "kind" or is_kind(given.get("--context", ""))
 
 
 def cluster_of(context: str) -> str:

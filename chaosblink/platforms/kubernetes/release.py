@@ -36,7 +36,7 @@ KIND = "kind"
 WITHIN_S = 600
 """Timeout of an installation or upgrade in seconds; with local images on two cores it takes a fraction of this."""
 WEBHOOK = "blinkchamber/templates/injector-webhook.yaml"
-WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
+WEBHOOKS = generated.WEBHOOKS
 
 
 def images(file: Path) -> dict[str, Any]:

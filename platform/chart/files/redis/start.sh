@@ -142,7 +142,7 @@ decide_again() {
   fi
 }
 
-# A Sentinel needs up to 15 s to find a master at a new address. Until then, it would promote any replica that starts.
+# A Sentinel needs several seconds to find a master at a new address. Until then, it would promote any replica that starts.
 master_is_back() {
   answers "$LEADER" || return 1
   for sentinel in $SENTINELS; do
