@@ -239,7 +239,7 @@ def token_revoke(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
 def upgrade(victim: str, values: dict[str, str], ttl: float = 900.0) -> dict[str, Any]:
     """Give the Helm release other `values` (`{redis.replica.replicaCount: "6"}`) until `revert` rolls it back.
 
-    This must replace every pod of `victim` (`redis/*`). Needs the driver on a kind cluster's host.
+    This must replace every pod of `victim` (`redis/*`), or only add to them. Needs the driver on a kind cluster's host.
     """
     return _inject("upgrade", victim, ttl, values=values)
 

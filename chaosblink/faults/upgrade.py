@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
-from chaosblink.faults.effect import Effect, FaultError, Victim
+from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.pods import Departures, PodFault
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import Reply, keep_contact
@@ -20,8 +21,9 @@ RELEASE = "release"
 
 
 class Upgrade(PodFault):
-    """One upgrade that replaces every victim. t0 is when the first of them began to end.
+    """One upgrade that replaces every victim, or leaves them all running and adds pods beside them.
 
+    t0 is when the first victim began to end; if none did, when the upgrade was asked for.
     It needs the rights of the person who started the run, so the driver on the host carries it out.
     """
 
@@ -30,22 +32,28 @@ class Upgrade(PodFault):
         self._ttl, self._arguments = ttl, {"values": values}
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
-        """Return the pods that the upgrade must replace."""
+        """Return the pods that the upgrade must replace or add to."""
         release = self._target.host().ask("release", {}).result
         found = super().victims(selector, seed)
         return [replace(victim, place={**victim.place, RELEASE: release}) for victim in found]
 
     def inject(self, victims: list[Victim]) -> Effect:
-        """Upgrade and return once all victims are replaced and every pod of the release is ready."""
-        seen = Departures(self._target, victims)
+        """Upgrade and return once it has had its effect and every pod of the release is ready."""
+        seen, before = Departures(self._target, victims), self._running(victims)
         keep_contact(self._target.host())
-        reply = self._ask(UPGRADE, victims, seen)
+        asked = time.monotonic_ns()
+        (release,) = self._ask(UPGRADE, victims, seen).result["proof"]["victims"]
+        told = {"release": release, **self._arguments}
+        seen.poll()
+        if seen.staying() == victims and (added := sorted(self._running(victims) - before)):
+            stayed = [{"instance": one.instance, "uid": one.place["uid"], "beside": added} for one in victims]
+            proof = {"victims": stayed, "bracket": bracket(asked, time.monotonic_ns())}
+            return Effect(UPGRADE, victims, asked, proof | told)
         try:
             seen.until_gone()
         except Timeout:
             raise FaultError(f"upgrade: it did not replace {', '.join(seen.left())}") from None
-        (release,) = reply.result["proof"]["victims"]
-        return Effect(UPGRADE, victims, seen.t0, {**seen.proof(), "release": release, **self._arguments})
+        return Effect(UPGRADE, victims, seen.t0, seen.proof() | told)
 
     def revert(self, effect: Effect) -> None:
         """Roll back and return once every pod is ready."""
@@ -54,6 +62,12 @@ class Upgrade(PodFault):
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the values that are still changed, and what the victims' workloads lack."""
         return [*self._ask("residue", victims).result, *super().residue(victims)]
+
+    def _running(self, victims: list[Victim]) -> set[str]:
+        """Return the names of the running instances of the victims' components."""
+        components = {victim.place["component"] for victim in victims}
+        found = (each for each in self._target.instances() if each.component in components)
+        return {each.name for each in found if self._target.lifetime(each)}
 
     def _ask(self, verb: str, victims: list[Victim], seen: Departures | None = None) -> Reply:
         """Return the host's answer, and watch the victims while waiting for it."""

@@ -1,4 +1,4 @@
-"""An upgrade as a run sees it: the host does it, and every victim must be replaced by it."""
+"""An upgrade as a run sees it: the host does it, and it must replace every victim or add pods."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import changes
+from chaosblink.platforms.kubernetes import changes, listing
 from chaosblink.platforms.kubernetes.agent_client import Reply
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes.fake_cluster import FakeCluster
@@ -60,6 +60,23 @@ def test_every_victim_is_proven_to_be_replaced(target: KubernetesTarget, host: H
     assert "undone, nothing is left" in line
     assert host.told.count("undo") == 1
     assert residue(target) == []
+
+
+def test_an_upgrade_may_only_add_pods(
+    target: KubernetesTarget, host: Host, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def ask(verb: str, *more: Any) -> Reply:
+        if verb == "upgrade":
+            cluster.set["spec"]["replicas"] = 4
+            cluster.pods["postgresql-3"] = cluster._born("postgresql-3", "worker0")
+        return Host.ask(host, verb, *more)
+
+    monkeypatch.setattr(listing, "WORKLOADS_FRESH_S", 0.0)
+    monkeypatch.setattr(host, "ask", ask)
+    host.rolls = False
+    effect = inject(target, "upgrade", "postgresql/*", values=VALUES)
+    assert proven(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
+    assert [entry["beside"] for entry in effect.proof["victims"]] == [["postgresql-3"]] * 3
 
 
 def test_an_upgrade_that_replaces_no_pod_fails(
