@@ -26,6 +26,7 @@ PASSWORD = "swordfish"
 SERVERS = {"redis-master-0": "127.77.2.1", "redis-replica-0": "127.77.2.2"}
 SENTINELS = {f"sentinel-{number}": f"127.77.2.{3 + number}" for number in range(3)}
 FIRST, SECOND = SERVERS.values()
+THIRD = "127.77.2.6"
 
 
 def listed(addresses: dict[str, str]) -> str:
@@ -45,12 +46,12 @@ class Set:
                 shutil.copytree(CHART / "files" / each, home / component, dirs_exist_ok=True)
 
     def variables(self, name: str) -> dict[str, str]:
-        is_server = name in SERVERS
+        is_server, servers = name not in SENTINELS, SERVERS | ({} if name in SERVERS else {name: THIRD})
         return {
             "PATH": os.environ["PATH"],
             "INSTANCE": name,
-            "ADDRESS": (SERVERS | SENTINELS)[name],
-            "PEERS": listed(SERVERS if is_server else SENTINELS),
+            "ADDRESS": (servers | SENTINELS)[name],
+            "PEERS": listed(servers if is_server else SENTINELS),
             "DATA": str(self._home / name),
             "SECRETS": str(self._home / "secrets"),
             "FILES": str(self._home / ("redis" if is_server else "sentinel")),
@@ -84,7 +85,7 @@ class Set:
         return (self._home / f"{name}.log").read_text()
 
     def config(self, name: str) -> Path:
-        return self._home / name / ("redis.conf" if name in SERVERS else "sentinel.conf")
+        return self._home / name / ("sentinel.conf" if name in SENTINELS else "redis.conf")
 
     def stop(self, name: str) -> None:
         self.signal(name, signal.SIGKILL)
@@ -209,6 +210,15 @@ def test_no_write_is_accepted_and_lost_while_a_hand_over_takes_long(servers: Set
     written = [f"written-{number}" for number in writer.acknowledged]
     assert written
     assert answer(SECOND, "EXISTS", *written) == len(written)
+
+
+def test_a_hand_over_passes_on_a_replica_that_no_sentinel_knows(servers: Set) -> None:
+    servers.start("redis-replica-1")
+    until(lambda: role(THIRD) and priority(THIRD) == "100", 20, "the new replica is in sync")
+    with slow_sentinel(lambda: answer(SECOND, "REPLICAOF", "NO", "ONE")):
+        assert servers.script("redis-master-0", "hand-over.sh").wait(30) == 0
+    assert answer(THIRD, "ROLE")[1] == SECOND
+    assert f"replicaof {SECOND} 6379" in servers.config("redis-replica-1").read_text()
 
 
 def test_a_master_that_is_not_replaced_takes_writes_again(servers: Set) -> None:

@@ -92,6 +92,16 @@ CLIENT KILL TYPE normal SKIPME yes
 EXEC" && has "$ADDRESS" role slave
 }
 
+# The Sentinels redirect only the replicas that they know, and find a new one up to 10 s late. It would stay behind this
+# server for good.
+pass_on_replicas() {
+  local rest=$REPLICATION replica
+  while [[ $rest =~ slave[0-9]+:ip=([^,]+)(.*) ]]; do
+    replica=${BASH_REMATCH[1]} rest=${BASH_REMATCH[2]}
+    [[ $replica == "$NEXT" ]] || tell "$replica" "REPLICAOF $NEXT 6379"$'\nCONFIG REWRITE' || true
+  done
+}
+
 fail() {
   echo "hand-over.sh: $INSTANCE $*" >&2
   exit 1
@@ -107,6 +117,8 @@ trap 'kill -KILL "${SESSIONS[@]}" 2>/dev/null || true' EXIT
 has "$ADDRESS" role master || exit 0
 NEXT=$(other)
 has "$NEXT" master_link_status up || give_up "has no replica in sync"
+tell "$ADDRESS" "INFO replication" || true
+REPLICATION=$SAID
 until_true "$WITHIN" look_up "$ADDRESS" master_repl_offset || give_up "cannot pause its writes"
 WRITTEN=$SAID
 until_true "$WITHIN" has_all || give_up "waits for its replica for more than $WITHIN s"
@@ -120,4 +132,5 @@ if ! until_true 1 leads; then
 fi
 until_true "$WITHIN" follows || fail "does not follow $NEXT"
 resume_writes
+pass_on_replicas
 echo "hand-over.sh: $INSTANCE handed set $SET over to $NEXT"
