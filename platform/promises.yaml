@@ -1138,7 +1138,7 @@ promises:
     source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: one-leader-at-a-time-while-pods-are-replaced-twice
-    sentence: Two leaders never accept writes at the same time while every pod is replaced twice
+    sentence: Two leaders never accept writes at the same time while a change is rolled out and back
     case_name: Nothing is acknowledged by two leaders in turn while every pod is replaced, and then once more
     component: "{component}"
     applies_to: {tags: [every-pod-replaced-twice]}
@@ -1819,7 +1819,7 @@ promises:
     source: "Procedures: scale"
 
   - id: logins-follow-while-edges-are-replaced
-    sentence: While the edges and the Redis pods are replaced, logins are never interrupted for more than {bound} at a time
+    sentence: While the edges restart for new Redis replicas, logins are never interrupted for more than {bound} at a time
     case_name: While the edges are replaced beside the Redis pods, logins are never away for more than 3 s at a time
     component: identity
     experiments: [redis-scale]
@@ -1840,8 +1840,8 @@ promises:
     bound: 20000
     unit: ms at a time
     reason: >-
-      Masters and replicas are two workloads that restart at the same time, together with the Sentinels. Both servers of
-      a set may restart right after each other, so the bound is twice that of redis-is-upgraded-in-service.
+      Scaling restarts no server, but the same upgrade restarts all of them if the release came from another chart. Both
+      servers of a set may then restart in a row, so the bound is twice that of redis-is-upgraded-in-service.
     source: "Procedures: scale"
 
   - id: clients-follow-while-pods-are-replaced

@@ -1,7 +1,7 @@
 title: Every Redis master gets a second replica and loses it again
 description: >-
-  Each master gets a second replica, six instead of three, and loses it again. All servers, Sentinels and edges restart
-  one after the other to learn of it; writes to a set wait while it has no replica.
+  Each master gets a second replica, six instead of three, and loses it again. The other servers keep running, and the
+  edges restart one after the other to learn of the new ones.
 tags: [redis, scale, kubernetes, every-store, every-pod-replaced-twice, held-then-undone]
 contributions: {reliability: high, availability: high}
 extensions: [{name: chaosblink, round_takes_s: 420}]

@@ -73,6 +73,12 @@ def test_more_masters_bring_their_replicas_along(render: Render) -> None:
     assert workload(objects, "redis-replica")["spec"]["replicas"] == 5
 
 
+def test_more_replicas_restart_no_redis_server(render: Render) -> None:
+    few, many = (pod_templates(render(f"redis.replica.replicaCount={count}")) for count in (3, 6))
+    for name in ("redis-master", "redis-replica", "redis-sentinel"):
+        assert few[name] == many[name]
+
+
 def test_set_1_has_its_second_replica(render: Render) -> None:
     edge = env(pod_templates(render("redis.replica.replicaCount=6"))["edge"])
     assert names(edge["REDIS_SET1"]) == ["redis-master-0", "redis-replica-0", "redis-replica-3"]

@@ -4,9 +4,11 @@
 {{ include "blinkchamber.filesMap" $redis }}
 ---
 {{ include "blinkchamber.account" $redis }}
+{{- /* PEERS names only the first replica of each set, so that another number of replicas restarts no server. */}}
+{{- $first := include "blinkchamber.pods" (dict "root" $ "component" "redis" "stem" $replicas.name "service" $replicas.service "count" $masters.replicas) }}
 {{- range $group := list $masters $replicas }}
 {{- $env := merge (deepCopy $.Values.redis.env) (dict
-  "PEERS" (printf "%s %s" (include "blinkchamber.redisMasterPods" $) (include "blinkchamber.redisReplicaPods" $))
+  "PEERS" (printf "%s %s" (include "blinkchamber.redisMasterPods" $) $first)
   "SETS" (toString $.Values.redis.master.replicaCount) "INITIAL_ROLE" $group.role
   "SENTINELS" (include "blinkchamber.sentinelPods" $) "EXTRA_BIND" "127.0.0.1") }}
 {{- $workload := merge (dict "matchLabels" (dict "app.kubernetes.io/name" $group.name)) $group $redis }}

@@ -48,4 +48,7 @@ now_ms() {
 if [ -n "${SETS:-}" ]; then
   SET=$(set_of "$INSTANCE")
   PEERS=$(peers_of_set)
+  # PEERS omits a set's further replicas. Their names are in the domain of the first, which comes last.
+  replica=${PEERS##*=}
+  case " $PEERS" in *" $INSTANCE="*) ;; *) PEERS="$PEERS$INSTANCE=$INSTANCE.${replica#*.}" ;; esac
 fi

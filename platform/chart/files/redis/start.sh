@@ -60,9 +60,17 @@ answers() {
   ask "$1" PING 2>/dev/null | grep -q PONG
 }
 
+# What each Sentinel knows of the set's replicas.
+replicas() {
+  for sentinel in $SENTINELS; do
+    timeout 1 redis-cli -h "${sentinel#*=}" -p 26379 SENTINEL REPLICAS "set-$SET" 2>/dev/null || true
+  done
+}
+
+# Whether no replica answers that the Sentinels could promote.
 is_alone() {
-  for peer in $PEERS; do
-    [ "${peer%%=*}" = "$INSTANCE" ] || ! answers "${peer#*=}" || return 1
+  for replica in $(replicas | awk '$0 == "ip" { getline; if (!seen[$0]++) print }'); do
+    [ "$replica" = "$SELF" ] || ! answers "$replica" || return 1
   done
 }
 
@@ -180,9 +188,7 @@ note_emptiness() {
 # Whether a Sentinel still uses this server's data from before the restart: for 5 s (sentinelSelectSlave) it could promote
 # this server. After a failover, it knows only the address of a replica that is down, and reports that as 0 ms old.
 remembered() {
-  for sentinel in $SENTINELS; do
-    timeout 1 redis-cli -h "${sentinel#*=}" -p 26379 SENTINEL REPLICAS "set-$SET" 2>/dev/null || true
-  done | awk -v self="$SELF" '
+  replicas | awk -v self="$SELF" '
     $0 == "ip" { getline; mine = ($0 == self) }
     $0 == "runid" { getline; heard = ($0 != "") }
     $0 == "info-refresh" { getline; if (mine && heard && $0 < 6000) found = 1 }
