@@ -117,8 +117,10 @@ class CpuSampler:
         """Return the instance of a process, None if it has none."""
         life = (process.pid, process.started)
         # A process joins its namespace or directory just after it starts, so check again during its first 2 s.
+        # It leaves both when it exits, but its CPU time still belongs to its instance.
         if life not in self._owners or time.clock_gettime(time.CLOCK_BOOTTIME) - process.started * TICK_S < 2:
-            self._owners[life] = self._by_namespace(process.pid) or self._by_directory(process.pid)
+            found = self._by_namespace(process.pid) or self._by_directory(process.pid)
+            self._owners[life] = found or self._owners.get(life)
         return self._owners[life]
 
     def _by_namespace(self, pid: int) -> str | None:
@@ -145,6 +147,8 @@ STAT = Path("/proc/stat")
 STEAL = 7
 COUNTED = (0, 1, 2, STEAL)
 """Fields of /proc/stat: user, nice, system, steal. Interrupts may serve any process, and are left out."""
+ORPHANED_S = 0.1
+"""The CPU time that may vanish from a sample: processes that end with their parent may not pass theirs on to anyone."""
 
 
 class OthersSampler:
@@ -158,6 +162,7 @@ class OthersSampler:
     def __init__(self, run: int) -> None:
         self._run = run
         self._before: tuple[int, float, dict[str, float]] | None = None
+        self._members: list[Process] = []
 
     def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
         """One `cpu` event of `others`, none the first time; `members` are the pids of each instance."""
@@ -168,11 +173,13 @@ class OthersSampler:
         kernel = [p.cpu_s for p in processes.values() if p.kernel]
         totals |= {"run": sum(ours), "kernel": sum(kernel)}
         before, self._before = self._before, (now, busy, totals)
+        orphaned = sum(p.cpu_s for p in self._members if p.pid not in taken and p.parent not in taken)
+        self._members = [processes[pid] for pid in taken]
         if not before:
             return []
         at, was_busy, had = before
         used = {name: total - had.get(name, total) for name, total in totals.items()}
-        if any(used[name] < -TICK_S for name in members):
+        if orphaned > ORPHANED_S or any(used[name] < -TICK_S for name in members):
             return []  # an instance's counters vanished with its processes, and its work would count as others'
         return [_others(now, busy - was_busy - sum(max(0.0, each) for each in used.values()), now - at)]
 

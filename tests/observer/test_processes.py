@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -11,9 +12,10 @@ import pytest
 
 from chaosblink.observer import processes
 from chaosblink.observer.processes import TICK_S, Process, read_processes
+from chaosblink.observer.spec import Processes
 from chaosblink.waiting import until
 
-RUN, WRITER, SERVER, BACKEND, STRANGER, KERNEL = 100, 101, 200, 201, 300, 2
+RUN, WRITER, SERVER, BACKEND, SUCCESSOR, STRANGER, KERNEL = 100, 101, 200, 201, 202, 300, 2
 PARENTS = {RUN: 1, WRITER: RUN, SERVER: 1, BACKEND: SERVER, STRANGER: 1, KERNEL: 0}
 
 
@@ -35,9 +37,10 @@ class Machine:
         seconds = [self.unseen, 0.0, sum(self.used.values()), 999.0, 0.0, self.interrupts, self.interrupts, self.stolen]
         self._stat.write_text("cpu  " + " ".join(f"{s / TICK_S:.0f}" for s in seconds) + " 0 0\ncpu0 1 2 3\n")
         processes = {
-            pid: Process(pid, PARENTS[pid], 1, cpu_s, 1, kernel=pid == KERNEL) for pid, cpu_s in self.used.items()
+            pid: Process(pid, PARENTS.get(pid, 1), 1, cpu_s, 1, kernel=pid == KERNEL)
+            for pid, cpu_s in self.used.items()
         }
-        members = {"postgresql-0": [pid for pid in (SERVER, BACKEND) if pid in processes]}
+        members = {"postgresql-0": [pid for pid in (SERVER, BACKEND, SUCCESSOR) if pid in processes]}
         events = self.sampler.sample(processes, members)
         return events[0].data["percent"] if events else None
 
@@ -86,6 +89,26 @@ def test_the_last_work_of_a_killed_server_does_not_count_as_other_load(machine: 
     machine.seconds += 2
     machine.used[STRANGER] += 1.0
     assert machine.percent() == 50.0
+
+
+def test_killed_children_do_not_count_as_other_load_although_their_successors_hide_the_loss(machine: Machine) -> None:
+    machine.used[BACKEND] = machine.used[SERVER] = 0.5
+    machine.seconds += 2
+    machine.percent()
+    machine.seconds += 2
+    machine.unseen += 1.0
+    del machine.used[SERVER], machine.used[BACKEND]
+    machine.used[SUCCESSOR] = 1.2
+    assert machine.percent() is None
+
+
+def test_a_young_process_stays_with_its_instance_when_it_exits(tmp_path: Path) -> None:
+    sampler = processes.CpuSampler({"postgresql-0": Processes(directory=str(tmp_path))})
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tmp_path) as child:
+        assert sampler.members(read_processes()) == {"postgresql-0": [child.pid]}
+        child.kill()
+        os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
+        assert sampler.members(read_processes()) == {"postgresql-0": [child.pid]}
 
 
 def test_kernel_threads_are_distinguished_from_processes() -> None:
