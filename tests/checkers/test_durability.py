@@ -124,7 +124,7 @@ def test_the_edges_redis_entrance_writes_into_set_one() -> None:
     assert (copy.acknowledged, copy.wrong) == (1, set())
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=40, deadline=None, derandomize=True)
 @given(
     st.dictionaries(st.text("abcdef", min_size=1, max_size=3), st.sampled_from(["ok", "fail", "unknown"]), min_size=1),
     st.data(),

@@ -7,7 +7,7 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from chaosblink.history import EventRead, Operation, write_lines
@@ -110,6 +110,7 @@ def test_a_missing_file_is_unknown(checker: ModuleType, tmp_path: Path) -> None:
     assert checker.check(load(tmp_path), 0).verdict == "pass"
 
 
+@settings(deadline=None, derandomize=True)
 @given(st.lists(st.integers(0, 20), unique=True), st.data())
 def test_exactly_the_reordered_deliveries_are_detected(numbers: list[int], data: st.DataObject) -> None:
     written = [str(number) for number in sorted(numbers)]

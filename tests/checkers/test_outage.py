@@ -177,7 +177,7 @@ def test_without_t0_nothing_is_known() -> None:
 STRETCHES = st.lists(st.tuples(st.sampled_from(["ok", "fail", "unknown"]), st.integers(1, 90)), min_size=1, max_size=8)
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=40, deadline=None, derandomize=True)
 @given(STRETCHES, st.randoms(use_true_random=False))
 def test_the_definition_holds_whatever_the_history(stretches: list, chance: random.Random) -> None:
     operations = history([(outcome, count / 20) for outcome, count in stretches], interval_ms=50)

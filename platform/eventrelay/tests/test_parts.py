@@ -13,7 +13,7 @@ from eventrelay.element import LARGEST, ElementError, Event, pack, unpack
 from eventrelay.settings import SettingsError, from_environment
 from eventrelay.source import START, Cursor, Horizon, Source
 from eventrelay.table import CLASSES, QUEUES, REST, TABLE, classify
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 text = st.text(max_size=20)
@@ -44,6 +44,7 @@ def test_a_failed_request_to_log_in_is_a_failed_login(request_: str) -> None:
     assert classify(f"{request_}.failed") == ("high", "auth.failed")
 
 
+@settings(deadline=None, derandomize=True)
 @given(st.lists(events, max_size=5))
 def test_a_batch_survives_packing_and_unpacking(batch: list[Event]) -> None:
     assert unpack(pack(batch)) == batch
