@@ -35,15 +35,23 @@ from chaosblink.platforms.local.target import LocalTarget, own_state
     show_default=True,
     help="A network namespace per instance (root), or loopback addresses (no partitions).",
 )
+@click.option(
+    "--replace-unreachable",
+    is_flag=True,
+    help="First remove a kind cluster that no longer answers, as after a reboot. Its data is lost.",
+)
 @clear_errors
 @values_options
-def up(name: str, overrides: tuple[str, ...], network: str) -> None:
+def up(name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False) -> None:
     """Bring up a new platform and wait until every part is healthy and redundant."""
     from chaosblink.runs import cluster_life
     from chaosblink.runs.platform_life import bring_up
 
     if cluster := cluster_life.of(name):
-        cluster.up(overrides, progress())
+        say = progress()
+        if replace_unreachable:
+            cluster.remove_if_unreachable(say)
+        cluster.up(overrides, say)
         return
     bring_up(name, overrides, network, progress())
 

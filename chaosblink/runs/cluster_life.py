@@ -21,7 +21,7 @@ from chaosblink.injection.node_driver.nodes import state_name
 from chaosblink.platforms import TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names, values
 from chaosblink.platforms.kubernetes.allowing import allow, command_options, guard
-from chaosblink.platforms.kubernetes.api import Api, Away, connect, context_of
+from chaosblink.platforms.kubernetes.api import Api, Away, Later, connect, context_of
 from chaosblink.platforms.kubernetes.execution import reader
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.platforms.kubernetes.target import state_of
@@ -77,6 +77,18 @@ class Cluster:
         _script("delete-kind-cluster.sh", "--name", self.name)
         for kept in (state_of(f"kind-{self.name}"), state_root() / state_name(self.name)):
             shutil.rmtree(kept, ignore_errors=True)
+
+    def remove_if_unreachable(self, progress: Progress) -> None:
+        """Remove a kind cluster whose API does not answer; any other cluster stays as it is."""
+        if self.kind != KIND:
+            return
+        try:
+            self._exists()
+        except Later:
+            raise  # it answers, and is only busy
+        except Away:
+            progress(f"cluster kind-{self.name} cannot be reached; removing what is left of it")
+            self.down()
 
     def carry_out(self, arguments: list[str]) -> int:
         """Run a `chaosblink` command beside the platform, its output in this terminal, and return its exit code."""
@@ -143,7 +155,7 @@ class Cluster:
         try:
             connect(self.name).uid()
         except Away as error:
-            if self.kind != KIND:
+            if self.kind != KIND or isinstance(error, Later):
                 raise
             raise Away(f"{error}; `chaosblink down --target kind` removes what is left of it") from None
         except PlatformError:

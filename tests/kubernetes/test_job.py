@@ -19,6 +19,7 @@ from chaosblink.runs import cluster_life
 from tests.kubernetes import fake_api
 
 PODS = "/api/v1/namespaces/chaosblink/pods"
+SYSTEM = "/api/v1/namespaces/kube-system"
 
 
 class Applied:
@@ -244,3 +245,39 @@ def test_nothing_of_a_kind_cluster_stays_on_this_machine(monkeypatch: pytest.Mon
         (tmp_path / kept).mkdir(parents=True)
     cluster_life.Cluster("x", "kind").down()
     assert sorted(path.name for path in tmp_path.iterdir()) == ["cluster-kind-other", "x"]
+
+
+@pytest.fixture
+def scripts(cluster: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[str]:
+    """The scripts that would have run, for a cluster that answers."""
+    ran: list[str] = []
+    cluster.objects[SYSTEM] = {"metadata": {"uid": "1"}}
+    monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
+    monkeypatch.setattr(cluster_life, "_script", lambda path, *_words: ran.append(path))
+    return ran
+
+
+@pytest.mark.parametrize(("kind", "expected"), [("kind", ["delete-kind-cluster.sh"]), ("kubernetes", [])])
+def test_only_a_kind_cluster_is_removed_when_it_is_unreachable(
+    cluster: Any, scripts: list[str], kind: str, expected: list[str]
+) -> None:
+    cluster.stop()
+    cluster.start()  # elsewhere
+    cluster_life.Cluster("x", kind).remove_if_unreachable(print)
+    assert scripts == expected
+
+
+def test_a_kind_cluster_that_answers_is_not_removed(cluster: Any, scripts: list[str]) -> None:
+    cluster_life.Cluster("x", "kind").remove_if_unreachable(print)
+    cluster.acts["GET", SYSTEM] = lambda _: (429, {"message": "too many requests"})
+    with pytest.raises(PlatformError, match=r"too many requests$"):
+        cluster_life.Cluster("x", "kind").remove_if_unreachable(print)
+    assert not scripts
+
+
+def test_up_alone_leaves_an_unreachable_kind_cluster(cluster: Any, scripts: list[str]) -> None:
+    cluster.stop()
+    cluster.start()  # elsewhere
+    with pytest.raises(PlatformError, match="`chaosblink down --target kind` removes what is left"):
+        cluster_life.Cluster("x", "kind").up((), print)
+    assert not scripts
