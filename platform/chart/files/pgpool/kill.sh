@@ -6,12 +6,12 @@
 kill_pgpool() {
   local children=() child state
   kill -STOP "$PGPOOL" 2>/dev/null || true
-  while read -r state <"/proc/$PGPOOL/stat" && [[ $state != *") "[TZX]" "* ]]; do pause 0.01; done 2>/dev/null
+  while read -r state <"/proc/$PGPOOL/stat" && [[ $state != *") "[TZX]" "* ]]; do pause 0.02; done 2>/dev/null
   read -ra children <"/proc/$PGPOOL/task/$PGPOOL/children" || true
   kill -KILL "$PGPOOL" "${children[@]}" 2>/dev/null || true
   wait "$PGPOOL" 2>/dev/null || true
   for child in "${children[@]}"; do
-    while [[ -e /proc/$child/exe ]]; do pause 0.01; done
+    while [[ -e /proc/$child/exe ]]; do pause 0.02; done
   done
   "$FILES/free-memory.sh" &
 }

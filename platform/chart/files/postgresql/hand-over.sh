@@ -68,7 +68,7 @@ streaming_standbys() {
 wait_for_answers() {
   local name deadline=$((SECONDS + $1))
   for name in "${!VOTERS[@]}"; do
-    while hear "$name" && [[ -z $SAID ]] && ((SECONDS < deadline)); do pause 0.01; done
+    while hear "$name" && [[ -z $SAID ]] && ((SECONDS < deadline)); do pause 0.02; done
   done
 }
 

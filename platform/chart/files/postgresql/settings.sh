@@ -66,9 +66,11 @@ export PATH=$PG_BIN:$PATH
 
 log() { echo "$(date -u +%H:%M:%S.%3N) $INSTANCE: $*" >&2; }
 
-# pause SECONDS: like `sleep`, without a process. Nothing is ever written to this pipe.
+# pause SECONDS: like `sleep`, at half its cost. Nothing is ever written to this pipe.
+# The subshell is for a bug in Bash 5.2: if the timeout is over before `read` begins to wait, as on a busy machine, the
+# shell blocks random signals for good.
 exec {NOTHING}<> <(:)
-pause() { read -rt "$1" -u "$NOTHING" || true; }
+pause() { (read -rt "$1" -u "$NOTHING") || true; }
 
 # wait_until SECONDS COMMAND...: true as soon as COMMAND succeeds, false after SECONDS.
 wait_until() {

@@ -47,7 +47,7 @@ ask_voter() {
   tell "$1" "\\echo $label$2" || return 1
   until [[ $said == *"$label"?* ]]; do
     ((SECONDS <= deadline)) && kill -0 "${VOTER_PIDS[$1]}" 2>/dev/null || return 1
-    pause 0.01
+    pause 0.02
     read -rd '' said <"$DATA/vote-$$-$1" || true
   done
   echo "${said#*"$label"}"
@@ -103,7 +103,7 @@ wait_for_majority() {
     ((all != 2 || denied + open > 0)) || needed=1
     ((votes < needed)) || return 0
     ((votes + open >= needed)) || return 1
-    pause 0.01
+    pause 0.02
   done
   return 1
 }

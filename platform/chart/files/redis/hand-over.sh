@@ -60,7 +60,7 @@ until_true() {
   shift
   until hold_writes && "$@"; do
     ((SECONDS <= deadline)) || return 1
-    read -rt 0.02 -u "$NOTHING" || true
+    (read -rt 0.02 -u "$NOTHING") || true # as `pause` in postgresql/settings.sh
   done
 }
 
