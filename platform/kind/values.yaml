@@ -4,16 +4,16 @@ scheduling:
   tolerateControlPlane: true # three instances need two workers and the control plane
 # CPU requests are weights when the machine is full, and a new primary must log all its clients in before they give up.
 # Five larger requests for PostgreSQL would not fit on nodes of two cores. So the others are two fifths of their usual
-# size, also those of the control plane (frugal/patches). PgPool is the exception, because every client waits for its
-# restart after a change of primary.
+# size, also those of the control plane (frugal/patches). The exceptions are PgPool, the edge and identity: after a
+# change of primary, every waiting login needs all three.
 resources:
   vault: {requests: {cpu: 100m}}
   hashicorp: {requests: {cpu: 100m}}
   sentinel: {requests: {cpu: 100m}}
   pgpool: {requests: {cpu: 200m}}
+  edge: {requests: {cpu: 200m}}
+  identity: {requests: {cpu: 200m}}
   redis: {requests: {cpu: 40m}}
-  identity: {requests: {cpu: 40m}}
-  edge: {requests: {cpu: 40m}}
   server: {requests: {cpu: 20m}}
   eventrelay: {requests: {cpu: 12m}}
 # The machine's size determines which components are deployed (chaosblink/platforms/capacity.py).
