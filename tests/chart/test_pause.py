@@ -27,8 +27,8 @@ def test_signals_arrive_after_a_pause_that_was_over_before_it_began(component: s
     name = f"{component}-0"
     environment = {"INSTANCE": name, "ADDRESS": "127.0.0.1", "PEERS": f"{name}=127.0.0.1", "DATA": str(tmp_path)}
     environment |= {"PATH": os.environ["PATH"], "FILES": str(tmp_path), "SECRETS": str(tmp_path)}
-    done = subprocess.run(["bash", "-c", script], env=environment, check=True, timeout=30, capture_output=True, text=True)
-    before, after, *signals = done.stdout.split()
+    said = subprocess.check_output(["bash", "-c", script], env=environment, timeout=30, text=True)
+    before, after, *signals = said.split()
     assert (after, signals) == (before, ["USR1", "TERM"])
 
 
