@@ -57,6 +57,25 @@ def test_a_write_that_hangs_is_an_outage_although_it_succeeds():
     assert judged([*writes(), hung, *later]).measured == 4000
 
 
+@pytest.mark.parametrize(
+    ("late", "verdict", "measured"),
+    [
+        ([("ok", 2)], "pass", 3002),
+        ([("fail", 2)], "fail", 35_002),
+        ([("ok", 13)], "fail", 46_000),
+        ([("ok", 2), ("ok", 2)], "fail", 37_000),
+    ],
+    ids=["one slow success", "a failure", "slower than the bound", "two in a row"],
+)
+def test_only_a_single_slow_success_long_after_the_recovery_is_no_outage(late, verdict, measured):
+    recorded, at = writes(("fail", 3), ("ok", 30)), T0 + 33 * SECOND
+    for outcome, seconds in late:
+        recorded.append(Operation(POOL, "write", f"late-{at}", at, at, at + seconds * SECOND, outcome))
+        at += seconds * SECOND
+    found = judged([*recorded, *history([("ok", 5)], POOL, 250, begin=at)])
+    assert (found.verdict, found.measured) == (verdict, measured)
+
+
 def test_a_write_that_hangs_to_the_end_is_not_a_recovery():
     hung = Operation(POOL, "write", "slow", T0, T0, T0 + 20 * SECOND, "ok")
     assert judged([*writes(), hung]).verdict == "fail"

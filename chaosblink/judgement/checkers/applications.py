@@ -31,7 +31,7 @@ def _judge(name: str, writes: list[Operation], t0: int, bound: float) -> Finding
     if not any(write.outcome == "ok" for write in before[-GOES_ON:]):
         return unknown(f"{name} did not write before the fault")
     after = sorted((write for write in writes if write.end > t0), key=lambda write: write.start)
-    bad = [place for place, write in enumerate(after) if write.outcome != "ok" or write.end - write.start > LONG_NS]
+    bad = [place for place, write in enumerate(after) if _is_bad(write) and not _is_stray(after, place, t0, bound)]
     back = after[bad[-1] + (after[bad[-1]].outcome != "ok") :] if bad else after
     if len(back) < GOES_ON:
         away = milliseconds(max((write.end for write in after), default=t0) - t0)
@@ -42,3 +42,15 @@ def _judge(name: str, writes: list[Operation], t0: int, bound: float) -> Finding
     if ms > bound:
         return Finding("fail", ms, f"{name} wrote again after {ms:g} ms (allowed: {bound:g} ms)")
     return Finding("pass", ms, f"{name} wrote again after {ms:g} ms" if bad else f"{name} was not affected")
+
+
+def _is_bad(write: Operation) -> bool:
+    return write.outcome != "ok" or write.end - write.start > LONG_NS
+
+
+def _is_stray(writes: list[Operation], place: int, t0: int, bound: float) -> bool:
+    """Tell whether a write is a single slow success after the bound, when the client had long been back."""
+    write = writes[place]
+    if write.outcome != "ok" or place < GOES_ON or any(map(_is_bad, writes[place - GOES_ON : place])):
+        return False
+    return milliseconds(write.end - write.start) <= bound < milliseconds(write.start - t0)
