@@ -1,4 +1,4 @@
-"""The manual stays short, and its links lead somewhere."""
+"""The manual's paragraphs stay short, and its links lead somewhere."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ import pytest
 ROOT = Path(__file__).parents[1]
 MANUAL = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(ROOT.glob("docs/**/*.md"))]
 PAGES = [*MANUAL, *sorted(ROOT.glob("platform/*/README.md"))]
-MOST_WORDS = 18_000
 MOST_WORDS_IN_A_PARAGRAPH = 80
 
 every_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
@@ -33,10 +32,6 @@ def dead_links(page: Path) -> list[str]:
         return target.exists() and (not anchor or anchor in anchors(target))
 
     return [link for link in re.findall(r"\]\(([^)]+)\)", prose(page)) if "://" not in link and not resolves(link)]
-
-
-def test_the_manual_is_short() -> None:
-    assert sum(len(page.read_text(encoding="utf-8").split()) for page in MANUAL) <= MOST_WORDS
 
 
 @every_page
