@@ -64,7 +64,8 @@ class PathSpec:
     `redis-<set>/persistent`, `redis-<set>/fresh`, `redis-<set>/read`, `redis-master/fresh` (through the edge), `login`,
     `eventrelay/persistent` (login and PostgreSQL routes), `dovecot/fresh`, `dovecot/read`, `dovecot/webmail`,
     `videoapp/upload` (login route).
-    `connections` bounds the kept connections of a persistent path.
+    `connections` bounds the kept connections of a persistent path. An operation that takes longer than `limit_ms` is
+    bad even if it succeeds; 0 means that only the deadline limits it.
 
     On a patient path (`patient_paths`), each of the `connections` writes every `interval_ms` and waits for the answer.
     Its `deadline_ms` counts only from the end of the round.
@@ -74,6 +75,7 @@ class PathSpec:
     interval_ms: float
     deadline_ms: float
     connections: int = 8
+    limit_ms: float = 0
 
     @property
     def patient(self) -> bool:
