@@ -42,6 +42,8 @@ PATIENT_KINDS = THROUGH_EDGE, DIRECT, PLAIN = "patient", "patient-direct", "pati
 """The second part of a patient path's name. On Redis, the first two confirm each write with `WAIT`."""
 OTHERS = "others"
 """The `cpu` events under this name are for programs that belong to neither the platform nor the run."""
+STOLEN = "stolen"
+"""The kind of the events that record how much CPU a hypervisor withheld from the suite's node; only in a cluster."""
 MACHINE = "machine"
 """The kind of the events that record the machine's speed and load; earlier releases and clusters have none."""
 STAGE = "stage"

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaosblink.history import OTHERS, Event
+from chaosblink.history import OTHERS, STOLEN, Event
 from chaosblink.observer.spec import Processes
 
 TICK_S = 1 / os.sysconf("SC_CLK_TCK")
@@ -200,15 +200,19 @@ class StealSampler:
         self._before: tuple[int, float] | None = None
 
     def sample(self) -> list[Event]:
-        """One `cpu` event of `others`, none the first time."""
+        """Return one `stolen` event, none the first time."""
         now, stolen = time.monotonic_ns(), _busy_s(STAT.read_text(), (STEAL,))
         before, self._before = self._before, (now, stolen)
-        return [_others(now, stolen - before[1], now - before[0])] if before else []
+        return [Event(now, STOLEN, _share(stolen - before[1], now - before[0]))] if before else []
 
 
 def _others(now: int, used_s: float, within_ns: int) -> Event:
-    percent = round(max(0.0, used_s) / (within_ns / 1e9) * 100, 1)
-    return Event(now, "cpu", {"instance": OTHERS, "percent": percent, "rss": 0, "cores": os.cpu_count() or 1})
+    return Event(now, "cpu", {"instance": OTHERS, "rss": 0, **_share(used_s, within_ns)})
+
+
+def _share(used_s: float, within_ns: int) -> dict[str, float]:
+    """Return CPU time in percent of one core, and the number of cores."""
+    return {"percent": round(max(0.0, used_s) / (within_ns / 1e9) * 100, 1), "cores": os.cpu_count() or 1}
 
 
 def _busy_s(stat: str, counted: tuple[int, ...] = COUNTED) -> float:

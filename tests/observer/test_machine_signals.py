@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.history import MACHINE, OTHERS, Event
+from chaosblink.history import MACHINE, STOLEN, Event
 from chaosblink.observer import __main__ as observer
 from chaosblink.observer import machine
 from chaosblink.observer.spec import AgentCpu, ObserverSpec
@@ -45,4 +45,4 @@ def test_in_a_cluster_the_observer_records_the_pace_and_stolen_time(monkeypatch:
         return found
 
     found = [(event.kind, event.data.get("instance")) for event in asyncio.run(first_three())]
-    assert found == [(MACHINE, None), (MACHINE, None), ("cpu", OTHERS)]
+    assert found == [(MACHINE, None), (MACHINE, None), (STOLEN, None)]

@@ -71,14 +71,14 @@ def test_the_run_the_platform_and_the_kernel_do_not_count(machine: Machine, pid:
     assert machine.percent() == 0.0
 
 
-def test_in_a_pod_only_stolen_time_counts(machine: Machine) -> None:
+def test_in_a_pod_only_stolen_time_is_recorded_and_not_as_other_programs(machine: Machine) -> None:
     sampler = processes.StealSampler()
     assert sampler.sample() == []
     machine.seconds += 2
     machine.unseen += 1.5  # may be the platform's pods
     machine.stolen += 0.5
     machine.percent()
-    assert [event.data["percent"] for event in sampler.sample()] == [25.0]
+    assert [(event.kind, event.data["percent"]) for event in sampler.sample()] == [("stolen", 25.0)]
 
 
 def test_the_last_work_of_a_killed_server_does_not_count_as_other_load(machine: Machine) -> None:
