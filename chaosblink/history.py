@@ -26,6 +26,8 @@ OWN_PATH = "http-"
 """The prefix of a path of the user's own application: `http-checkout/read`. It stores nothing."""
 OWN_LOAD = f"{OWN_PATH}locustfile/read"
 """The path with the requests of the user's own locustfile. They have no fixed interval."""
+LOCUST = "locust"
+"""The path under which the requests of our own simulated users (`logins.jsonl`) are judged."""
 APPLICATIONS = "applications.jsonl"
 """Writes of stock clients, one per line; missing in runs of early releases."""
 SESSIONS = "sessions.jsonl"
@@ -90,6 +92,8 @@ class Operation:
     reason: str = ""
     server: str = ""
     """Instance that acknowledged (`postgresql-1`), asked of the server in the operation itself; empty when unknown."""
+    request: str = ""
+    """The kind of request (`POST /pay`) if the path has several, as Locust's have. Each kind is judged by itself."""
 
     @property
     def writes(self) -> bool:
@@ -103,7 +107,7 @@ class Event:
 
     kind      data
     round     event: start | end
-    baseline  event: reached          (steady state holds and every path has its 100 successes)
+    baseline  event: reached          (the steady state holds, and every client is in normal service)
     fault     event: injecting | bitten | reverted | healed | residue; id, fault, selector, victims, proof
     stage     stage, component, instance (that logged it), evidence, then (revert or a fault), victims, reaction_ms
     role      component, instance, role ("" = no answer), asked (ns when the question was sent)
