@@ -79,7 +79,7 @@ def sign(
 ) -> None:
     """Record your decision on a run's page, and sign it together with every file of the run.
 
-    Each promise that was broken or could not be judged needs a waiver. Later runs are compared with this one.
+    Each promise that was broken, not judged or not timed needs a waiver. Later runs are compared with this one.
     """
     from chaosblink.report import signing, summary
     from chaosblink.signoff import signature

@@ -56,7 +56,13 @@ def sentence(compared: Comparison) -> str:
     elif not compared.of(WORSE, BROKEN, UNCLEAR):
         parts.append("nothing found worse" if parts else SAME)
     power = f"; finding a slowdown takes at least {compared.needed} rounds in each run" * bool(compared.tested)
-    return f"{'Compared with' if later else 'Since'} {old}: {', '.join(parts)}{power}."
+    rates = f"; {compared.other_rates}" if compared.other_rates else ""
+    return f"{'Compared with' if later else 'Since'} {old}: {', '.join(parts)}{power}{rates}."
+
+
+def headlines(compared: Comparison) -> str:
+    """Say the word of both runs."""
+    return f"That run is {compared.old.word}, this one is {compared.new.word}."
 
 
 def _example(changes: list[Change]) -> str:
@@ -137,7 +143,7 @@ def rows(compared: Comparison) -> Iterator[Row]:
 
 def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
     """Yield a comparison for the terminal."""
-    yield sentence(compared)
+    yield from (sentence(compared), headlines(compared))
     word = ""
     for row in rows(compared):
         if row["word"] != word:
@@ -174,12 +180,14 @@ def trend_view(own: Snapshot, runs: Sequence[Entry]) -> Row | None:
         "box": f"0 0 {WIDTH} {HEIGHT}",
         "marks": "".join(f"M{x} 0v{HEIGHT}" for x, what in zip(places, changed, strict=True) if what),
         "charts": charts,
-        "runs": [[moment(run.wall), run.name, run.commit, what] for run, what in zip(runs, changed, strict=True)],
+        "runs": [
+            [moment(run.wall), run.name, run.commit, run.word, what] for run, what in zip(runs, changed, strict=True)
+        ],
     }
 
 
 def _chart(figure: Figure, points: dict[float, tuple[float | None, str]]) -> Row:
-    """Return the SVG paths of one promise. A page has hundreds of these, which is too many to render with Altair."""
+    """Return the SVG paths of one promise."""
     values = [value for value, _ in points.values()]
     top = max(value or 0 for value in (*values, figure.bound)) or 1
 

@@ -18,6 +18,7 @@ _TITLES = {
     "values": "Values the platform was brought up with",
 }
 """Titles of the tables by their keys in run.json."""
+_IF_RECORDED = {"settings": "Settings, read from the servers", "rates": "Rates"}
 FAILOVER_SCRIPTS = "Failover scripts"
 _OUR_SCRIPTS = "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"
 
@@ -31,9 +32,9 @@ def stand_ins(run: Run) -> Pairs:
 
 def tables(run: Run) -> dict[str, Pairs]:
     """Return everything that run.json holds about the conditions, by the title of its table."""
-    rest = {name: value for name, value in run.facts.items() if name not in (*_TITLES, "stand_ins", "settings")}
+    rest = {name: value for name, value in run.facts.items() if name not in (*_TITLES, "stand_ins", *_IF_RECORDED)}
     judges = ("promises", promises.judged_by(run.folder, run.target))
-    read = {"Settings, read from the servers": pairs(run.facts["settings"])} if run.facts.get("settings") else {}
+    read = {title: pairs(run.facts[name]) for name, title in _IF_RECORDED.items() if run.facts.get(name)}
     return (
         {"The run": [*pairs(rest), judges]}
         | read

@@ -17,8 +17,10 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import COMPARES, judge
+from chaosblink.report import comparison_view, rates
 from chaosblink.report.conditions import pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
+from chaosblink.report.junit import add_failure
 from chaosblink.report.summary import Fault, Summary, summarise
 from chaosblink.report.verdict_view import NOT_RUN, Row, read_rows, sentence, word_of
 from chaosblink.signoff import signature, snapshot, trend
@@ -52,6 +54,8 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
             for row in verdicts
             if word_of(row) != NOT_RUN
         },
+        verdict=summary.verdict,
+        rates=rates.load(run),
     )
 
 
@@ -134,11 +138,14 @@ class Earlier:
     def exit_code(self, folder: Path) -> int:
         """Return 1 if a figure is worse than in the named baseline; PlatformError if that cannot be told.
 
-        Broken promises are left to the run's own exit code, which respects `--confirm`.
+        Both add a failed case to junit.xml. Broken promises are left to the run's own exit code, which respects
+        `--confirm`.
         """
         if not self.baseline:
             return 0
         compared = compare(self.baseline, snapshot_of(folder))
+        if compared.of(WORSE) or compared.obstacle:
+            add_failure(folder, "Nothing is worse than in the baseline", comparison_view.sentence(compared))
         if compared.of(WORSE):
             return 1
         check_comparable(compared)

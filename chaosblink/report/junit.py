@@ -1,4 +1,4 @@
-"""Verdicts as JUnit XML: one test case per verdict, unknown is a failure, not run is skipped.
+"""Verdicts as JUnit XML: one test case per verdict, and a failed case exactly if the command's exit code is not 0.
 
 All readers need `time`. GitLab reads the reason from an element's text and ignores `message`; Jenkins and the reporters
 for GitHub read it from `message`.
@@ -14,32 +14,69 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.promises import of_run
+from chaosblink.judgement.recorded_run import is_strict
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, amount, read_rows, sentence, word_of
 
+FILE = "junit.xml"
 CONFORMANCE = "conformance"
 """The name of the conformance suites' verdicts, in place of an experiment's."""
+RUN = "run"
+"""The name of the cases about the run itself."""
 _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
 def junit(run: Path) -> Path:
-    """Write junit.xml into the run folder and return its path; no verdict at all is one failing test case."""
+    """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case."""
     missing: list[str] = []
     verdicts = read_rows(run, missing)
+    if all(word_of(verdict) in (NOT_RUN, NOT_TIMED) for verdict in verdicts):
+        verdicts.append(_nothing_judged(missing))
     names = _names(run)
+    failing = (FAIL, UNKNOWN, NOT_TIMED) if is_strict(run) else (FAIL, UNKNOWN)
     suites = ElementTree.Element("testsuites", name="chaosblink")
     by_experiment: dict[str, list[dict[str, Any]]] = {}
-    for verdict in verdicts or [_nothing_judged(missing)]:
+    for verdict in verdicts:
         named = {"name": names.get(str(verdict.get("promise"))) or sentence(verdict)}
-        by_experiment.setdefault(str(verdict.get("experiment") or "run"), []).append(verdict | named)
+        by_experiment.setdefault(str(verdict.get("experiment") or RUN), []).append(verdict | named)
     for experiment, members in by_experiment.items():
-        suites.append(_suite(experiment, members, _seconds(run, experiment)))
-    suites.set("time", _sum_of_times(suites))
-    for count in ("tests", "failures", "errors"):
-        suites.set(count, str(sum(int(suite.get(count, 0)) for suite in suites)))
+        suites.append(_suite(experiment, members, _seconds(run, experiment), failing))
+    return _write(suites, run)
+
+
+def add_failure(run: Path, name: str, why: str) -> None:
+    """Add a failed case for something that fails the command although it is no promise."""
+    suites = _read(run)
+    suite = suites.find(f"testsuite[@name='{RUN}']")
+    if suite is None:
+        suite = ElementTree.SubElement(suites, "testsuite", name=RUN)
+    case = ElementTree.SubElement(suite, "testcase", classname=RUN, name=name, time="0.000")
+    ElementTree.SubElement(case, "failure", type=FAIL, message=_plain(why)).text = _plain(why)
+    _write(suites, run)
+
+
+def excuse_failures(run: Path, why: str) -> None:
+    """Turn every failed case into a skipped one that keeps its reason, because an option made the exit code 0."""
+    suites = _read(run)
+    for failure in suites.iter("failure"):
+        failure.tag, failure.text = "skipped", f"{why}: {failure.text}"
+        failure.attrib = {"message": f"{why}: {failure.get('message')}"}
+    _write(suites, run)
+
+
+def _read(run: Path) -> ElementTree.Element:
+    return ElementTree.parse(run / FILE if (run / FILE).exists() else junit(run)).getroot()
+
+
+def _write(suites: ElementTree.Element, run: Path) -> Path:
+    """Count the cases of each suite and of all, and write the file."""
+    for part in (*suites, suites):
+        for count, tag in (("tests", "testcase"), ("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
+            part.set(count, str(len(part.findall(f".//{tag}"))))
+        part.set("time", _sum_of_times(part))
+    del suites.attrib["skipped"]  # released files count these only for a suite
     ElementTree.indent(suites)
-    path = run / "junit.xml"
-    text_files.write_text(path, ElementTree.tostring(suites, encoding="unicode", xml_declaration=True) + "\n")
-    return path
+    text_files.write_text(run / FILE, ElementTree.tostring(suites, encoding="unicode", xml_declaration=True) + "\n")
+    return run / FILE
 
 
 def _names(run: Path) -> dict[str, str | None]:
@@ -48,25 +85,23 @@ def _names(run: Path) -> dict[str, str | None]:
     return {promise.id: promise.on(target).case_name for promise in of_run(run)}
 
 
-def _suite(experiment: str, verdicts: list[dict[str, Any]], seconds: float) -> ElementTree.Element:
+def _suite(
+    experiment: str, verdicts: list[dict[str, Any]], seconds: float, failing: tuple[str, ...]
+) -> ElementTree.Element:
     """Return an experiment's cases; those without a time of their own share the rounds' time, which served them all."""
-    words = [word_of(verdict) for verdict in verdicts]
-    counts = {"tests": len(words), "failures": words.count(FAIL) + words.count(UNKNOWN), "errors": 0}
-    counts["skipped"] = words.count(NOT_RUN) + words.count(NOT_TIMED)
-    suite = ElementTree.Element("testsuite", {"name": experiment} | {key: str(value) for key, value in counts.items()})
-    share = seconds / max(1, len(words) - words.count(NOT_RUN))
+    suite = ElementTree.Element("testsuite", name=_plain(experiment))
+    share = seconds / max(1, sum(word_of(verdict) != NOT_RUN for verdict in verdicts))
     for verdict in verdicts:
         own = verdict.get("seconds")
-        suite.append(_case(experiment, verdict, share if own is None else own))
-    suite.set("time", _sum_of_times(suite))
+        suite.append(_case(experiment, verdict, share if own is None else own, failing))
     return suite
 
 
-def _case(experiment: str, verdict: dict[str, Any], seconds: float) -> ElementTree.Element:
+def _case(experiment: str, verdict: dict[str, Any], seconds: float, failing: tuple[str, ...]) -> ElementTree.Element:
     word, why = word_of(verdict), _plain(str(verdict.get("why") or "no reason given"))
     time = f"{0 if word == NOT_RUN else seconds:.3f}"
     case = ElementTree.Element("testcase", classname=_plain(experiment), name=_plain(verdict["name"]), time=time)
-    if word in (FAIL, UNKNOWN):
+    if word in failing:
         message = f"{word}: {why}"
         ElementTree.SubElement(case, "failure", type=word, message=message).text = _plain(
             f"{message}\n{_details(verdict)}"
@@ -120,7 +155,7 @@ def _details(verdict: dict[str, Any]) -> str:
 
 
 def _nothing_judged(missing: list[str]) -> dict[str, Any]:
-    why = "; ".join(missing) or "verdicts.json is empty"
+    why = "; ".join(missing) or "no promise was kept or broken"
     return {"sentence": "The run was judged", "verdict": UNKNOWN, "why": why}
 
 

@@ -67,7 +67,7 @@ def mirror(run: Path, parent: Path) -> Path:
 
 def kept(run: Path) -> bool:
     """Return whether a run succeeded: something was kept, nothing broken or unknown, and a strict run timed it all."""
-    return whole(read_rows(run, []), strict=is_strict(run)).word == "KEPT"
+    return whole(read_rows(run, []), strict=is_strict(run)).succeeded
 
 
 def print_table(run: Path) -> None:
@@ -125,6 +125,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         compared=compared,
         regressed=compared and compared.of(WORSE, BROKEN),
         changes=compared and list(comparison_view.rows(compared)),
+        headlines=compared and comparison_view.headlines(compared),
         method=compared and comparison_view.method(compared),
         trend=comparison_view.trend_view(own, runs),
         decision=decision,

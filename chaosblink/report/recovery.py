@@ -55,7 +55,7 @@ class Blame:
 def blame(recorded: Round, login_ms: float | None) -> Blame | None:
     """Return a round's stages; None without a t0. `login_ms` is the time from t0 until logins stay up.
 
-    Stages follow docs/measuring.md rule 6; a bracketed answer counts from its earlier bound (rule 1).
+    A server's answer counts from the moment at which it was asked.
     """
     t0 = recorded.t0
     if t0 is None:

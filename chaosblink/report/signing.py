@@ -10,7 +10,7 @@ from pathlib import Path
 
 from chaosblink import text_files
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.recorded_run import check_folder, is_strict
+from chaosblink.judgement.recorded_run import check_folder
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report.junit import junit
 from chaosblink.report.publish import mirror, render
@@ -44,7 +44,7 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
         if other := [name for name in shown if judged.get(name) != shown[name]]:
             step = "run `chaosblink report` on it and read the report again"
             raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
-        _check_waivers(decision, rows, is_strict(run))
+        _check_waivers(decision, rows)
         decision = replace(decision, scope=_scope(rows))
         junit(draft)
         try:
@@ -100,7 +100,7 @@ def _check_wording(decision: Decision) -> None:
             raise PlatformError(f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST} characters")
 
 
-def _check_waivers(decision: Decision, rows: list[Row], strict: bool) -> None:
+def _check_waivers(decision: Decision, rows: list[Row]) -> None:
     words = _words(rows)
     for waiver in decision.waivers:
         if not any(map(waiver.covers, words)):
@@ -110,9 +110,11 @@ def _check_waivers(decision: Decision, rows: list[Row], strict: bool) -> None:
         return
     if {*words.values()} <= {NOT_RUN, NOT_TIMED}:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
-    amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN) or (strict and word == NOT_TIMED)]
+    amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED)]
     if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
         named = ", ".join(left[:5]) + f" and {len(left) - 5} more" * (len(left) > 5)
         if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):
             named += f" (could not be judged: {why.partition('; ')[0]})"
+        elif all(words[key] == NOT_TIMED for key in left):
+            named += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
         raise PlatformError(f"not kept: {named}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

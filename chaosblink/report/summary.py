@@ -13,7 +13,7 @@ from pathlib import Path
 from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import conditions, staged
+from chaosblink.report import conditions, rates, staged
 from chaosblink.report.answers import Answer, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
@@ -94,6 +94,8 @@ class Summary:
     """One sentence on what changed since the baseline; empty without one."""
     stand_ins: list[str] = field(default_factory=list)
     """What the run replaced by something else."""
+    rates: str = ""
+    """The load that the clients caused, and why."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -129,6 +131,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         not_run=_not_run(verdicts, left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
+        rates=rates.sentence(run),
     )
 
 

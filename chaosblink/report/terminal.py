@@ -185,6 +185,8 @@ def markdown(summary: Summary) -> Iterator[str]:
         yield f"\nNot run ({plain(why)}): {plain('; '.join(what))}"
     if summary.timed_again:
         yield f"\n{AGAIN}: {plain('; '.join(summary.timed_again))}"
+    if summary.rates:
+        yield f"\nLoad: {plain(summary.rates)}"
     if summary.stand_ins:
         yield f"\n{plain(_stand_ins(summary))}"
 

@@ -21,7 +21,7 @@ PASS, FAIL, UNKNOWN, NOT_RUN, NOT_TIMED = "pass", "fail", "unknown", "not run", 
 ORDER = (FAIL, UNKNOWN, NOT_TIMED, PASS, NOT_RUN)
 """Most important first."""
 SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED: "~"}
-WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN}
+WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
 """The whole run's verdict as that of a promise."""
 WORDS = {FAIL: "broken", UNKNOWN: "could not be judged", PASS: "kept", NOT_RUN: "not run", NOT_TIMED: "not timed here"}
 NO_FIGURE = "\u2013"
@@ -42,11 +42,13 @@ COMPONENTS = {
 
 @dataclass(frozen=True, slots=True)
 class Whole:
-    """The verdict of the whole run: KEPT, BROKEN or UNKNOWN, the counts in words, and the count of each verdict."""
+    """The verdict of the whole run: a word of WHOLE, the counts in words, and the count of each verdict."""
 
     word: str
     sentence: str
     counts: dict[str, int]
+    succeeded: bool = False
+    """Whether the exit code is 0."""
 
 
 def read_rows(run: Path, missing: list[str]) -> list[Row]:
@@ -69,9 +71,9 @@ def title(experiment: str) -> str:
 
 
 def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left_out: Collection[str] = ()) -> Whole:
-    """Judge the run by its verdicts: any fail breaks it, any unknown leaves it unknown.
+    """Judge the run by its verdicts: any fail breaks it, any unknown leaves it unknown, any *not timed* inconclusive.
 
-    *Not run* and *not timed* never count as a pass; the first makes a release run unknown, the second a strict run.
+    An inconclusive run fails only if it is strict. *Not run* never counts as a pass, and makes a release run unknown.
     The experiments in `left_out` are counted as faults, not by their promises.
     """
     found = Counter(map(word_of, verdicts))
@@ -91,8 +93,8 @@ def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left
     if found[NOT_RUN] and release:
         return Whole("UNKNOWN", f"{said}, and a release needs all", tally)
     if found[NOT_TIMED] and strict:
-        return Whole("UNKNOWN", f"{said}, and a strict run needs every time", tally)
-    return Whole("KEPT", said, tally)
+        return Whole("INCONCLUSIVE", f"{said}, and a strict run needs every time", tally)
+    return Whole("INCONCLUSIVE" if found[NOT_TIMED] else "KEPT", said, tally, succeeded=True)
 
 
 def _counted(count: int, noun: str) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from statistics import median
 
 from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
-from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot, other_versions
+from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot, other_rates, other_versions
 
 WORSE, BROKEN, BETTER, NEW, NOT_RUN = "worse", "newly broken", "better", "new", "not run"
 UNCLEAR, TOO_FEW, SAME = "not comparable", "too few rounds", "no change found"
@@ -71,6 +71,11 @@ class Comparison:
         """Why a regression may have been missed for lack of comparable figures; empty if there is no such reason."""
         return self.refused or next((f"{change.key}: {change.why}" for change in self.of(UNCLEAR)), "")
 
+    @property
+    def other_rates(self) -> str:
+        """Say so if the clients caused another load than in the earlier run."""
+        return _rates(self.old, self.new)
+
     def differences(self) -> list[tuple[str, str, str]]:
         """List name, old and new state of every version, setting and bound that differs; added and removed last."""
         return sorted(self._differences(), key=lambda row: _UNSET in row)
@@ -83,6 +88,8 @@ class Comparison:
             yield "commit", old.commit, new.commit
         for name in other_versions(old.versions, new.versions):
             yield f"version of {name}", old.versions.get(name, _UNSET), new.versions.get(name, _UNSET)
+        for name in other_rates(old.load, new.load):
+            yield f"rate: {name}", old.load[name], new.load[name]
         for kind, before, after in (
             ("live setting ", old_live, new_live),
             ("machine: ", old.machine, new.machine),
@@ -94,6 +101,12 @@ class Comparison:
         for change in self.changes:
             if change.old and change.new and change.old.bound != change.new.bound:
                 yield f"bound of {change.key}", _bound(change.old), _bound(change.new)
+
+
+def _rates(old: Snapshot, new: Snapshot) -> str:
+    if not (names := other_rates(old.load, new.load)):
+        return ""
+    return f"the runs had different rates ({names[0]}: {old.load[names[0]]}, now {new.load[names[0]]})"
 
 
 def _bound(figure: Figure) -> str:
@@ -119,6 +132,8 @@ def compare(old: Snapshot, new: Snapshot) -> Comparison:
             if now.unit.startswith("ms"):
                 conditions = [run.experiments.get(now.experiment, Experiment("", {})) for run in (old, new)]
                 why = _machine(word, 1 + test.shift / max(median(was.known), 1), *conditions)
+                if word in (WORSE, BETTER) and (rates := _rates(old, new)):
+                    why = f"{rates}: set `rates` in the values or the platform file"
             word = UNCLEAR if why else word
             if ORDER.index(word) < ORDER.index(change.word):
                 change = replace(change, word=word, why=why or change.why)
@@ -183,7 +198,7 @@ def _by_ranks(old: Figure, new: Figure, test: Ranked, p: float, figures: int) ->
 def _machine(word: str, factor: float, old: Experiment, new: Experiment) -> str:
     """Return why the machine spoils the comparison of a time that changed by `factor`; empty if it does not.
 
-    As in measuring rule 11, nothing excuses slower settings. Waiting for a CPU is no excuse here either: a platform
+    Nothing excuses slower settings. Waiting for a CPU is no excuse here either: a platform
     that needs more CPU than before has regressed.
     """
     if word == WORSE and old.configured_ms and (new.configured_ms or 0) > old.configured_ms:

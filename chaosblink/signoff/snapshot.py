@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass
+from collections.abc import Iterable
+from dataclasses import asdict, dataclass, field
 from datetime import datetime
 from pathlib import Path
 from typing import Any, TypeVar
@@ -65,6 +66,33 @@ class Snapshot:
     figures: dict[str, Figure]
     signed_by: str = ""
     """Set only in a baseline, after its signature was checked."""
+    verdict: str = ""
+    """The run's headline; earlier releases did not record it."""
+    rates: dict[str, str] = field(default_factory=dict)
+    """The load that the clients caused; empty if it was not recorded."""
+
+    @property
+    def word(self) -> str:
+        """The run's headline, for a run of an earlier release as its figures give it today."""
+        return self.verdict or headline_of(figure.verdict for figure in self.figures.values())
+
+    @property
+    def load(self) -> dict[str, str]:
+        """The run's rates, for a run of an earlier release those that it always had."""
+        users, pace = ("2", "1") if self.target == "local" else ("1", "2")
+        return self.rates or {"Locust users": users, "pace": pace}
+
+
+def headline_of(verdicts: Iterable[str]) -> str:
+    """Return the word for a run with these verdicts."""
+    found = set(verdicts)
+    words = {"fail": "BROKEN", "unknown": "UNKNOWN", "not timed": "INCONCLUSIVE", "pass": "KEPT"}
+    return next((word for verdict, word in words.items() if verdict in found), "UNKNOWN")
+
+
+def other_rates(old: dict[str, str], new: dict[str, str]) -> list[str]:
+    """Name the rates that both runs recorded and that differ."""
+    return [name for name in new if old.get(name, new[name]) != new[name]]
 
 
 def started(wall: str) -> float:

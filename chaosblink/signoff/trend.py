@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from chaosblink import text_files
-from chaosblink.signoff.snapshot import Snapshot, other_versions, started
+from chaosblink.signoff.snapshot import Snapshot, headline_of, other_rates, other_versions, started
 
 TREND = "trend.jsonl"
 """In a run's folder: the runs that its page shows, itself last."""
@@ -40,6 +40,14 @@ class Entry:
     figures: dict[str, tuple[float | None, str]]
     format: int = text_files.FORMAT
     machine: dict[str, str] = field(default_factory=dict)
+    verdict: str = ""
+    rates: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def word(self) -> str:
+        """The run's headline. A line of an earlier release lacks the conformance tests, so it cannot show KEPT."""
+        found = headline_of(verdict for _, verdict in self.figures.values())
+        return self.verdict or ("experiments kept" if found == "KEPT" else found)
 
     @property
     def identity(self) -> tuple[float, str, str]:
@@ -47,7 +55,7 @@ class Entry:
         return started(self.wall), self.seed, self.target
 
     def changed_since(self, before: Entry) -> list[str]:
-        """Name the versions, values and hardware that differ from an earlier run's."""
+        """Name the versions, values, hardware and rates that differ from an earlier run's."""
         names = other_versions(before.versions, self.versions)
         versions = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
         values = [
@@ -55,7 +63,8 @@ class Entry:
         ]
         moved = bool(self.machine and before.machine) and self.machine != before.machine
         machine = f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})"
-        return versions + [f"values of {', '.join(values)}"] * bool(values) + [machine] * moved
+        rates = ["other rates"] if other_rates(before.rates, self.rates) else []
+        return versions + [f"values of {', '.join(values)}"] * bool(values) + [machine] * moved + rates
 
 
 def entry(run: Snapshot) -> Entry:
@@ -70,7 +79,8 @@ def entry(run: Snapshot) -> Entry:
         if figure.experiment in run.experiments
     }
     machine = {name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine}
-    return Entry(run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures, machine=machine)
+    known = (run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures)
+    return Entry(*known, machine=machine, verdict=run.word, rates=run.rates)
 
 
 def _whole(amount: str) -> str:

@@ -5,15 +5,24 @@ from __future__ import annotations
 import json
 import shutil
 import xml.etree.ElementTree as ElementTree
+from dataclasses import replace
+from datetime import date
 from pathlib import Path
 
 import pytest
 
 from chaosblink.history import MACHINE, Event, read_events, write_lines
+from chaosblink.instances import PlatformError
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.report import junit, verdict_view
+from chaosblink.report.comparison_view import lines
+from chaosblink.report.earlier import snapshot_of
 from chaosblink.report.publish import kept, print_table, publish
+from chaosblink.report.signing import _check_waivers
 from chaosblink.report.summary import _timed_again, read
+from chaosblink.signoff import trend
+from chaosblink.signoff.comparison import compare
+from chaosblink.signoff.signature import Decision, Waiver
 from tests.synthetic_run import build
 from tests.synthetic_scenarios import SECOND
 
@@ -36,7 +45,7 @@ def test_it_appears_on_the_first_page_and_is_not_counted_as_kept(
     late: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     summary = read(late)
-    assert summary.verdict == "KEPT"
+    assert summary.verdict == "INCONCLUSIVE"
     assert summary.kept < summary.promises
     assert "not timed here" in summary.sentence
     [fault] = summary.faults
@@ -63,7 +72,31 @@ def test_it_fails_only_a_strict_run(late: Path, tmp_path: Path) -> None:
     (strict / "run.json").write_text(json.dumps(facts))
     assert not kept(strict)
     publish(strict)
-    assert read(strict).verdict == "UNKNOWN"
+    assert read(strict).verdict == "INCONCLUSIVE"
+    assert {failure.get("type") for failure in ElementTree.parse(strict / "junit.xml").iter("failure")} == {"not timed"}
+
+
+def test_every_summary_says_inconclusive(late: Path) -> None:
+    for name in ("index.html", "summary.md", "summary.json", "figures.json", "trend.jsonl"):
+        text = (late / name).read_text()
+        assert "INCONCLUSIVE" in text, name
+        assert "KEPT" not in text, name
+
+
+def test_an_earlier_release_s_figures_are_inconclusive_too(late: Path) -> None:
+    now = snapshot_of(late)
+    old = replace(now, verdict="")
+    assert "That run is INCONCLUSIVE, this one is INCONCLUSIVE." in list(lines(compare(old, now)))
+    assert replace(trend.entry(now), verdict="").word == "INCONCLUSIVE"
+
+
+def test_signing_it_takes_a_waiver(late: Path) -> None:
+    rows = verdict_view.read_rows(late, [])
+    decision = Decision("release@example.org", "key", "", True, [])
+    with pytest.raises(PlatformError, match=r"INCONCLUSIVE.*--waive"):
+        _check_waivers(decision, rows)
+    waivers = [Waiver(row["promise"], date(2999, 1, 1), "busy") for row in rows if row["verdict"] == "not timed"]
+    _check_waivers(replace(decision, waivers=waivers), rows)
 
 
 def test_the_first_page_has_the_time_of_a_repeated_round_and_its_promise_has_the_reason() -> None:
