@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Literal, TypeVar
@@ -199,7 +200,7 @@ def to_line(record: Any) -> str:
 
 def read_operations(path: Path) -> list[Operation]:
     """Every complete line of a history; a last line cut short by a kill is left out. HistoryError on a foreign line."""
-    return list(_records(path, Operation))
+    return _records(path, Operation)
 
 
 def read_events(path: Path) -> list[Event]:
@@ -209,17 +210,17 @@ def read_events(path: Path) -> list[Event]:
 
 def read_final_reads(path: Path) -> list[FinalRead]:
     """Every complete line of the final reads. HistoryError on a foreign line."""
-    return list(_records(path, FinalRead))
+    return _records(path, FinalRead)
 
 
 def read_event_reads(path: Path) -> list[EventRead]:
     """Every complete line of the event reads. HistoryError on a foreign line."""
-    return list(_records(path, EventRead))
+    return _records(path, EventRead)
 
 
 def read_transfers(path: Path) -> list[Transfer]:
     """Every complete line of the transfers. HistoryError on a foreign line."""
-    return list(_records(path, Transfer))
+    return _records(path, Transfer)
 
 
 def read_requests(path: Path) -> list[dict[str, Any]]:
@@ -228,10 +229,23 @@ def read_requests(path: Path) -> list[dict[str, Any]]:
     return [json.loads(line) for line in lines if line.endswith("\n")]
 
 
-def _records(path: Path, shape: type[Record]) -> Iterator[Record]:
+def _records(path: Path, shape: type[Record]) -> list[Record]:
     """Return nothing for a missing file; a checker must test whether the file exists."""
+    import msgspec  # the programs that only write a history do not need it
+
     if not path.exists():
-        return
+        return []
+    complete = path.read_bytes().rpartition(b"\n")[0]
+    # msgspec is ten times as fast, but it names no line, skips empty ones and ignores keys that it does not know.
+    with suppress(msgspec.DecodeError, ValueError, TypeError):
+        shape(**json.loads(complete.partition(b"\n")[0]))
+        records = msgspec.json.Decoder(shape).decode_lines(complete)
+        if len(records) == complete.count(b"\n") + 1:
+            return records
+    return list(_line_by_line(path, shape))
+
+
+def _line_by_line(path: Path, shape: type[Record]) -> Iterator[Record]:
     with path.open(encoding="utf-8") as lines:
         for number, line in enumerate(lines, start=1):
             if not line.endswith("\n"):
