@@ -149,6 +149,9 @@ class FinalRead:
     why: str = ""
     inferred: bool = False
     """The server cannot be read: `ids` are those of its leader, whose whole log it has applied."""
+    removed: list[str] = field(default_factory=list)
+    """Acknowledged ids that the store deleted by its own policy, as Redis does when it evicts a key."""
+    removed_why: str = ""
 
 
 @dataclass(frozen=True, slots=True)
