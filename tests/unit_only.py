@@ -35,12 +35,12 @@ def draw(*_specification):
 
 
 def pytest_collection_finish():
-    """Skip a report with rounds before they are read and judged, because it would end at its first chart."""
+    """Skip a report with rounds before they are read and judged, because that takes seconds."""
     from chaosblink.report import publish
 
     def read_run(folder, read=publish.read_run):
         if any(folder.glob("*/round-*/history.jsonl")):
-            draw()
+            pytest.skip("judges recorded rounds: `make test` runs it")
         return read(folder)
 
     publish.read_run = read_run

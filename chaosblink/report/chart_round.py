@@ -6,14 +6,13 @@ import math
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
-from statistics import mean, median
+from itertools import groupby
+from statistics import fmean, median
 from typing import Any, TypeVar
-
-import altair as alt
 
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.svg import TOKENS, WIDE, Chart, Drawing, Figure, Looks, Rows, figure, lines
+from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step, width_of
 
 ALL, SOME, NONE = "every operation succeeded", "some succeeded", "none succeeded"
 BIN_MS = 100.0
@@ -78,7 +77,7 @@ def misses(operations: Iterable[Operation], t0: int, step_s: float) -> list[Row]
 
 def success_rate(outcomes: Iterable[tuple[int, bool]], t0: int, bin_ms: float) -> list[Row]:
     """Return the percentage of successes per bin, from (start, succeeded): {at, rate}; a bin with none is left out."""
-    return [{"at": at, "rate": round(100 * mean(values), 1)} for at, values in binned(outcomes, t0, bin_ms)]
+    return [{"at": at, "rate": round(100 * fmean(values), 1)} for at, values in binned(outcomes, t0, bin_ms)]
 
 
 def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 500.0) -> list[Row]:
@@ -90,7 +89,7 @@ def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 500.0) ->
     sums: dict[tuple[float, str], float] = defaultdict(float)
     for instance, used in samples.items():
         for at, percents in binned(used, t0, bin_ms):
-            sums[at, component_of(instance)] += mean(percents)
+            sums[at, component_of(instance)] += fmean(percents)
     return [{"at": at, "name": name, "percent": round(percent, 1)} for (at, name), percent in sorted(sums.items())]
 
 
@@ -106,11 +105,11 @@ def _latency(operation: Operation) -> float:
 
 _STATES = {ALL: (5, "ok"), SOME: (9, "unknown"), NONE: (13, "fail")}
 """Thickness and colour of a lane where every, some or no operation succeeded."""
-_LOGINS: Looks = {
-    "prober (judges)": (TOKENS["ok"], [1, 0]),
-    "Locust requests (corroborate)": (TOKENS["line2"], [4, 3]),
-}
-_DASHES = [[1, 0], [5, 2], [2, 2], [8, 3], [1, 2], [6, 2, 1, 2], [3, 3]]
+_LOGINS = {"prober": Look("ok"), "Locust requests": Look("line2", "4 3")}
+_MISSES = {"fail": Look("fail", shape="cross"), "unknown": Look("unknown", shape="diamond")}
+_DASHES = ["none", "5 2", "2 2", "8 3", "1 2", "6 2 1 2", "3 3"]
+_LANE, _PLOT = 34, 130
+"""Pixels of height for a lane, and for a chart with a second axis."""
 _GUTTER = 44
 """Pixels left of every time axis, so that the charts of a round are aligned."""
 
@@ -124,18 +123,14 @@ class Window:
     end: float
     fault_end: float
 
-    def axis(self, width: int, field: str = "at") -> alt.X:
-        """Return the time axis that all charts of the round share."""
-        scale = alt.Scale(domain=[self.start, self.end], nice=False, clamp=True)
-        axis = alt.Axis(tickCount=12 if width == WIDE else 5, grid=False, format="d")
-        return alt.X(f"{field}:Q", title="seconds after the fault", scale=scale, axis=axis)
-
-    def over(self, *marks: alt.Chart, height: int | alt.Step) -> Chart:
-        """Draw marks over the shaded fault window and the line at t0."""
-        base = alt.Chart(alt.Data(values=[{"at": 0.0, "until": self.fault_end}]))
-        shade = base.mark_rect(color=TOKENS["shade"]).encode(alt.X("at:Q"), alt.X2("until:Q"))
-        line = base.mark_rule(color=TOKENS["ink"], strokeWidth=1).encode(alt.X("at:Q"))
-        return alt.layer(shade, line, *marks, height=height)
+    def frame(self, canvas: Canvas, height: float) -> tuple[Scale, float, float]:
+        """Draw the time axis, the shaded fault window and the line at t0; return the scale, top and bottom."""
+        x = Scale(self.start, self.end, _GUTTER, canvas.right)
+        top, bottom = canvas.take(height)
+        canvas.bar(x(0), max(x(self.fault_end), x(0)), top, height, "shade")
+        canvas.line([(x(0), top), (x(0), bottom)], Look("ink"))
+        canvas.x_axis(x, "seconds after the fault")
+        return x, top, bottom
 
 
 def window(recorded: Round, redundant_ms: float | None) -> Window | None:
@@ -156,63 +151,51 @@ def window(recorded: Round, redundant_ms: float | None) -> Window | None:
 
 def lanes(recorded: Round, view: Window, paths: list[str]) -> Figure:
     """Draw a lane per path: where every, some or no operation of each moment succeeded."""
-    rows: Rows = []
-    labels = {}
+    stretches = {}
     for path in paths:
         operations = recorded.on(path)
-        stretches = spans(operations, view.t0, _bin_ms(recorded, path))
-        rows += [span | {"path": path, "thickness": _STATES[span["state"]][0]} for span in stretches]
         missed = sum(operation.outcome != "ok" for operation in operations)
-        labels[path] = f"{path}: {missed:,} of {len(operations):,} did not succeed"
+        label = f"{path}: {missed:,} of {len(operations):,} did not succeed"
+        stretches[label] = spans(operations, view.t0, _bin_ms(recorded, path))
 
-    def draw(width: int) -> Drawing:
-        y = alt.Y("path:N", sort=paths, title=None, axis=_axis(labels=False, ticks=False, domain=False))
-        scale = alt.Scale(domain=list(_STATES), range=[TOKENS[colour] for _, colour in _STATES.values()])
-        legend = alt.Legend(columns=3 if width == WIDE else 1, symbolType="square", symbolSize=110)
-        colour = alt.Color("state:N", scale=scale, title=None, legend=legend)
-        thickness = alt.Size("thickness:Q", scale=None, legend=None)
-        bars = alt.Chart(alt.NamedData("stretches")).mark_bar(yOffset=8)
-        names = alt.Chart(alt.NamedData("labels")).mark_text(align="left", dx=4, dy=-8, color=TOKENS["ink"])
-        chart = view.over(
-            bars.encode(view.axis(width, "start"), alt.X2("end:Q"), y, colour, thickness),
-            names.encode(alt.XDatum(view.start), y, alt.Text("label:N")),
-            height=alt.Step(34),
-        )
-        return chart, {"stretches": rows, "labels": [{"path": path, "label": label} for path, label in labels.items()]}
+    def draw(canvas: Canvas) -> None:
+        canvas.legend({state: Look(colour, shape="square") for state, (_, colour) in _STATES.items()})
+        x, top, _ = view.frame(canvas, _LANE * len(stretches))
+        for lane, (label, rows) in enumerate(stretches.items()):
+            y = top + _LANE * lane
+            canvas.text(x.start + 4, y + 13, label)
+            for row in rows:
+                thickness, colour = _STATES[row["state"]]
+                canvas.bar(x(row["start"]), x(row["end"]), y + 25 - thickness / 2, thickness, colour)
 
-    return figure("Every operation of every path", "; ".join(labels.values()), draw)
+    return chart("Every operation of every path", "; ".join(stretches), draw)
 
 
 def latency(recorded: Round, view: Window, path: str) -> Figure:
     """Draw the latency of one path: median and slowest success of each bin, and all that did not succeed."""
     operations = recorded.on(path)
-    summarised = latencies(operations, view.t0, _bin_ms(recorded, path))
+    rows = latencies(operations, view.t0, _bin_ms(recorded, path))
+    unbroken = [list(stretch) for gap, stretch in groupby(rows, key=lambda row: row["median"] is None) if not gap]
+    powers = [math.log10(_latency(one)) for one in operations] or [0]
+    lowest = math.floor(min(powers))
+    highest = max(math.ceil(max(powers)), lowest + 1)
 
-    def draw(width: int) -> Drawing:
-        x, axis = view.axis(width), _axis(values=[0.1, 1, 10, 100, 1000, 10000], format=",~g")
-        y: dict[str, Any] = {"title": None, "scale": alt.Scale(type="log", nice=True), "axis": axis}
-        ok, missed = alt.Chart(alt.NamedData("ok")), alt.Chart(alt.NamedData("missed"))
-        outcomes = ["fail", "unknown"]
-        colours = alt.Scale(domain=outcomes, range=[TOKENS[outcome] for outcome in outcomes])
-        shapes = alt.Scale(domain=outcomes, range=["cross", "diamond"])
-        chart = view.over(
-            ok.mark_circle(size=7, opacity=0.55, color=TOKENS["ok"]).encode(x, alt.Y("slowest:Q", **y)),
-            ok.mark_line(color=TOKENS["ok"], strokeWidth=1.2).encode(x, alt.Y("median:Q", **y)),
-            missed.mark_point(size=28, filled=True, opacity=0.85).encode(
-                x,
-                alt.Y("ms:Q", **y),
-                alt.Color("outcome:N", title=None, scale=colours),
-                alt.Shape("outcome:N", title=None, scale=shapes),
-            ),
-            height=130,
-        )
-        step = (view.end - view.start) / (width - _GUTTER) * 2
-        return chart, {"ok": summarised, "missed": misses(operations, view.t0, step)}
+    def draw(canvas: Canvas) -> None:
+        canvas.legend(_MISSES)
+        x, top, bottom = view.frame(canvas, _PLOT)
+        y = Scale(10**lowest, 10**highest, bottom, top, logarithmic=True)
+        canvas.y_axis(y, x.start)
+        canvas.marks([(x(row["at"]), y(row["slowest"])) for each in unbroken for row in each], Look("ok", shape="dot"))
+        for stretch in unbroken:
+            canvas.line([(x(row["at"]), y(row["median"])) for row in stretch], Look("ok"), 1.2)
+        missed = misses(operations, view.t0, 2 * (view.end - view.start or 1) / (x.end - x.start))
+        for outcome, look in _MISSES.items():
+            canvas.marks([(x(row["at"]), y(row["ms"])) for row in missed if row["outcome"] == outcome], look)
 
     failed, unknown = (sum(operation.outcome == word for operation in operations) for word in ("fail", "unknown"))
     summary = f"{len(operations):,} operations, {failed:,} failed, {unknown:,} of unknown outcome"
     note = "Milliseconds, logarithmic. Line: median success; dots: slowest success of each moment."
-    return figure(f"Latency of {path}", summary, draw, note)
+    return chart(f"Latency of {path}", summary, draw, note)
 
 
 def logins(recorded: Round, view: Window) -> Figure | None:
@@ -231,9 +214,8 @@ def logins(recorded: Round, view: Window) -> Figure | None:
         for who, outcomes in (("Prober", probed), ("Locust requests", load))
         if outcomes or not recorded.described
     )
-    scale = alt.Scale(domain=[0, 100], nice=False)
-    y = alt.Y("rate:Q", title=None, scale=scale, axis=_axis(values=[0, 50, 100]))
-    return _over_time("Logins that succeed", summary, view, rows, y, _LOGINS, f"Percent of each second. {summary}.")
+    note = f"Percent of each second. {summary}."
+    return chart("Logins that succeed", summary, lambda canvas: _lines(canvas, view, rows, "rate", _LOGINS), note)
 
 
 def cpu(recorded: Round, view: Window) -> Figure | None:
@@ -243,11 +225,13 @@ def cpu(recorded: Round, view: Window) -> Figure | None:
         return None
     names = sorted({row["name"] for row in rows})
     peaks = {name: max(row["percent"] for row in rows if row["name"] == name) for name in names}
-    looks = {name: (TOKENS[f"line{at % 7 + 1}"], _DASHES[(at + at // 7) % 7]) for at, name in enumerate(names)}
     said = ", ".join(f"{name} {peak:.0f} %" for name, peak in sorted(peaks.items(), key=lambda item: -item[1]))
-    y = alt.Y("percent:Q", title=None, axis=_axis(tickCount=4))
-    note = "Percent of one core, all instances of a component together."
-    return _over_time("CPU of each component", f"Highest use of one core: {said}", view, rows, y, looks, note)
+    return chart(
+        "CPU of each component",
+        f"Highest use of one core: {said}",
+        lambda canvas: _lines(canvas, view, rows, "percent", _looks(names)),
+        "Percent of one core, all instances of a component together.",
+    )
 
 
 def metrics(recorded: Round, view: Window) -> Figure | None:
@@ -259,54 +243,49 @@ def metrics(recorded: Round, view: Window) -> Figure | None:
         if event.kind == "sample"
     ]
     alerts = [
-        {
-            "at": seconds(event.at, view.t0),
-            "alert": f"{event.data['alert']} {event.data['status']}",
-            "ends": event.data["status"] == "resolved",
-        }
+        {"at": seconds(event.at, view.t0), "alert": f"{event.data['alert']} {event.data['status']}"}
         for event in told
         if event.kind == "alert"
     ]
     if not rows and not alerts:
         return None
-    named = sorted({str(row["name"]) for row in rows})
-    looks = {name: (TOKENS[f"line{at % 7 + 1}"], _DASHES[at % 7]) for at, name in enumerate(named)}
+    looks = _looks(sorted({str(row["name"]) for row in rows}))
     said = ", ".join(f"{alert['alert']} after {alert['at']:.1f} s" for alert in alerts) or "no alert"
 
-    def draw(width: int) -> Drawing:
-        legend = alt.Legend(columns=1, symbolType="stroke", symbolSize=200, labelLimit=width)
-        y = alt.Y("value:Q", title=None, axis=_axis(tickCount=4))
-        marks = alt.Chart(alt.NamedData("rows")).mark_line(strokeWidth=1.5, clip=True)
-        came = alt.Chart(alt.NamedData("alerts"))
-        chart = view.over(
-            *([marks.encode(view.axis(width), y, *lines(looks, legend))] if looks else []),
-            came.mark_rule(color=TOKENS["fail"], strokeDash=[4, 3]).encode(view.axis(width)),
-            *(
-                came.transform_filter(f"datum.ends == {str(ends).lower()}")
-                .mark_text(align="left" if ends else "right", dx=4 if ends else -4, color=TOKENS["ink"])
-                .encode(view.axis(width), alt.Text("alert:N"), y=alt.value(8))
-                for ends in (False, True)
-            ),
-            height=130,
-        )
-        return chart, {"rows": rows, "alerts": alerts}
+    def draw(canvas: Canvas) -> None:
+        x, top, bottom = _lines(canvas, view, rows, "value", looks)
+        for number, alert in enumerate(alerts):
+            at, y = x(alert["at"]), top + 11 + number * 13 % (_PLOT - 13)
+            canvas.line([(at, top), (at, bottom)], Look("fail", "4 3"))
+            canvas.text(min(at + 4, max(canvas.right - width_of(alert["alert"]), 0)), y, alert["alert"])
 
-    return figure("Metrics and alerts of the platform", said, draw, f"As Prometheus has them. {said}.")
+    return chart("Metrics and alerts of the platform", said, draw, f"As Prometheus has them: {said}.")
 
 
-def _over_time(title: str, summary: str, view: Window, rows: Rows, y: alt.Y, looks: Looks, note: str) -> Figure:
-    """Draw one line for each name over the time of the round."""
+def _lines(
+    canvas: Canvas, view: Window, rows: list[Row], field: str, looks: dict[str, Look]
+) -> tuple[Scale, float, float]:
+    """Draw one line for each name over the time of the round, and return what `Window.frame` does."""
+    shown = [row for row in rows if view.start - 1 <= row["at"] <= view.end + 1 and _is_number(row[field])]
+    low, high = (extreme([0, *(row[field] for row in shown)]) for extreme in (min, max))
+    step = round_step(high - low, 4)
+    canvas.legend(looks)
+    x, top, bottom = view.frame(canvas, _PLOT)
+    y = Scale(step * math.floor(low / step), step * max(math.ceil(high / step), 1), bottom, top)
+    canvas.y_axis(y, x.start)
+    for name, look in looks.items():
+        canvas.line(sorted((x(row["at"]), y(row[field])) for row in shown if row["name"] == name), look, 1.5)
+    return x, top, bottom
 
-    def draw(width: int) -> Drawing:
-        legend = alt.Legend(columns=7 if width == WIDE else 3, symbolType="stroke", symbolSize=200)
-        marks = alt.Chart(alt.NamedData("rows")).mark_line(strokeWidth=1.5, clip=True)
-        return view.over(marks.encode(view.axis(width), y, *lines(looks, legend)), height=130), {"rows": rows}
 
-    return figure(title, summary, draw, note)
+def _is_number(value: Any) -> bool:
+    """Return whether a value can be drawn; Prometheus answers NaN to a division by zero."""
+    return isinstance(value, int | float) and math.isfinite(value)
 
 
-def _axis(**settings: Any) -> alt.Axis:
-    return alt.Axis(minExtent=_GUTTER, maxExtent=_GUTTER, **settings)
+def _looks(names: list[str]) -> dict[str, Look]:
+    """Give each name a colour and dashes, so that lines differ without colours too."""
+    return {name: Look(f"line{at % 7 + 1}", _DASHES[(at + at // 7) % 7]) for at, name in enumerate(names)}
 
 
 def _bin_ms(recorded: Round, path: str) -> float:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from statistics import median
+from typing import Any
 
-import altair as alt
-
+from chaosblink.report.canvas import WIDE, Canvas, Figure, Look, Scale, chart, width_of
 from chaosblink.report.recovery import MEANINGS, STAGES, Blame
 from chaosblink.report.staged import Hit
-from chaosblink.report.svg import TOKENS, WIDE, Drawing, Figure, Rows, figure
+
+Rows = list[dict[str, Any]]
+_SEGMENTS = {stage: Look(f"seg{number}", shape="square") for number, stage in enumerate(STAGES, 1)}
+_IN_TIME, _BEYOND = Look("ok", shape="ring"), Look("fail", shape="cross")
 
 
 def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = None) -> Figure | None:
@@ -23,27 +26,24 @@ def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = Non
     long = {name: f"{short[name]}: {_words(blame)}" for name, blame in rounds.items()}
     moments = " or ".join(dict.fromkeys(f"{hit.action} {hit.moment}" for found in staged.values() for hit in found))
 
-    def draw(width: int) -> Drawing:
-        scale = alt.Scale(domain=[0, longest], nice=False)
-        axis = alt.Axis(tickCount=10 if width == WIDE else 4, format=",d")
-        x = alt.X("start:Q", title="milliseconds after the fault", scale=scale, axis=axis)
-        colours = alt.Scale(domain=list(STAGES), range=[TOKENS[f"seg{number}"] for number in range(1, 5)])
-        legend = alt.Legend(columns=4 if width == WIDE else 2, symbolType="square")
-        colour, y = alt.Color("stage:N", title=None, scale=colours, legend=legend), _row(list(rounds))
-        bars = alt.Chart(alt.NamedData("segments")).mark_bar(size=14, yOffset=8).encode(x, alt.X2("end:Q"), y, colour)
-        numbers = alt.Chart(alt.NamedData("numbers")).mark_text(dy=8.5, fontSize=10.5, color=TOKENS["page"])
-        texts = numbers.encode(alt.X("middle:Q"), y, alt.Text("text:N"))
-        fits = [row for row in rows if (row["end"] - row["start"]) / longest * width > 11 + 6.5 * len(row["text"])]
-        data = {"segments": rows, "numbers": fits, "labels": _labels(long if width == WIDE else short)}
-        points = alt.Chart(alt.NamedData("marks")).encode(x, y)
-        triangles = points.mark_point(shape="triangle-up", size=70, fill=TOKENS["ink"], strokeWidth=0, yOffset=19)
-        chart = alt.layer(bars, texts, triangles, _names(y), height=alt.Step(46 if marks else 36))
-        return chart, data | {"marks": marks}
+    def draw(canvas: Canvas) -> None:
+        canvas.legend(_SEGMENTS)
+        step = 46 if marks else 36
+        x, top = _frame(canvas, longest, step * len(rounds), "milliseconds after the fault")
+        tops = {name: top + step * number for number, name in enumerate(rounds)}
+        for name, label in (long if canvas.width == WIDE else short).items():
+            canvas.text(2, tops[name] + 13, label)
+        for row in rows:
+            left, right, y = x(row["start"]), x(row["end"]), tops[row["row"]]
+            canvas.bar(left, right, y + 19, 14, _SEGMENTS[row["stage"]].colour)
+            if right - left > width_of(row["text"]) + 6:
+                canvas.text((left + right) / 2, y + 30, row["text"], "page", "middle")
+        canvas.marks([(x(mark["start"]), tops[mark["row"]] + 38) for mark in marks], Look("ink", shape="triangle"))
 
     meanings = ". ".join(f"{stage.capitalize()}: {MEANINGS[stage]}" for stage in STAGES)
     note = f"{meanings}. A step that finished before the previous one has no segment."
     note += f" Triangle: {moments}." * bool(marks)
-    return figure("Where the time went", "; ".join(long.values()), draw, note)
+    return chart("Where the time went", "; ".join(long.values()), draw, note)
 
 
 def outage_strip(outages: dict[str, list[float | None]], bounds: dict[str, float]) -> Figure | None:
@@ -60,22 +60,22 @@ def outage_strip(outages: dict[str, list[float | None]], bounds: dict[str, float
     longest = 1.05 * max([*(row["ms"] for row in rows), *bounds.values()])
     labels = {path: f"{path}: {_spread(found)}" for path, found in outages.items()}
 
-    def draw(width: int) -> Drawing:
-        scale = alt.Scale(domain=[0, longest], nice=False)
-        axis = alt.Axis(tickCount=10 if width == WIDE else 4, format=",d")
-        x, y = alt.X("ms:Q", title="outage, milliseconds", scale=scale, axis=axis), _row(list(outages))
-        rules = alt.Chart(alt.NamedData("bounds")).mark_rule(color=TOKENS["fail"], strokeWidth=1.4, strokeDash=[5, 3])
-        dots = alt.Chart(alt.NamedData("dots")).mark_point(size=46, strokeWidth=1.8, yOffset=7)
-        looks = alt.Scale(domain=[False, True], range=[TOKENS["ok"], TOKENS["fail"]])
-        colour = alt.Color("beyond:N", legend=None, scale=looks)
-        shape = alt.Shape("beyond:N", legend=None, scale=alt.Scale(domain=[False, True], range=["circle", "cross"]))
-        chart = alt.layer(rules.encode(x), dots.encode(x, y, colour, shape), _names(y), height=alt.Step(32))
-        return chart, {"dots": rows, "bounds": [{"ms": ms} for ms in bounds.values()], "labels": _labels(labels)}
+    def draw(canvas: Canvas) -> None:
+        step = 32
+        x, top = _frame(canvas, longest, step * len(labels), "outage, milliseconds")
+        for ms in bounds.values():
+            canvas.line([(x(ms), top), (x(ms), top + step * len(labels))], Look("fail", "5 3"), 1.4)
+        for number, (path, label) in enumerate(labels.items()):
+            y = top + step * number
+            canvas.text(2, y + 12, label)
+            for beyond, look in ((False, _IN_TIME), (True, _BEYOND)):
+                mine = [row for row in rows if (row["row"], row["beyond"]) == (path, beyond)]
+                canvas.marks([(x(row["ms"]), y + 23) for row in mine], look)
 
     named = ", ".join(f"{name} {ms:,.0f} ms" for name, ms in sorted(bounds.items(), key=lambda bound: bound[1]))
     note = f"Each mark is a round; a dashed line is a bound ({named}), and a cross is a round beyond it."
     title = "Outage of every path, in every round"
-    return figure(title, "; ".join([*labels.values(), named]), draw, note if bounds else "Each mark is a round.")
+    return chart(title, "; ".join([*labels.values(), named]), draw, note if bounds else "Each mark is a round.")
 
 
 def _segments(name: str, blame: Blame) -> Rows:
@@ -83,7 +83,7 @@ def _segments(name: str, blame: Blame) -> Rows:
     rows, reached = [], 0.0
     for stage in blame.stages:
         if stage.ms is not None and stage.ms > reached:
-            span = {"start": reached, "end": stage.ms, "middle": (reached + stage.ms) / 2}
+            span = {"start": reached, "end": stage.ms}
             rows.append({"row": name, "stage": stage.name, "text": f"{stage.ms - reached:,.0f}", **span})
             reached = stage.ms
     return rows
@@ -100,16 +100,8 @@ def _spread(values: list[float | None]) -> str:
     return words + (f"; {len(values) - len(known)} unknown" if len(known) < len(values) else "")
 
 
-def _row(order: list[str]) -> alt.Y:
-    axis = alt.Axis(labels=False, ticks=False, domain=False, grid=False)
-    return alt.Y("row:N", scale=alt.Scale(domain=order), title=None, axis=axis)
-
-
-def _labels(labels: dict[str, str]) -> Rows:
-    return [{"row": row, "label": label} for row, label in labels.items()]
-
-
-def _names(y: alt.Y) -> alt.Chart:
-    """Write each row's name above its marks."""
-    texts = alt.Chart(alt.NamedData("labels")).mark_text(align="left", dx=2, dy=-9, color=TOKENS["ink"])
-    return texts.encode(alt.XDatum(0), y, alt.Text("label:N"))
+def _frame(canvas: Canvas, longest: float, height: float, title: str) -> tuple[Scale, float]:
+    """Draw an axis of milliseconds with its grid, and return its scale and the top of the plot."""
+    x, (top, _) = Scale(0, longest, 1, canvas.right), canvas.take(height)
+    canvas.x_axis(x, title, grid_from=top)
+    return x, top

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load
 from chaosblink.report import chart_round, chart_rounds
-from chaosblink.report.figures import ExperimentFigures, PathFigures, RoundFigures, figures
+from chaosblink.report.figures import ExperimentFigures, PathFigures, RoundFigures, since_first_success
 from chaosblink.report.recovery import STAGES, victims_of
 from chaosblink.report.verdict_view import Row, amount, anchor, counts
 
@@ -160,11 +161,11 @@ def _stores(rounds: list[RoundFigures]) -> list[list[Any]]:
 
 def _in_full(one: RoundFigures) -> View:
     """Read the round with the longest outage again, and draw it over time."""
-    recorded = figures(load(one.recorded.folder)).recorded
+    recorded = since_first_success(load(one.recorded.folder))
     view = chart_round.window(recorded, one.redundant_ms)
     charts = view and [
         chart_round.lanes(recorded, view, [path.path for path in one.paths]),
-        *(chart_round.latency(recorded, view, path.path) for path in one.paths if path.focus),
+        *(chart_round.latency(recorded, view, path.path) for path in one.paths if path.focus or path.path == LOGIN),
         chart_round.logins(recorded, view),
         chart_round.metrics(recorded, view),
         chart_round.cpu(recorded, view),

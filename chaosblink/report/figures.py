@@ -6,6 +6,7 @@ from collections import Counter
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from chaosblink.history import Operation
 from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.durability import LEADERS, durability
 from chaosblink.judgement.checkers.failover import only_restarted
@@ -137,7 +138,7 @@ def figures(recorded: Round) -> RoundFigures:
     missing = list(problems.values())
     if not recorded.folder.is_dir():
         missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]
-    shown, t0 = _since_first_success(recorded), recorded.t0
+    shown, t0 = since_first_success(recorded), recorded.t0
     paths = [_path(shown, path) for path in shown.recorded_paths]
     paths.sort(key=lambda one: (not one.focus, one.path == "login", one.path))
     redundant = recorded.settings.get("redundant_ms")
@@ -163,7 +164,7 @@ def figures(recorded: Round) -> RoundFigures:
     )
 
 
-def _since_first_success(recorded: Round) -> Round:
+def since_first_success(recorded: Round) -> Round:
     """Leave out what each client did before it had signed in or made its table: it says nothing about the platform."""
     first: dict[str, int] = {}
     for one in recorded.operations:
@@ -192,11 +193,13 @@ def _path(recorded: Round, path: str) -> PathFigures:
 def _stores(recorded: Round) -> list[StoreFigures]:
     written = {store_of(one.path) for one in recorded.operations if one.writes and "/" in one.path}
     stores = written | {read.store for read in recorded.final_reads}
-    return [_store(recorded, store) for store in sorted(stores)]
+    writes: dict[str, list[Operation]] = {store: [] for store in sorted(stores)}
+    for one in recorded.written:
+        writes.get(store_of(one.path), []).append(one)
+    return [_store(recorded, store, mine) for store, mine in writes.items()]
 
 
-def _store(recorded: Round, store: str) -> StoreFigures:
-    mine = [one for one in recorded.written if store_of(one.path) == store]
+def _store(recorded: Round, store: str, mine: list[Operation]) -> StoreFigures:
     acknowledged = sum(one.outcome == "ok" for one in mine)
     reads = [read for read in recorded.final_reads if read.store == store]
     copies = durability(mine, reads, store)

@@ -7,12 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, TypeGuard
 
-import altair as alt
-
 from chaosblink import text_files
 from chaosblink.report import conditions
+from chaosblink.report.canvas import WIDE, Figure
 from chaosblink.report.publish import write_page
-from chaosblink.report.svg import TOKENS, WIDE, Drawing, Figure, figure, lines
 
 Step = dict[str, Any]
 LOGINS_NEED, LATENCY_NEEDS = ("users", "logins_per_s"), ("users", "median_ms", "p95_ms")
@@ -65,6 +63,10 @@ def _lines(
     title: str, steps: Sequence[Step], series: dict[str, list[float]], knee_users: int | None, note: str
 ) -> Figure:
     """Draw two series over the users, and a line at the knee with its name on the side that has room."""
+    import altair as alt  # it takes a second, and `chaosblink report` imports this module for every run
+
+    from chaosblink.report.svg import TOKENS, Drawing, figure, lines
+
     users = [step["users"] for step in steps]
     rows = [
         {"users": at, "name": name, "value": round(value, 3)}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from chaosblink.components import LEADING
@@ -61,7 +60,9 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
     if t0 is None:
         return None
     changes = leadership(recorded, returns=True)
-    leader = _new_leader(recorded, t0, changes.new_leader) if has_leader(recorded) else None
+    roles = sorted(roles_under_fault(recorded), key=_when)
+    led = any(map(_leads, roles))
+    leader = _new_leader(roles, t0, changes.new_leader) if led else None
     noticed = _noticed(recorded, t0)
     if leader and (noticed is None or _when(leader) < _when(noticed)):
         noticed = leader
@@ -73,20 +74,20 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
             Stage("proxy follows", _ms(follows.end, t0), follows.server) if follows else Stage("proxy follows", None),
             Stage("login succeeds", login_ms),
         ),
-        changes.kind if has_leader(recorded) else NO_LEADER,
+        changes.kind if led else NO_LEADER,
     )
 
 
 def has_leader(recorded: Round) -> bool:
     """Return whether the component under fault has a leader: identity nodes are all active, and none leads."""
-    return any(map(_leads, _roles(recorded)))
+    return any(map(_leads, roles_under_fault(recorded)))
 
 
-def _new_leader(recorded: Round, t0: int, last: str) -> Event | None:
+def _new_leader(roles: list[Event], t0: int, last: str) -> Event | None:
     """Return the first "I lead" after t0 from the instance that led `last`, unless it never stopped leading."""
-    led_before = {_instance(event) for event in _roles(recorded) if _when(event) < t0 and _leads(event)}
+    led_before = {_instance(event) for event in roles if _when(event) < t0 and _leads(event)}
     stepped_down: set[str] = set()
-    for event in _roles(recorded):
+    for event in roles:
         if _when(event) < t0:
             continue
         name = _instance(event)
@@ -116,16 +117,9 @@ def _noticed(recorded: Round, t0: int) -> Event | None:
 
 
 def _first_fresh_success(recorded: Round, after: int) -> Operation | None:
-    successes = (
-        operation for operation in recorded.operations if operation.outcome == "ok" and operation.start >= after
-    )
-    fresh = [operation for operation in successes if operation.path == f"{recorded.store}/fresh"]
-    return min(fresh, key=lambda operation: operation.end, default=None)
-
-
-def _roles(recorded: Round) -> Iterator[Event]:
-    """Yield role events of the group under fault (for Redis: the set) by earlier bound."""
-    return iter(sorted(roles_under_fault(recorded), key=_when))
+    fresh = recorded.on(f"{recorded.store}/fresh")
+    successes = (operation for operation in fresh if operation.outcome == "ok" and operation.start >= after)
+    return min(successes, key=lambda operation: operation.end, default=None)
 
 
 def _instance(event: Event) -> str:

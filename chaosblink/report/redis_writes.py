@@ -26,8 +26,9 @@ def redis_writes(recorded: Round) -> dict[str, Tally]:
     lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
     read, all_wait = any(copy.role in LEADERS for copy in copies), only_confirmed_count(recorded)
     kinds: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
+    store = recorded.store
     for op in recorded.written:
-        if op.outcome == "ok" and store_of(op.path) == recorded.store:
+        if op.outcome == "ok" and store_of(op.path) == store:
             waited = not is_plain(op) and (all_wait or kind_of(op.path) in PATIENT_KINDS)
             kinds["confirmed" if waited else "plain"].add(op.id)
     return {kind: Tally(len(ids), len(ids & lost) if read else None) for kind, ids in kinds.items() if ids}

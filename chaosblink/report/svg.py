@@ -1,4 +1,4 @@
-"""Altair charts as static inline SVG whose colours are CSS variables, so that they follow light, dark and print."""
+"""Altair charts as static inline SVG with the colours of `canvas`, for a page with so few that time does not matter."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import itertools
 import json
 import re
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import Any
 
 import altair as alt
@@ -15,8 +14,7 @@ import vl_convert
 from altair.utils import schemapi
 from markupsafe import Markup
 
-WIDE, NARROW = 1040, 350
-"""Widths in CSS pixels of the two renderings: page column and phone."""
+from chaosblink.report.canvas import NARROW, WIDE, Figure
 
 _VARIABLES = "ink muted grid page shade ok fail unknown seg1 seg2 seg3 seg4 line1 line2 line3 line4 line5 line6 line7"
 TOKENS = {name: f"#0a0b{number:02x}" for number, name in enumerate(_VARIABLES.split(), 1)}
@@ -41,16 +39,6 @@ Looks = dict[str, tuple[str, list[int]]]
 Chart = alt.LayerChart | alt.FacetChart
 Drawing = tuple[Chart, dict[str, Rows]]
 Draw = Callable[[int], Drawing]
-
-
-@dataclass(frozen=True, slots=True)
-class Figure:
-    """One chart in two widths, ready for the page; `note` says how to read it."""
-
-    title: str
-    wide: Markup
-    narrow: Markup
-    note: str = ""
 
 
 def figure(title: str, summary: str, draw: Draw, note: str = "") -> Figure:

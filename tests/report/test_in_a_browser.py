@@ -145,7 +145,6 @@ def test_the_summary_fits_on_two_printed_pages_before_the_details(
     faults[broken:] = [replace(each, verdict="pass", broken=[]) for each in faults[broken:]]
     monkeypatch.setattr("chaosblink.report.publish.summarise", lambda *_: replace(summary, faults=faults))
     monkeypatch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
-    monkeypatch.setattr("chaosblink.report.svg._svg", lambda *_: "")
     waivers = [Waiver("redis-writes-back", date(2999, 1, 1), "Slow disks until the storage is replaced")] * waived
     decision = Decision(
         "release@example.org", "SHA256:" + "x" * 43, "2026-01-02T00:00:00+00:00", True, waivers, "x " * 150

@@ -1,0 +1,183 @@
+"""Draws the charts of a run as inline SVG whose colours are CSS variables, so that they follow light, dark and print.
+
+A report has about a hundred drawings. Vega's engine needs a tenth of a second for each, so they are written directly.
+"""
+
+from __future__ import annotations
+
+import html
+import itertools
+import math
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+
+from markupsafe import Markup
+
+WIDE, NARROW = 1040, 350
+"""Widths in CSS pixels of the two drawings of a chart: page column and phone."""
+FONT, LETTER = 11, 0.57
+"""The size of text in pixels, and the width of an average letter as a share of it."""
+MARGIN = 10
+"""Pixels right of a plot."""
+SHAPES = {
+    "ring": "m-4.2 0a4.2 4.2 0 1 0 8.4 0a4.2 4.2 0 1 0-8.4 0m1.8 0a2.4 2.4 0 1 1 4.8 0a2.4 2.4 0 1 1-4.8 0",
+    "cross": "m-3.5-1.1h2.4v-2.4h2.2v2.4h2.4v2.2h-2.4v2.4h-2.2v-2.4h-2.4z",
+    "diamond": "m0-3.5l3.5 3.5l-3.5 3.5l-3.5-3.5z",
+    "square": "m-5-5h10v10h-10z",
+    "triangle": "m0-4l4.5 8h-9z",
+}
+"""Outlines of the marks, relative to their centre."""
+_ids = itertools.count(1)
+
+Point = tuple[float, float]
+
+
+@dataclass(frozen=True, slots=True)
+class Figure:
+    """One chart in two widths, ready for the page; `note` says how to read it."""
+
+    title: str
+    wide: Markup
+    narrow: Markup
+    note: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Look:
+    """A colour of report.css, with the dashes of a line or else the shape of a mark."""
+
+    colour: str
+    dashes: str = "none"
+    shape: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Scale:
+    """Places the values from `low` to `high` on the pixels from `start` to `end`; others go to the nearer end."""
+
+    low: float
+    high: float
+    start: float
+    end: float
+    logarithmic: bool = False
+
+    def __call__(self, value: float) -> float:
+        """Return the pixel of a value."""
+        stretch = math.log10 if self.logarithmic else float
+        low, high, value = map(stretch, (self.low, self.high, min(max(value, self.low), self.high)))
+        return self.start + (value - low) / (high - low or 1) * (self.end - self.start)
+
+    def ticks(self, most: int) -> list[float]:
+        """Return round values for an axis: every power of ten, or at most `most` equal steps."""
+        if self.logarithmic:
+            return [10.0**power for power in range(round(math.log10(self.low)), round(math.log10(self.high)) + 1)]
+        step = round_step(self.high - self.low, most)
+        return [each * step for each in range(math.ceil(self.low / step), math.floor(self.high / step + 1e-9) + 1)]
+
+
+def round_step(span: float, most: int) -> float:
+    """Return the smallest of 1, 2 or 5 times a power of ten that covers a span in at most `most` steps."""
+    least = (span or 1) / most
+    power = 10.0 ** math.floor(math.log10(least))
+    return next(factor * power for factor in (1, 2, 5, 10) if factor * power >= least)
+
+
+def width_of(text: str) -> float:
+    """Estimate the pixels that a text needs."""
+    return len(text) * FONT * LETTER
+
+
+class Canvas:
+    """One drawing, filled from top to bottom; `height` is how much of it is used."""
+
+    def __init__(self, width: int) -> None:
+        self.width, self.height = width, 2.0
+        self.right = width - MARGIN
+        self._parts: list[str] = []
+
+    def take(self, height: float) -> Point:
+        """Reserve the next rows of pixels, and return their top and bottom."""
+        self.height += height
+        return self.height - height, self.height
+
+    def text(self, x: float, y: float, text: str, colour: str = "ink", anchor: str = "start") -> None:
+        """Write a text on the baseline `y`, in smaller letters if it would leave the drawing."""
+        room = {"start": self.width - x, "end": x}.get(anchor, self.width)
+        size = f' font-size="{FONT * room / width_of(text):.1f}"' if width_of(text) > room else ""
+        place = f'x="{x:.1f}" y="{y:.1f}" text-anchor="{anchor}"'
+        self._parts.append(f'<text {place} fill="var(--{colour})"{size}>{html.escape(text)}</text>')
+
+    def bar(self, left: float, right: float, top: float, height: float, colour: str) -> None:
+        """Fill a rectangle."""
+        place = f'x="{left:.1f}" y="{top:.1f}" width="{right - left:.1f}" height="{height:.1f}"'
+        self._parts.append(f'<rect {place} fill="var(--{colour})"/>')
+
+    def line(self, points: Sequence[Point], look: Look, thickness: float = 1) -> None:
+        """Connect points; a single one becomes a dot."""
+        if len(points) == 1:
+            self.marks(points, Look(look.colour, shape="dot"))
+        elif points:
+            path = " ".join(f"{x:.1f} {y:.1f}" for x, y in points)
+            stroke = f'stroke="var(--{look.colour})" stroke-width="{thickness}" stroke-dasharray="{look.dashes}"'
+            self._parts.append(f'<path d="M{path}" fill="none" {stroke} stroke-linejoin="round"/>')
+
+    def marks(self, points: Iterable[Point], look: Look) -> None:
+        """Draw a mark at each point."""
+        if look.shape == "dot":  # there are thousands, and a line without length is short to write
+            path = "".join(f"M{x:.1f} {y:.1f}h0" for x, y in points)
+            paint = f'stroke="var(--{look.colour})" stroke-width="2.6" stroke-linecap="round" opacity="0.6"'
+        else:
+            path = "".join(f"M{x:.1f} {y:.1f}{SHAPES[look.shape]}" for x, y in points)
+            paint = f'fill="var(--{look.colour})"'
+        self._parts.append(f'<path d="{path}" {paint}/>')
+
+    def legend(self, looks: dict[str, Look]) -> None:
+        """Name the looks, in as many rows as they need."""
+        x, y = math.inf, 0.0
+        for name, look in looks.items():
+            if x + 24 + width_of(name) > self.width:
+                x, y = 0, self.take(16)[0] + 7
+            if look.shape:
+                self.marks([(x + 10, y)], look)
+            else:
+                self.line([(x, y), (x + 20, y)], look, 2)
+            self.text(x + 24, y + 4, name)
+            x += 24 + width_of(name) + 14
+        self.take(8)
+
+    def x_axis(self, x: Scale, title: str, grid_from: float | None = None) -> None:
+        """Draw an axis below what was taken so far and, from the pixel `grid_from` down, a line for each tick."""
+        top, _ = self.take(34)
+        self.line([(x.start, top), (x.end, top)], Look("grid"))
+        for value in x.ticks(14 if self.width == WIDE else 6):
+            self.line([(x(value), top if grid_from is None else grid_from), (x(value), top + 5)], Look("grid"))
+            half = width_of(_number(value)) / 2
+            self.text(min(max(x(value), half), self.width - half), top + 16, _number(value), "muted", "middle")
+        self.text((x.start + x.end) / 2, top + 30, title, "muted", "middle")
+
+    def y_axis(self, y: Scale, left: float) -> None:
+        """Draw a labelled line across the plot for each tick."""
+        for value in y.ticks(4):
+            self.line([(left - 4, y(value)), (self.right, y(value))], Look("grid"))
+            self.text(left - 6, y(value) + 4, _number(value), "muted", "end")
+
+    def svg(self, title: str, summary: str) -> Markup:
+        """Return the drawing, with its title and a summary for screen readers."""
+        number = next(_ids)
+        return Markup(
+            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {self.width} {self.height:.0f}" font-size="{FONT}" '
+            f'role="img" aria-labelledby="title{number} summary{number}"><title id="title{number}">{html.escape(title)}'
+            f'</title><desc id="summary{number}">{html.escape(summary)}</desc>{"".join(self._parts)}</svg>'
+        )
+
+
+def chart(title: str, summary: str, draw: Callable[[Canvas], object], note: str = "") -> Figure:
+    """Let `draw` fill a canvas of each width; `summary` says in words what the chart shows."""
+    wide, narrow = Canvas(WIDE), Canvas(NARROW)
+    draw(wide)
+    draw(narrow)
+    return Figure(title, wide.svg(title, summary), narrow.svg(title, summary), note)
+
+
+def _number(value: float) -> str:
+    return f"{value:,.10g}".replace("-", "\u2212")
