@@ -18,7 +18,7 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.rounds import TIMELINE
 from chaosblink.judgement.recorded_run import PLAN, RUN, Run, check_folder, read_run
 from chaosblink.judgement.verdicts import CONFORMANCE
-from chaosblink.report.conditions import pairs
+from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
 from chaosblink.signoff.snapshot import NO_VERSION, started
 
 SHARDS = "shards"
@@ -72,6 +72,8 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     conformance = [verdict for shard in shards for verdict in shard.conformance]
     if conformance or SUITES in absent:
         _dump(folder / CONFORMANCE, conformance)
+    if left := [each for shard in shards for each in left_behind(shard.run)]:
+        _dump(folder / LEFT_BEHIND, left)
     if (own := shards[0].run.folder / promises.OWN).exists():
         shutil.copyfile(own, folder / promises.OWN)
     else:  # the first release stored its bounds only with its verdicts
@@ -163,6 +165,7 @@ def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
         | {flag: any(told.get(flag) for told in options) for flag in ("strict", "weakened")},
         "versions": _joined([facts.get("versions") or {} for facts in every], ignored=NO_VERSION),
         "machine": _joined([facts.get("machine") or {} for facts in every]),
+        "warnings": list(dict.fromkeys(warning for shard in shards for warning in warnings(shard.run))),
         SHARDS: each,
     }
 

@@ -6,6 +6,7 @@ import json
 from datetime import datetime
 from typing import Any
 
+from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
 
@@ -19,6 +20,7 @@ _TITLES = {
 }
 """Titles of the tables by their keys in run.json."""
 _IF_RECORDED = {"settings": "Settings, read from the servers", "rates": "Rates"}
+LEFT_BEHIND = "left_behind.json"
 FAILOVER_SCRIPTS = "Failover scripts"
 _OUR_SCRIPTS = "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"
 
@@ -30,13 +32,43 @@ def stand_ins(run: Run) -> Pairs:
     return [*recorded, (FAILOVER_SCRIPTS, _OUR_SCRIPTS)] if ours else recorded
 
 
+def left_behind(run: Run) -> list[str]:
+    """Return what the run wrote into the user's systems and could not remove, each with the next step."""
+    if not (run.folder / LEFT_BEHIND).exists():
+        return []
+    try:
+        return _sentences(text_files.read_json(run.folder / LEFT_BEHIND))
+    except text_files.FileError:
+        return [f"{LEFT_BEHIND} lists it, but cannot be read"]
+
+
+def warnings(run: Run) -> list[str]:
+    """Return what the check before the run warned of."""
+    return _sentences(run.facts.get("warnings") or [])
+
+
+def _sentences(told: Any) -> list[str]:
+    return [text(each) for each in (told if isinstance(told, list) else [told])]
+
+
+def logins_through(run: Run) -> str:
+    """Return the way in which the rounds logged in; empty if they did not record it."""
+    ways = {one.settings.get("logins") for experiment in run.experiments for one in experiment.rounds}
+    return " and ".join(sorted(way for way in ways if way and isinstance(way, str)))
+
+
 def tables(run: Run) -> dict[str, Pairs]:
     """Return everything that run.json holds about the conditions, by the title of its table."""
-    rest = {name: value for name, value in run.facts.items() if name not in (*_TITLES, "stand_ins", *_IF_RECORDED)}
+    rest = {
+        name: value
+        for name, value in run.facts.items()
+        if name not in (*_TITLES, "stand_ins", "warnings", *_IF_RECORDED)
+    }
     judges = ("promises", promises.judged_by(run.folder, run.target))
+    logins = [("logins through", way)] if (way := logins_through(run)) else []
     read = {title: pairs(run.facts[name]) for name, title in _IF_RECORDED.items() if run.facts.get(name)}
     return (
-        {"The run": [*pairs(rest), judges]}
+        {"The run": [*pairs(rest), *logins, judges]}
         | read
         | {title: pairs(run.facts.get(name)) for name, title in _TITLES.items()}
     )

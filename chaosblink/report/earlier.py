@@ -55,6 +55,7 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
             if word_of(row) != NOT_RUN
         },
         verdict=summary.verdict,
+        logins_through=summary.logins_through,
         rates=rates.load(run),
     )
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -14,7 +16,7 @@ from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
-from chaosblink.judgement.recorded_run import Run, RunExperiment, outline, read_object
+from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
 from chaosblink.report.recovery import MEANINGS, NO_LEADER, STAGES, Blame, Stage, blame, has_leader, victims_of
 from chaosblink.report.redis_writes import Tally, only_confirmed_count, redis_writes
 from chaosblink.report.staged import Hit, hits
@@ -103,6 +105,29 @@ class ExperimentFigures:
     rounds: list[RoundFigures]
 
 
+@dataclass(frozen=True, slots=True)
+class _MeasuredRounds(StoredRounds):
+    """Rounds that keep their figures once they were read, by their position."""
+
+    found: dict[int, RoundFigures] = field(default_factory=dict)
+
+    def __iter__(self) -> Iterator[Round]:
+        for position, recorded in enumerate(StoredRounds.__iter__(self)):
+            yield recorded
+            if position not in self.found:
+                with suppress(Exception):  # it must not stop the judgement, and `measure` raises it again
+                    self.found[position] = _without_recordings(figures(recorded))
+
+
+def measured_in_passing(run: Run) -> Run:
+    """Return the same run, whose rounds `measure_run` need not read again once they were judged."""
+    experiments = [
+        replace(each, rounds=_MeasuredRounds(each.rounds.places)) if isinstance(each.rounds, StoredRounds) else each
+        for each in run.experiments
+    ]
+    return replace(run, experiments=experiments)
+
+
 def measure_run(run: Run) -> tuple[Run, list[ExperimentFigures]]:
     """Read every round once; return the run with the outlines of its rounds, and each experiment's figures."""
     experiments = [measure(experiment) for experiment in run.experiments if experiment.rounds]
@@ -112,7 +137,9 @@ def measure_run(run: Run) -> tuple[Run, list[ExperimentFigures]]:
 
 def measure(experiment: RunExperiment) -> ExperimentFigures:
     """Return the figures of every round without its recordings, and how the experiment was described when it ran."""
-    rounds = [_without_recordings(figures(recorded)) for recorded in experiment.rounds]
+    stored = experiment.rounds
+    known = stored.found if isinstance(stored, _MeasuredRounds) else {}
+    rounds = [known.get(at) or _without_recordings(figures(stored[at])) for at in range(len(stored))]
     ran = [one.journal.get("experiment") or {} for one in rounds]
     titles = [str(each["title"]) for each in ran if each.get("title")]
     named = titles[0] if titles else title(experiment.name)

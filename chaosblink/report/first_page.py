@@ -34,6 +34,8 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         *(broken.sentence for broken, _ in reasons(summary.broken)),
         *("; ".join([why, *what]) for why, what in summary.not_run.items()),
         timed_again,
+        *summary.left_behind,
+        summary.logins_through,
         summary.rates,
         decision.note if decision else "",
     ]

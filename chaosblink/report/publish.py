@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import shutil
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -19,7 +22,7 @@ from chaosblink.report import comparison_view, conditions, first_page, likely_se
 from chaosblink.report.downtime import downtimes
 from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
-from chaosblink.report.figures import measure_run
+from chaosblink.report.figures import measure_run, measured_in_passing
 from chaosblink.report.junit import junit
 from chaosblink.report.strip import strip
 from chaosblink.report.summary import FILE, alike, headline, read, reasons, summarise, with_promises, write
@@ -40,10 +43,22 @@ def publish(run: Path, earlier: Earlier | None = None) -> Path:
     With `earlier`, baseline and trend are looked up; without, the page shows those that the folder holds.
     """
     check_unsigned(run)
-    recorded = read_run(run)
-    write_verdicts(run, recorded)
-    junit(run)
-    return _render(recorded, earlier)
+    with _rare_collections():
+        recorded = measured_in_passing(read_run(run))
+        write_verdicts(run, recorded)
+        junit(run)
+        return _render(recorded, earlier)
+
+
+@contextmanager
+def _rare_collections() -> Iterator[None]:
+    """Let Python look for reference cycles less often: a round is thousands of records without any."""
+    usual = gc.get_threshold()
+    gc.set_threshold(200_000)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*usual)
 
 
 def writable(run: Path) -> Path:
@@ -115,6 +130,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         platform=str(run.facts.get("platform") or "BlinkChamber"),
         described=bool(run.facts.get("described")),
         stand_ins=conditions.stand_ins(run),
+        warnings=conditions.warnings(run),
         likely_settings=likely_settings.sentences(run.facts.get("settings"), verdicts),
         folds=folds(verdicts, {experiment.name: experiment.title for experiment in experiments}),
         experiments=[experiment_view(experiment, verdicts) for experiment in experiments],

@@ -96,6 +96,10 @@ class Summary:
     """What the run replaced by something else."""
     rates: str = ""
     """The load that the clients caused, and why."""
+    logins_through: str = ""
+    """Which pages or API the measured logins used."""
+    left_behind: list[str] = field(default_factory=list)
+    """What the run could not remove from the user's systems."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -132,6 +136,8 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         rates=rates.sentence(run),
+        logins_through=conditions.logins_through(run),
+        left_behind=conditions.left_behind(run),
     )
 
 

@@ -27,6 +27,7 @@ WIDTH = 80
 UNCUT = 10_000
 """Columns of a pipe, so that no line is wrapped."""
 AGAIN = "Rounds that were repeated, because the clients ran late or the round did not start"
+LEFT = "Left on your systems"
 OUR_SCRIPTS = "The failover scripts are our own: the owner's charts do not have them."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
@@ -130,6 +131,8 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         console.print(Text(f"\nnot run ({why}): {'; '.join(what)}"))
     if summary.timed_again:
         console.print(Text(f"\n{AGAIN}: {'; '.join(summary.timed_again)}"))
+    for left in summary.left_behind:
+        console.print(Text(f"\n{LEFT}: ", "yellow") + Text(" ".join(left.split())))
     if summary.stand_ins:
         console.print(Text(f"\n{_stand_ins(summary)}", "dim"))
 
@@ -185,6 +188,10 @@ def markdown(summary: Summary) -> Iterator[str]:
         yield f"\nNot run ({plain(why)}): {plain('; '.join(what))}"
     if summary.timed_again:
         yield f"\n{AGAIN}: {plain('; '.join(summary.timed_again))}"
+    for left in summary.left_behind:
+        yield f"\n**{LEFT}:** {plain(left)}"
+    if summary.logins_through:
+        yield f"\nLogins were measured through {plain(summary.logins_through)}."
     if summary.rates:
         yield f"\nLoad: {plain(summary.rates)}"
     if summary.stand_ins:

@@ -88,6 +88,8 @@ class Comparison:
             yield "commit", old.commit, new.commit
         for name in other_versions(old.versions, new.versions):
             yield f"version of {name}", old.versions.get(name, _UNSET), new.versions.get(name, _UNSET)
+        if _other_logins(old, new):
+            yield "logins through", old.logins_through, new.logins_through
         for name in other_rates(old.load, new.load):
             yield f"rate: {name}", old.load[name], new.load[name]
         for kind, before, after in (
@@ -101,6 +103,10 @@ class Comparison:
         for change in self.changes:
             if change.old and change.new and change.old.bound != change.new.bound:
                 yield f"bound of {change.key}", _bound(change.old), _bound(change.new)
+
+
+def _other_logins(old: Snapshot, new: Snapshot) -> bool:
+    return bool(old.logins_through and new.logins_through) and old.logins_through != new.logins_through
 
 
 def _rates(old: Snapshot, new: Snapshot) -> str:
@@ -134,6 +140,8 @@ def compare(old: Snapshot, new: Snapshot) -> Comparison:
                 why = _machine(word, 1 + test.shift / max(median(was.known), 1), *conditions)
                 if word in (WORSE, BETTER) and (rates := _rates(old, new)):
                     why = f"{rates}: set `rates` in the values or the platform file"
+                if "login" in key.partition("/")[2] and _other_logins(old, new):
+                    why = f"logins went through {old.logins_through}, now through {new.logins_through}"
             word = UNCLEAR if why else word
             if ORDER.index(word) < ORDER.index(change.word):
                 change = replace(change, word=word, why=why or change.why)

@@ -70,6 +70,7 @@ class Snapshot:
     """The run's headline; earlier releases did not record it."""
     rates: dict[str, str] = field(default_factory=dict)
     """The load that the clients caused; empty if it was not recorded."""
+    logins_through: str = ""
 
     @property
     def word(self) -> str:
