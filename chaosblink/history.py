@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
@@ -57,12 +58,14 @@ ELAPSED = "elapsed"
 """The stage that needs no log: a given time after the fault."""
 
 
+@lru_cache(maxsize=1024)
 def store_of(path: str) -> str:
     """`redis-2/fresh` -> `redis-2`; the edge's Redis entrance counts as set 1."""
     store = path.partition("/")[0]
     return "redis-1" if store == EDGE_REDIS else store
 
 
+@lru_cache(maxsize=1024)
 def kind_of(path: str) -> str:
     """`redis-2/fresh` -> `fresh`."""
     return path.partition("/")[2]
