@@ -11,18 +11,32 @@ from typing import Any
 from locust import events
 
 from chaosblink.history import OWN_LOAD, Operation, Outcome, write_lines
+from chaosblink.load.request_kinds import RequestKinds
 
 DEADLINE_MS = 5000
 """A slower request has failed, as a login has. Otherwise a request that hangs would hide an outage."""
 _NUMBERS = itertools.count(1)
+_KINDS = RequestKinds()
 
 
 @events.request.add_listener
-def _record(response_time: float | None, exception: BaseException | None = None, **_: Any) -> None:
-    """Record no names and messages, because a URL may contain a secret."""
+def _record(
+    response_time: float | None,
+    exception: BaseException | None = None,
+    request_type: object = "",
+    name: object = "",
+    **more: Any,
+) -> None:
+    """Record no messages, because they may quote a URL with a secret."""
     end, ms = time.monotonic_ns(), response_time or 0
-    reason = type(exception).__name__ if exception else "deadline" * (ms > DEADLINE_MS)
+    reason = _reason(exception, more.get("response")) if exception else "deadline" if ms > DEADLINE_MS else ""
     outcome: Outcome = "fail" if reason else "ok"
-    start = end - int(ms * 1e6)
-    request = Operation(OWN_LOAD, "read", f"locustfile-{next(_NUMBERS)}", start, start, end, outcome, reason)
+    start, label = end - int(ms * 1e6), f"locustfile-{next(_NUMBERS)}"
+    kind = _KINDS.of(str(request_type), str(name))
+    request = Operation(OWN_LOAD, "read", label, start, start, end, outcome, reason, request=kind)
     write_lines(Path(os.environ["OWN_HISTORY"]), [request])
+
+
+def _reason(exception: BaseException, response: object) -> str:
+    status = getattr(response, "status_code", 0)
+    return f"HTTP {status}" if isinstance(status, int) and status >= 400 else type(exception).__name__

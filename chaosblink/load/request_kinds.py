@@ -1,0 +1,32 @@
+"""Names the kinds of request in a user's locustfile, without the ids and secrets that their URLs may contain."""
+
+from __future__ import annotations
+
+import re
+
+MOST_KINDS = 200
+"""Further kinds share the name OTHERS, so that URLs without a pattern cannot fill the report."""
+OTHERS = "other requests"
+LONGEST = 80
+"""Characters of a kind's name."""
+_ORIGIN = re.compile(r"\w+://[^/]*")
+_SEPARATORS = re.compile(r"([/ ])")
+_WORD = r"(?:(?:[a-z]{1,16}|[A-Z][a-z]{1,15})(?:[A-Z][a-z]{2,15}|By|In|Of|On|To|Up){0,3}|[A-Z]{2,8})\d{0,2}"
+_WORDS = re.compile(rf"(?:\d{{1,2}}[_.-])?[\[{{:<]?{_WORD}(?:[_.-]{_WORD}){{0,4}}[\]}}>]?")
+"""What a person would write: `pay`, `v2`, `addToCart`, `01_login`, `index.html`, `[id]`."""
+
+
+class RequestKinds:
+    """The kinds that one Locust process has seen."""
+
+    def __init__(self) -> None:
+        self._seen: set[str] = set()
+
+    def of(self, method: str, name: str) -> str:
+        """Return `GET /item/*` for `/item/17?key=...`: no origin, no query, and `*` for all that is not words."""
+        path = re.split(r"[?#;]", _ORIGIN.sub("", name[:1000], count=1))[0]
+        parts = _SEPARATORS.split(f"{method} {path}".strip())
+        kind = "".join(part if part in "/ " or _WORDS.fullmatch(part) else "*" for part in parts)[:LONGEST]
+        if len(self._seen) < MOST_KINDS:
+            self._seen.add(kind)
+        return kind if kind in self._seen else OTHERS
