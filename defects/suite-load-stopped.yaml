@@ -3,4 +3,4 @@ tamper: sed -i "$(($(wc -l <logins.jsonl) / 2))q" logins.jsonl
 experiment: redis-master-kill
 breaks: recording-counts
 verdict: unknown
-because: the load generator (stopped|had no successful request)
+because: Locust stopped|the load generator had no successful request

@@ -37,7 +37,7 @@ def history(
 def around(
     after: Iterable[tuple[Outcome, float]], path: str = "postgresql/persistent", interval_ms: int = 10
 ) -> list[Operation]:
-    """The same from t0 on, with enough calm before it: 1.5 times the hundred successes that rule 10 asks for."""
+    """The same from t0 on, with 150 successes before it."""
     calm = 150 * interval_ms / 1000
     begin = T0 - round(calm * SECOND)
     return history([("ok", calm), *after], path, interval_ms, begin)
@@ -52,7 +52,8 @@ def a_round(
     facts = {"component": "postgresql", "selector": "postgresql/primary", "victims": ["postgresql-0"], "paths": paths}
     bitten = Event(T0, "fault", {"event": "bitten"})
     ordered = sorted([*events, bitten], key=lambda event: event.at)
-    load = [{"end": end, "ok": True} for end in (T0 - SECOND, max([T0, *(op.end for op in operations)]))]
+    ends = range(T0 - SECOND, max([T0, *(op.end for op in operations)]) + 2 * SECOND, SECOND)
+    load = [{"start": end - TOOK, "end": end, "step": "token", "ok": True} for end in ends]
     return Round("made-up", 1, Path("round-01"), facts | settings, operations, ordered, list(reads), load=load)
 
 

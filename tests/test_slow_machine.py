@@ -176,6 +176,41 @@ def bystanders(reason: str, beside_ms: int, events: list[Event]) -> str:
     return judged(recorded, promise="bystanders-keep-writing").verdict
 
 
+@pytest.mark.parametrize(
+    ("event", "away_s", "verdict"),
+    [
+        (stall(251, ends_s=-2), 6.2, "fail"),
+        (stall(900, ends_s=9), 6.2, "fail"),
+        (stall(900, ends_s=3), 6.8, "not timed"),
+        (stall(900, ends_s=3), 7.0, "fail"),
+    ],
+    ids=["before the fault", "after the outage", "long enough", "too short"],
+)
+def test_a_stall_of_the_clients_excuses_only_its_own_length(event: Event, away_s: float, verdict: str) -> None:
+    assert judged(back_after(away_s, [event])).verdict == verdict
+
+
+def test_two_clients_that_stall_together_excuse_that_time_once() -> None:
+    assert judged(back_after(7.0, [stall(900, ends_s=3), stall(900, ends_s=3.01)])).verdict == "fail"
+
+
+@pytest.mark.parametrize("work", [1.1, 3])
+def test_a_slow_machine_does_not_excuse_timeouts_that_go_on(work: float) -> None:
+    recorded = back_after(3, signals(work=work))
+    beside = around([("ok", 0.2), ("unknown", 0.8)] * 20, "vault/persistent", 200)
+    took = {"ok": 1900 * MS, "unknown": 2000 * MS}
+    reasons = {"ok": "", "unknown": "deadline"}
+    recorded.operations += [replace(op, end=op.start + took[op.outcome], reason=reasons[op.outcome]) for op in beside]
+    recorded.settings["paths"]["vault/persistent"] = {"interval_ms": 200, "deadline_ms": 2000, "focus": False}
+    assert judged(recorded, promise="bystanders-keep-writing").verdict == "fail"
+
+
+def test_a_pod_does_not_claim_to_have_seen_other_programs() -> None:
+    stolen = [Event(event.at, "stolen", {"percent": 4, "cores": 2}) for event in signals()[70:]]
+    said = str(machine.measured(back_after(3, stolen)))
+    assert said == "a hypervisor withheld 2% of the suite's node (a pod cannot see other programs)"
+
+
 def test_a_path_that_never_recovers_fails_on_any_machine() -> None:
     gone = back_after(8, signals(work=3))
     gone.operations = [op for op in writes(10) if op.outcome != "ok" or op.start < T0]
@@ -194,7 +229,7 @@ def test_settings_that_allow_more_than_is_promised_are_never_excused(allows_ms: 
         assert f"its live settings alone allow {allows_ms} ms" in verdict.why
 
 
-@pytest.mark.parametrize("name", list(MACHINES)[2:])
+@pytest.mark.parametrize("name", [name for name in list(MACHINES)[2:] if name != "an early release with late clients"])
 def test_a_good_repeat_does_not_replace_a_late_round(name: str) -> None:
     verdict = judged(back_after(3 * BOUND_S - 0.1, MACHINES[name]), back_after(3, signals(), number=2, repeats=1))
     assert (verdict.verdict, verdict.not_counted) == ("not timed", {})
@@ -218,7 +253,7 @@ def test_what_a_round_found_does_not_decide_whether_it_is_repeated(
     away_s: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(promises, "of_run", lambda _: PROMISES)
-    machines = [signals(work=2), signals(others=0.24), signals(others=0.26), [stall(400)]]
+    machines = [signals(work=2), signals(others=0.6), [stall(251)], [stall(400)]]
     rounds = [back_after(away_s, events, number) for number, events in enumerate(machines, 1)]
     recorded = Run(Path(), experiments=[RunExperiment(EXPERIMENT, rounds)])
     assert still_disturbed(recorded) == [3, 4]

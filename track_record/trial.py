@@ -19,7 +19,6 @@ from chaosblink.history import Event, read_operations, write_lines
 from chaosblink.instances import Instance
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker, rounds
-from chaosblink.judgement.checkers.coverage import SUCCESSES
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.platforms.local.target import LocalTarget
@@ -28,6 +27,8 @@ from chaosblink.waiting import Timeout, until
 WITHIN_S = 90.0
 """Seconds for a step that must succeed with both configurations."""
 INTERVAL_MS = 40
+SUCCESSES = 100
+"""Operations in a row after which a path counts as working."""
 
 
 def watch(condition: Callable[[], object], seconds: float) -> None:

@@ -1,22 +1,22 @@
-"""How slow the machine was in a round, and how much later a recovery may be because of that (rule 11)."""
+"""How slow the machine was in a round, and how much later a recovery may be because of that."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from math import inf
 from statistics import median
 
+from chaosblink._moved import moved_names
 from chaosblink.history import MACHINE, Operation
-from chaosblink.judgement.checkers.coverage import disturbance, others_share
+from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
+from chaosblink.judgement.checkers.coverage import disturbance, others_share, sees_others, stalls
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.windows import Span, covered, joined
 
 REFERENCE_US = 900.0
 """What the fixed piece of work (`chaosblink/observer/machine.py`) takes on the quiet machine of docs/results.md."""
 
 MOST = 3.0
-"""A time beyond this multiple of its bound breaks the promise on any machine."""
-OTHERS_SHARE = 0.25
-"""A round is repeated if other programs used more than this share of the machine's CPU."""
+"""However slow a machine is, it extends a bound to at most this multiple."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,10 +25,12 @@ class Machine:
 
     `pace` is the median time of the fixed piece of work before the fault, divided by its time on the reference machine;
     None if it was not recorded. `others` is the share of the CPU that other programs used in the 10 s after the fault.
+    Unless `sees_others`, as in a pod, that is only the share that a hypervisor withheld.
     """
 
     pace: float | None
     others: float = 0.0
+    sees_others: bool = True
 
     @property
     def stretch(self) -> float:
@@ -37,7 +39,9 @@ class Machine:
 
     def __str__(self) -> str:
         pace = f"work took {self.pace:.1f} times as long as on the reference machine, " if self.pace else ""
-        return f"{pace}other programs used {self.others:.0%} of the machine"
+        if self.sees_others:
+            return f"{pace}other programs used {self.others:.0%} of the machine"
+        return f"{pace}a hypervisor withheld {self.others:.0%} of the suite's node (a pod cannot see other programs)"
 
 
 def measured(recorded: Round) -> Machine | None:
@@ -45,38 +49,44 @@ def measured(recorded: Round) -> Machine | None:
     if recorded.t0 is None:
         return None
     calm = [event.data["work_us"] for event in recorded.events if event.kind == MACHINE and event.at <= recorded.t0]
-    found = Machine(round(median(calm) / REFERENCE_US, 2) if calm else None, others_share(recorded))
+    pace = round(median(calm) / REFERENCE_US, 2) if calm else None
+    found = Machine(pace, others_share(recorded), sees_others(recorded))
     return found if calm or found.others else None
 
 
 def allowance(recorded: Round) -> tuple[float, str]:
     """Return up to which multiple of its bound a late time is not timed instead of broken, and why."""
-    if late_clients := disturbance(recorded):
-        return MOST, late_clients
     machine = measured(recorded)
     return (machine.stretch, str(machine)) if machine else (1.0, "")
 
 
 def wants_repeat(recorded: Round) -> bool:
-    """Return whether the clients were late or other programs kept the machine busy, whatever the round found."""
-    return bool(disturbance(recorded)) or others_share(recorded) > OTHERS_SHARE
+    """Return whether the clients were late, whatever the round found."""
+    return bool(disturbance(recorded))
 
 
 def without_slow(recorded: Round, stretch: float) -> Round:
-    """Return the round as if operations that missed their deadline because of the machine had succeeded.
+    """Return the round as if the operations that ran out of time in one brief slowdown of the machine were good."""
+    stalled = stalls(recorded)
+    excused = [op.id for client in recorded.clients.values() for op in _slowed(client, stretch, stalled)]
+    return replace(recorded, excused=frozenset(excused))
 
-    A slow machine slows down all operations of a path: one that succeeded at the same time must have taken at least the
-    deadline divided by `stretch`, or the clients stood still for that long. Otherwise a server did not answer this one.
+
+def _slowed(client: Client, stretch: float, stalled: list[Span]) -> list[Operation]:
+    """Return a client's late operations if the machine explains all of them.
+
+    Apart from stalls, they may together take as long as one may on this machine: the limit times `stretch`. A slow
+    machine also slows down the operations beside them, and a stall must have taken half of an operation's time.
+    Otherwise a server did not answer.
     """
-    paths = recorded.settings.get("paths", {})
-    stalls = [(event.at - event.data.get("late", 0), event.at) for event in recorded.events if event.kind == "tick"]
+    limit = client.limit_ms * 1e6
+    late = [op for op in client.operations if op.reason == TOO_SLOW or "deadline" in op.reason]
+    spans = joined((op.start, op.end) for op in late)
+    if not late or sum(end - start - covered(stalled, start, end) for start, end in spans) > limit * stretch:
+        return []
+    answered = [op for op in client.operations if op.outcome == "ok" or op.reason == TOO_SLOW]
+    slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit / stretch)
+    return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit / 2]
 
-    def judged(op: Operation) -> Operation:
-        if op.outcome == "ok" or "deadline" not in op.reason:
-            return op
-        least = paths.get(op.path, {}).get("deadline_ms", inf) * 1e6 / stretch
-        took = [*stalls, *((each.start, each.end) for each in recorded.on(op.path) if each.outcome == "ok")]
-        slow = any(start < op.end and end > op.start and end - start >= least for start, end in took)
-        return replace(op, outcome="ok") if slow else op
 
-    return replace(recorded, operations=[judged(op) for op in recorded.operations])
+__getattr__ = moved_names(__name__, OTHERS_SHARE="_retired")

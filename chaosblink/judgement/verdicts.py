@@ -13,7 +13,7 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.coverage import disturbance
+from chaosblink.judgement.checkers.coverage import disturbance, stalled_ms
 from chaosblink.judgement.checkers.failover import unreplaced_ms
 from chaosblink.judgement.checkers.finding import Finding, Judgement, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
@@ -24,13 +24,15 @@ from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, outline,
 
 Word = Judgement
 TIMING_REPEATS = 2
-"""A disturbed round is repeated at most twice: measuring rule 11."""
+"""A disturbed round is repeated at most twice."""
 Allowed = Mapping[str, float]
 """The longest outage (ms) that a component's live settings may allow: nothing excuses settings beyond that."""
 FROM_T0 = ("outage", "each_outage", "applications")
 """The checkers of an outage that counts from t0. If only the fault's end stopped it, it might have lasted for ever."""
 COMPARES = "cheaper_than"
-"""The checker that compares the medians of all rounds, so that its figure is no sample of one round."""
+"""The checker that compares the medians of all rounds, so that its figure is no sample of one round.
+
+Both come from the same machine, so a slow one excuses nothing."""
 CONFORMANCE = "conformance.json"
 """Verdicts of the conformance suites (chaosblink/conformance), beside the rounds of a run."""
 
@@ -119,7 +121,7 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
     finding = _found(recorded, promise, promise.bound)
-    late = finding.verdict == "fail" and checker(promise.checker).TIMING
+    late = finding.verdict == "fail" and checker(promise.checker).TIMING and promise.checker != COMPARES
     return _excused(recorded, promise, finding, allowed) if late else finding
 
 
@@ -252,7 +254,7 @@ def _found(recorded: Round, promise: Promise, bound: float | None) -> Finding:
 
 
 def _excused(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> Finding:
-    """Return a late finding as not timed if the machine explains it (rule 11), else as broken."""
+    """Return a late finding as not timed if a slow machine and stalls of the clients explain it, else as broken."""
     configured = configured_ms(recorded)
     if (configured or 0) > allowed.get(recorded.component, inf):
         return replace(late, why=f"{late.why}; its live settings alone allow {configured:g} ms")
@@ -261,13 +263,16 @@ def _excused(recorded: Round, promise: Promise, late: Finding, allowed: Allowed)
         return late
     if promise.checker in FROM_T0 and 0 < bound <= unreplaced_ms(recorded) <= late.measured:
         return replace(late, why=f"{late.why}; no other server led before the experiment ended the fault")
-    if not why:
+    # Where no operation may fail, the figure is a count, and the only time to stretch is that of each operation.
+    stalled = stalled_ms(recorded, late.measured if bound else inf)
+    reasons = " and ".join(filter(None, (why, f"our clients stood still for {stalled:g} ms" if stalled else "")))
+    if not reasons:
         return late
-    # Where no operation may fail, the only time to stretch is that of each operation.
-    if _found(recorded if bound else without_slow(recorded, factor), promise, bound * factor).verdict != "pass":
-        return replace(late, why=f"{late.why}; {why}, which does not explain it")
-    explained = f"up to {bound * factor:.0f} {promise.unit}" if bound else "missed deadlines"
-    return Finding("not timed", late.measured, f"{late.why}; {why}, which explains {explained}")
+    most = bound * factor + stalled if bound else 0
+    if _found(recorded if bound else without_slow(recorded, factor), promise, most).verdict != "pass":
+        return replace(late, why=f"{late.why}; {reasons}, which does not explain it")
+    explained = f"up to {most:.0f} {promise.unit}" if bound else "one moment of missed deadlines"
+    return Finding("not timed", late.measured, f"{late.why}; {reasons}, which explains {explained}")
 
 
 def still_disturbed(run: Run) -> list[int]:
@@ -283,7 +288,7 @@ def still_disturbed(run: Run) -> list[int]:
 
 
 def _measured(rounds: list[float | None]) -> dict[str, Any]:
-    """Return every round's figure, the median, the maximum and the count (rule 5)."""
+    """Return every round's figure, the median, the maximum and the count."""
     known = [value for value in rounds if value is not None]
     middle = round(median(known), 1) if known else None
     return {"rounds": rounds, "median": middle, "max": max(known, default=None), "n": len(known)}

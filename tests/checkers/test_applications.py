@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.history import Operation, Outcome
 from chaosblink.judgement.checkers import applications
-from tests.synthetic_history import T0, a_round, history
+from tests.synthetic_history import T0, a_round, around, history
 from tests.synthetic_scenarios import SECOND
 
 POOL, ENGINE = "postgresql/psycopg_pool", "postgresql/SQLAlchemy"
@@ -37,7 +37,7 @@ def test_a_client_is_back_with_its_first_write_after_the_last_that_failed():
 def test_the_slowest_client_of_the_store_decides():
     found = judged(writes(("fail", 2), ("ok", 10)), writes(("fail", 13), ("ok", 10), client=ENGINE))
     assert (found.verdict, found.measured) == ("fail", 13_002)
-    assert found.why == "SQLAlchemy wrote again after 13002 ms (allowed: 12000 ms)"
+    assert found.why == "postgresql/SQLAlchemy was unavailable for 13002 ms (allowed: 12000 ms)"
 
 
 def test_a_client_that_stays_on_a_server_without_writes_is_named_with_its_last_error():
@@ -47,8 +47,8 @@ def test_a_client_that_stays_on_a_server_without_writes_is_named_with_its_last_e
     ]
     found = judged(stuck, writes(("ok", 30), client=ENGINE))
     assert found.verdict == "fail"
-    assert found.why.startswith("psycopg_pool did not recover by itself in the 29752 ms")
-    assert found.why.endswith("(last error: ReadOnlySqlTransaction)")
+    assert found.why.startswith("postgresql/psycopg_pool did not recover (unavailable for at least 29752 ms)")
+    assert found.why.endswith("120 x ReadOnlySqlTransaction")
 
 
 def test_a_write_that_hangs_is_an_outage_although_it_succeeds():
@@ -60,20 +60,43 @@ def test_a_write_that_hangs_is_an_outage_although_it_succeeds():
 @pytest.mark.parametrize(
     ("late", "verdict", "measured"),
     [
-        ([("ok", 2)], "pass", 3002),
-        ([("fail", 2)], "fail", 35_002),
-        ([("ok", 13)], "fail", 46_000),
-        ([("ok", 2), ("ok", 2)], "fail", 37_000),
+        ([("ok", 2)], "pass", 5002),
+        ([("fail", 2)], "pass", 5004),
+        ([("ok", 13)], "fail", 16_002),
+        ([("ok", 5), ("ok", 5)], "fail", 13_002),
     ],
     ids=["one slow success", "a failure", "slower than the bound", "two in a row"],
 )
-def test_only_a_single_slow_success_long_after_the_recovery_is_no_outage(late, verdict, measured):
+def test_bad_time_long_after_the_recovery_is_added_to_the_outage(late, verdict, measured):
     recorded, at = writes(("fail", 3), ("ok", 30)), T0 + 33 * SECOND
     for outcome, seconds in late:
         recorded.append(Operation(POOL, "write", f"late-{at}", at, at, at + seconds * SECOND, outcome))
         at += seconds * SECOND
     found = judged([*recorded, *history([("ok", 5)], POOL, 250, begin=at)])
     assert (found.verdict, found.measured) == (verdict, measured)
+
+
+def test_a_client_that_hangs_again_and_again_is_not_forgiven():
+    recorded, at = writes(("ok", 10)), T0 + 10 * SECOND
+    for _ in range(5):
+        recorded.append(Operation(POOL, "write", f"hung-{at}", at, at, at + 7 * SECOND, "ok"))
+        recorded += history([("ok", 4)], POOL, 250, begin=at + 7 * SECOND)
+        at += 11 * SECOND
+    found = judged(recorded, bound=8000)
+    assert (found.verdict, found.measured) == ("fail", 35_000)
+
+
+def test_a_client_that_falls_silent_proves_nothing():
+    known = a_round(around([("ok", 20)]))
+    known.applications = writes(("ok", 8))
+    assert "stopped for" in applications.check(known, 12_000).why
+
+
+def test_clients_of_other_stores_have_their_own_promise():
+    known = a_round([])
+    known.applications = [*writes(("fail", 9), ("ok", 9)), *writes(("fail", 4), ("ok", 9), client="vault/hvac")]
+    found = applications.check(known, 3000, stores="bystanders")
+    assert (found.verdict, found.measured) == ("fail", 4002)
 
 
 def test_a_write_that_hangs_to_the_end_is_not_a_recovery():
@@ -86,8 +109,8 @@ def test_a_write_that_hangs_to_the_end_is_not_a_recovery():
     [
         ([], "no stock client wrote to postgresql"),
         (writes(("ok", 10), client="redis-1/redis-py"), "no stock client wrote to postgresql"),
-        (history([("ok", 10)], POOL, 250), "did not write before the fault"),
-        (writes(("fail", 2), ("ok", 1)), "did not recover by itself in the 2752 ms"),
+        (history([("ok", 10)], POOL, 250), "had no successful operation before the fault"),
+        (writes(("fail", 2), ("ok", 1)), "ends too soon"),
     ],
     ids=["nothing recorded", "another store", "begins after the fault", "ends too early"],
 )

@@ -70,7 +70,7 @@ def test_a_login_is_in_flight_while_a_killed_node_still_has_processes(dying_ms, 
 
 
 def test_too_few_logins_prove_nothing() -> None:
-    assert logins.check(a_round(around([("ok", 10)], "login", 200)), 0).verdict == "unknown"
+    assert logins.check(a_round(around([("ok", 1.8)], "login", 200)), 0).verdict == "unknown"
     assert logins.check(a_round([]), 0).verdict == "unknown"
 
 
@@ -108,7 +108,7 @@ def test_a_whole_recording_counts() -> None:
     assert (finding.verdict, finding.measured) == ("pass", 0.0)
 
 
-@pytest.mark.parametrize("left", [slice(0), slice(1), slice(1, None)])
+@pytest.mark.parametrize("left", [slice(0), slice(1), slice(2, None)])
 def test_a_round_without_load_does_not_count(left: slice) -> None:
     recorded = a_round(around([("fail", 2), ("ok", 5)]))
     recorded.load = recorded.load[left]
@@ -128,7 +128,7 @@ def test_only_a_round_of_an_early_release_may_lack_the_file_of_its_load(settings
 @pytest.mark.parametrize(("until_s", "verdict"), [(12, "unknown"), (20, "pass")])
 def test_load_must_last_to_the_end_of_the_round(until_s: int, verdict: str) -> None:
     recorded = a_round(steady_logins())
-    recorded.load[-1]["end"] = T0 + until_s * SECOND
+    recorded.load = [request for request in recorded.load if request["end"] <= T0 + until_s * SECOND]
     assert ("stopped" in without_load(recorded)) == (verdict == "unknown")
     assert recording.check(recorded, 20).verdict == verdict
 
@@ -140,15 +140,42 @@ def test_a_recording_with_every_fourth_operation_missing_does_not_count() -> Non
     assert "only 75 % of the 650 operations due" in finding.why
 
 
-def test_ninety_nine_successes_before_t0_are_too_few() -> None:
-    operations = history([("ok", 0.99), ("ok", 6)], begin=T0 - 990 * MS)
-    assert "only 99 operations" in recording.check(a_round(operations), 20).why
+def test_load_that_pauses_after_the_fault_does_not_count() -> None:
+    recorded = a_round(steady_logins())
+    recorded.load = [request for request in recorded.load if not T0 < request["end"] < T0 + 12 * SECOND]
+    assert "Locust stopped for 11998 ms" in recording.check(recorded, 20).why
 
 
-def test_ninety_successes_after_recovery_are_too_few() -> None:
-    operations = around([("fail", 1), ("ok", 5)], interval_ms=50)[: 150 + 20 + 90]
-    paths = {"postgresql/persistent": {"interval_ms": 50, "focus": True}}
-    assert "only 90 operations" in recording.check(a_round(operations, paths=paths), 20).why
+def test_nine_successes_before_t0_are_too_few() -> None:
+    operations = history([("ok", 0.09), ("ok", 6)], begin=T0 - 90 * MS)
+    assert "only 9 operations" in recording.check(a_round(operations), 20).why
+
+
+def test_less_than_a_window_after_recovery_is_too_little() -> None:
+    operations = around([("fail", 1), ("ok", 4.9)], interval_ms=100)
+    paths = {"postgresql/persistent": {"interval_ms": 100, "focus": True}}
+    assert "succeeded after recovery" in recording.check(a_round(operations, paths=paths), 20).why
+
+
+def test_logins_that_end_long_before_the_writers_are_too_few() -> None:
+    operations = around([("ok", 30)]) + around([("ok", 12)], "login", 200)
+    assert "operations due on login" in logins.check(a_round(operations), 0).why
+
+
+def test_a_login_that_succeeds_after_its_limit_is_bad() -> None:
+    paths = {"login": {"interval_ms": 200, "deadline_ms": 5000, "limit_ms": 800}}
+    finding = logins.check(a_round([*steady_logins(), a_login(100, 901, "ok")], paths=paths), 0)
+    assert finding.verdict == "fail"
+    assert finding.why.endswith("1 x too slow")
+
+
+@pytest.mark.parametrize("change", [{"ok": False, "error": "HTTP 500"}, {"start": T0 + SECOND}], ids=["fails", "hangs"])
+def test_a_bad_request_of_locust_breaks_the_promise_about_logins(change: dict) -> None:
+    recorded = a_round(steady_logins())
+    recorded.load[9] |= change
+    finding = logins.check(recorded, 0)
+    assert (finding.verdict, finding.measured) == ("fail", 1)
+    assert finding.why.startswith("1 of 28 requests of Locust failed")
 
 
 def test_the_writers_end_before_the_logins_and_that_is_no_gap() -> None:

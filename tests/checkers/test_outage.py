@@ -1,4 +1,4 @@
-"""Rule 5: t0 to the first success from which the path stays up for 3 s and 50 successes, or for 10 s."""
+"""An outage lasts from t0 to the first success from which the path is good for a whole window."""
 
 from __future__ import annotations
 
@@ -139,6 +139,19 @@ def test_a_second_interruption_counts_against_the_bound() -> None:
     assert found.verdict == "fail"
     assert "failed again" in found.why
     assert found.measured == pytest.approx(4000, abs=20)
+
+
+def test_a_second_interruption_is_added_to_a_first_that_began_late() -> None:
+    recorded = a_round(around([("ok", 2), ("fail", 1), ("ok", 4), ("fail", 2), ("ok", 5)]))
+    assert checker.check(recorded, 4000, paths=[PATH]).measured == pytest.approx(5000, abs=20)
+
+
+def test_an_operation_that_exceeds_its_limit_is_part_of_the_outage() -> None:
+    slow = [replace(op, end=op.end + SECOND) if T0 < op.start < T0 + 4 * SECOND else op for op in around([("ok", 9)])]
+    stated = {PATH: {"interval_ms": 10, "deadline_ms": 2000, "limit_ms": 500}}
+    found = checker.check(a_round(slow, paths=stated), 3000, paths=[PATH])
+    assert (found.verdict, found.measured) == ("fail", 4002)
+    assert found.why.endswith("400 x too slow")
 
 
 def test_the_figure_is_the_whole_time_even_if_the_outage_begins_late() -> None:

@@ -10,7 +10,7 @@ from chaosblink.history import Event, write_lines
 from chaosblink.judgement.checkers import planned_change
 from chaosblink.judgement.checkers.rounds import load
 from tests.synthetic_history import T0, around
-from tests.synthetic_scenarios import SECOND
+from tests.synthetic_scenarios import MS, SECOND
 
 CRASH, PLANNED = "redis-master-kill", "redis-switchover"
 PATH = "redis-1/persistent"
@@ -20,7 +20,7 @@ PATH = "redis-1/persistent"
 def compared(tmp_path):
     """Write the outages (s) of a run's rounds and return the finding on its planned change."""
 
-    def judge(late_tick=0, **away):
+    def judge(late_tick=0, stall=0, **away):
         for name, seconds in {CRASH: away.get("crash", ()), PLANNED: away["planned"]}.items():
             for number, outage in enumerate(seconds, 1):
                 folder = tmp_path / name / f"round-{number:02d}"
@@ -28,6 +28,7 @@ def compared(tmp_path):
                 (folder / "round.json").write_text(json.dumps({"component": "redis", "paths": {PATH: {}}}))
                 write_lines(folder / "history.jsonl", around([("fail", outage), ("ok", 5)], PATH))
                 ticks = [Event(T0, "tick", {"late": late_tick})]
+                ticks += [Event(T0 + 2 * SECOND, "tick", {"late": stall})] if name == PLANNED else []
                 write_lines(folder / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten"}), *ticks])
         recorded = load(tmp_path / PLANNED / "round-01")
         return planned_change.cheaper_than(recorded, 50, paths=["redis-{set}/persistent"], crash=CRASH)
@@ -45,6 +46,11 @@ def test_a_planned_change_that_costs_more_than_half_a_crash_fails(compared):
     found = compared(crash=[4], planned=[3])
     assert found.verdict == "fail"
     assert found.why.endswith("(allowed: 50 % or 1.5 s)")
+
+
+@pytest.mark.parametrize(("stall", "verdict"), [(1100 * MS, "not timed"), (900 * MS, "fail")])
+def test_a_stall_of_the_clients_excuses_its_own_length(compared, stall, verdict):
+    assert compared(crash=[4], planned=[3], stall=stall).verdict == verdict
 
 
 def test_up_to_one_and_a_half_seconds_pass_however_quick_the_crash_is(compared):

@@ -1,4 +1,4 @@
-"""Does a round count: was it watched closely enough (rule 10), on an undisturbed machine (rule 11)?"""
+"""Does a round count: was it watched closely enough, by clients that were on time?"""
 
 from __future__ import annotations
 
@@ -7,16 +7,15 @@ from itertools import pairwise
 from math import inf
 
 from chaosblink._moved import moved_names
-from chaosblink.history import OTHERS, OWN_LOAD
+from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
+from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.windows import FEWEST, Span, covered, joined
 
 LOGIN = "login"
 ISSUED_SHARE = 0.80
-SUCCESSES = 100
-"""At least 80 % of due operations issued, 100 successes before t0 and 100 after recovery: measuring rule 10."""
-BYSTANDER_SUCCESSES = 10
-"""Rule 10 is about paths in focus; for a bystander, which is ten times slower, a second of successes is enough."""
+"""A prober must start this share of the operations that are due."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,11 +37,9 @@ class Coverage:
 def coverage(recorded: Round, path: str, recovered_at: int | None) -> Coverage:
     """Count one path; an operation is due at every interval from the first one to the end of the client.
 
-    The writers are one process and end together, so a writer that stops before the others is noticed; the login prober
-    is a process of its own.
     `recovered_at` (ns) is None when the path never recovered: then nothing succeeded after recovery.
     """
-    operations = recorded.on(path)
+    operations = recorded.users_of(path)[0].operations
     t0 = recorded.t0 or 0
     ok = [op for op in operations if op.outcome == "ok"]
     before = sum(1 for op in ok if op.end <= t0)
@@ -52,6 +49,8 @@ def coverage(recorded: Round, path: str, recovered_at: int | None) -> Coverage:
 
 def too_thin(recorded: Round, path: str, recovered_at: int | None) -> str:
     """Return why this path's recording does not count, `` if it does."""
+    if (client := recorded.users_of(path)[0]).pause_ms:
+        return silent(recorded, client)
     if path not in recorded.paths():
         return f"round.json does not name the path {path}"
     found = coverage(recorded, path, recovered_at)
@@ -60,11 +59,10 @@ def too_thin(recorded: Round, path: str, recovered_at: int | None) -> str:
     if found.issued_share < ISSUED_SHARE:
         share = f"{100 * found.issued_share:.0f} %"
         return f"only {share} of the {found.due} operations due on {path} were issued ({ISSUED_SHARE:.0%} needed)"
-    needed = SUCCESSES if path in recorded.paths(focus=True) else BYSTANDER_SUCCESSES
-    if found.ok_before < needed:
-        return f"only {found.ok_before} operations on {path} succeeded before the fault ({needed} needed)"
-    if found.ok_after < needed:
-        return f"only {found.ok_after} operations on {path} succeeded after recovery ({needed} needed)"
+    if found.ok_before < FEWEST:
+        return f"only {found.ok_before} operations on {path} succeeded before the fault ({FEWEST} needed)"
+    if found.ok_after < FEWEST:
+        return f"only {found.ok_after} operations on {path} succeeded after recovery ({FEWEST} needed)"
     return ""
 
 
@@ -72,40 +70,54 @@ def _due(recorded: Round, path: str) -> int:
     mine = recorded.on(path)
     interval_ms = recorded.settings.get("paths", {}).get(path, {}).get("interval_ms", 0)
     if not mine or not interval_ms:
-        return len(mine) * (path == OWN_LOAD)
-    companions = [name for name in recorded.recorded_paths if (name == LOGIN) == (path == LOGIN) and name != OWN_LOAD]
-    last = max(op.due for name in companions for op in recorded.on(name)[-1:])
-    return int((last - mine[0].due) / (interval_ms * 1e6)) + 1
+        return 0
+    return int((max(mine[-1].due, _end(recorded)) - mine[0].due) / (interval_ms * 1e6)) + 1
 
 
-LOGINS_WITHOUT_LOAD = 40
-"""Successful logins of the prober (8 s) that may follow the load's last request; its users pause for about a second."""
+def _end(recorded: Round) -> int:
+    """Return until when every client must be active (ns): the writers end first, and logins go on for a while."""
+    last = {path: recorded.on(path)[-1].due for path in recorded.recorded_paths if path != OWN_LOAD}
+    return max((due for path, due in last.items() if path != LOGIN), default=last.get(LOGIN, 0))
+
+
+def silent(recorded: Round, client: Client) -> str:
+    """Return why a client that waits for its answers may have missed an outage, `` if it was active throughout."""
+    t0, operations = recorded.hit_at, client.operations
+    if not any(op.outcome == "ok" and op.end <= t0 for op in operations):
+        return f"{client.title} had no successful operation before the fault"
+    if operations[-1].end <= t0:
+        return f"{client.title} recorded nothing after the fault"
+    end = max(t0, _end(recorded))
+    active = joined([(t0, t0), (end, end), *((op.start, op.end) for op in operations if op.end > t0)])
+    stalled = stalls(recorded)
+    for (_, stopped), (resumed, _) in pairwise(active):
+        if (ms := milliseconds(resumed - stopped - covered(stalled, stopped, resumed))) > client.pause_ms:
+            return f"{client.title} stopped for {ms:g} ms after the fault, or waited for an answer to the end"
+    return ""
 
 
 def without_load(recorded: Round) -> str:
-    """Return why the round was not under load to its end, `` if it was.
-
-    Silence is counted in the prober's successes, because an outage or a stalled machine silences both.
-    """
+    """Return why the round was not under load to its end, `` if it was."""
     if recorded.load is None:  # rounds of early releases do not say whether the file must exist
         return "the load generator's logins.jsonl is missing" if recorded.settings.get("under_load") else ""
     served = [request["end"] for request in recorded.load if request["ok"]]
     if not served or not min(served) < recorded.hit_at < max(served):
         return "the load generator had no successful request before the fault, or none after it"
-    last = max(request["end"] for request in recorded.load)
-    later = [op for op in recorded.on(LOGIN) if op.outcome == "ok" and op.start > last]
-    if len(later) > LOGINS_WITHOUT_LOAD:
-        return f"the load generator stopped {milliseconds(later[-1].start - last):g} ms before the end of the round"
-    return ""
+    return silent(recorded, recorded.clients[LOCUST])
 
 
 LATE_TICK_MS = 250.0
 LATE_START_MS = 50.0
 LATE_STARTS_SHARE = 0.05
-"""A watchdog tick over 250 ms late, or over 5 % of probes started over 50 ms late: measuring rule 11."""
+"""The clients are late if a watchdog tick is over 250 ms late, or over 5 % of the probes start over 50 ms late."""
 WATCHED_NS = 10_000_000_000
 """Clients and other programs are watched until 10 s after the fault. Every round lasts that long; watching it to its
 end would give a slow recovery more chances to be excused than a quick one."""
+
+
+def stalls(recorded: Round) -> list[Span]:
+    """Return the times at which our own clients stood still, in order."""
+    return joined((event.at - event.data.get("late", 0), event.at) for event in recorded.events if event.kind == "tick")
 
 
 def disturbance(recorded: Round) -> str:
@@ -128,9 +140,15 @@ def late_starts(recorded: Round) -> float:
     return sum(late) / len(late) if late else 0.0
 
 
+def stalled_ms(recorded: Round, outage_ms: float) -> float:
+    """Return how long our own clients stood still during an outage of this length."""
+    t0 = recorded.hit_at
+    return milliseconds(covered(stalls(recorded), t0, t0 + outage_ms * 1e6))
+
+
 def others_share(recorded: Round) -> float:
-    """Return the share of the machine's CPU that others used in the 10 s after t0, 0 to 1; 0 without samples."""
-    samples = [event for event in recorded.events if event.kind == "cpu" and event.data.get("instance") == OTHERS]
+    """Return the share of the CPU that other programs or a hypervisor took in the 10 s after t0, 0 to 1."""
+    samples = [event for event in recorded.events if event.kind == STOLEN or _of_others(event)]
     t0, used = recorded.t0 or 0, 0.0
     for before, event in pairwise(samples):
         within = min(event.at, t0 + WATCHED_NS) - max(before.at, t0)
@@ -138,8 +156,20 @@ def others_share(recorded: Round) -> float:
     return min(1.0, used / WATCHED_NS)
 
 
+def sees_others(recorded: Round) -> bool:
+    """Return whether other programs were measured; from a pod, only the time that a hypervisor steals can be seen."""
+    used = [event for event in recorded.events if event.kind == "cpu"]
+    in_a_pod = any("component" in event.data for event in used)  # earlier releases called stolen time `others` there
+    return any(map(_of_others, used)) and not in_a_pod
+
+
+def _of_others(event: Event) -> bool:
+    return event.kind == "cpu" and event.data.get("instance") == OTHERS
+
+
 def _watched_until(recorded: Round) -> float:
     return inf if recorded.t0 is None else recorded.t0 + WATCHED_NS
 
 
-__getattr__ = moved_names(__name__, OTHERS_SHARE="judgement.machine")
+_RETIRED = ("OTHERS_SHARE", "SUCCESSES", "BYSTANDER_SUCCESSES", "LOGINS_WITHOUT_LOAD")
+__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))

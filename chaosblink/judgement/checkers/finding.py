@@ -44,7 +44,7 @@ def milliseconds(nanoseconds: int | float) -> float:
 class Checker:
     """Judges one round against a bound, if the round has what it NEEDS.
 
-    With TIMING, a slow machine may turn a failure into `not timed` (rule 11); it never excuses lost or wrong data.
+    With TIMING, a slow machine may turn a failure into `not timed`; it never excuses lost or wrong data.
     """
 
     judge: Callable[..., Finding]

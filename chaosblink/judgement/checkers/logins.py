@@ -6,10 +6,11 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from chaosblink.history import Operation
+from chaosblink.history import LOCUST, Operation
+from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
-from chaosblink.judgement.checkers.outage import outage
+from chaosblink.judgement.checkers.outage import outage_of, worst
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
 PATH = "login"
@@ -19,7 +20,7 @@ LONGEST_DOUBT_NS = 200_000_000
 
 @dataclass(frozen=True, slots=True)
 class Logins:
-    """Logins of a round; `failed` are those that count, `in_flight` failed ones open at t0, which do not."""
+    """Logins of a round; `failed` are the bad ones that count, `in_flight` bad ones open at t0, which do not."""
 
     attempted: int
     failed: list[Operation]
@@ -33,22 +34,25 @@ class Logins:
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def check(recorded: Round, bound: float) -> Finding:
-    """At most `bound` logins failed, not counting those in flight at t0."""
-    found = logins(recorded)
+    """At most `bound` logins, and as many requests of Locust, were bad. Those in flight at t0 do not count."""
+    return worst([_served(recorded, client, bound) for client in recorded.users_of(PATH)])
+
+
+def _served(recorded: Round, client: Client, bound: float) -> Finding:
+    found, what = logins(recorded, client.path), "requests of Locust" if client.path == LOCUST else "logins"
     if len(found.failed) > bound:
         reasons = Counter(op.reason or op.outcome for op in found.failed).most_common(5)
         told = ", ".join(f"{count} x {reason}" for reason, count in reasons)
-        why = f"{len(found.failed)} of {found.attempted} logins failed, not counting those in flight: {told}"
+        why = f"{len(found.failed)} of {found.attempted} {what} failed, not counting those in flight: {told}"
         return Finding("fail", len(found.failed), why)
-    thin = too_thin(recorded, PATH, recorded.hit_at)
-    if thin:
+    if thin := too_thin(recorded, client.path, recorded.hit_at):
         return unknown(thin)
-    why = f"{found.attempted} logins, {len(found.in_flight)} failed in flight, availability {found.availability:.3%}"
+    why = f"{found.attempted} {what}, {len(found.in_flight)} failed in flight, availability {found.availability:.3%}"
     return Finding("pass", len(found.failed), why)
 
 
-def logins(recorded: Round) -> Logins:
-    """Sort the failed logins of a round into those in flight and the others.
+def logins(recorded: Round, path: str = PATH) -> Logins:
+    """Sort the bad logins of a round, or with `LOCUST` its bad requests, into those in flight and the others.
 
     The victim dies between `injecting` and `bitten`; a login open at any moment of that bracket was in flight. A fault
     whose first steps cannot affect logins says in its proof when it began to (`begun_at`).
@@ -57,7 +61,7 @@ def logins(recorded: Round) -> Logins:
     begun = next((event.at for event in recorded.faults("injecting") if event.at <= t0), t0)
     hurt = [(event.data.get("proof") or {}).get("begun_at") for event in recorded.faults("bitten") if event.at == t0]
     begun = max([begun, *[at for at in hurt if at is not None and at <= t0]])
-    attempted = recorded.on(PATH)
+    attempted = recorded.users_of(path)[0].operations
     failed = [op for op in attempted if op.outcome != "ok"]
     latest = t0 + _doubt(recorded)
     in_flight = [op for op in failed if op.start <= latest and op.end >= begun]
@@ -79,7 +83,7 @@ def _doubt(recorded: Round) -> int:
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
-    """At most `bound` operations on all of `paths` together, begun after t0, did not succeed; those in flight may."""
+    """At most `bound` operations on all of `paths` together, begun after t0, were bad; those in flight may be."""
     named = [recorded.named(path) for path in paths]
     return _steady(recorded, named, bound)
 
@@ -87,7 +91,7 @@ def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
 def _steady(recorded: Round, paths: Sequence[str], bound: float) -> Finding:
     """Judge the same for paths whose names are already resolved."""
     t0 = recorded.hit_at + _doubt(recorded)
-    found = [outage(recorded.on(path), t0, path) for path in paths]
+    found = [outage_of(recorded.users_of(path)[0], t0) for path in paths]
     failed = sum(each.failed for each in found)
     if failed > bound:
         told = ", ".join(f"{each.failed} of {each.operations} on {each.path}" for each in found if each.failed)
@@ -100,13 +104,14 @@ def _steady(recorded: Round, paths: Sequence[str], bound: float) -> Finding:
 
 
 def _reasons(recorded: Round, paths: Sequence[str], t0: int) -> str:
-    failures = [op for path in paths for op in recorded.on(path) if op.start > t0 and op.outcome != "ok"]
+    operations = [op for path in paths for op in recorded.users_of(path)[0].operations]
+    failures = [op for op in operations if op.start > t0 and op.outcome != "ok"]
     return ", ".join(f"{count} x {why}" for why, count in Counter(op.reason for op in failures).most_common(5))
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def bystanders(recorded: Round, bound: float) -> Finding:
-    """At most `bound` operations invoked after t0 on the other stores did not succeed."""
+    """At most `bound` operations invoked after t0 on the other stores were bad."""
     others = recorded.stores("bystanders")
     paths = [path for path in recorded.paths() if store_of(path) in others]
     if not paths:

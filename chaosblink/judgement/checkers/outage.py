@@ -1,4 +1,4 @@
-"""Measures how long a path was unavailable after the fault (rule 5), and compares that with a bound."""
+"""Measures how long a path was unavailable after the fault, and compares that with a bound."""
 
 from __future__ import annotations
 
@@ -7,15 +7,16 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import groupby, pairwise
 
+from chaosblink._moved import moved_names
 from chaosblink.history import Operation
+from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.finding import Finding, Judgement, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, fills_a_window, joined
 
-STAYS_UP_NS = 3_000_000_000
-STAYS_UP_SUCCESSES = 50
-STAYS_UP_SLOW_NS = 10_000_000_000
-"""A path is back when it then stays up for 3 s and 50 successes, or for 10 s: measuring rule 5."""
+RETRY_NS = 1_100_000_000
+"""A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,7 +24,7 @@ class Outage:
     """One path after t0; times in ms, `recovered_at` in ns of the run's clock.
 
     `ms` is None when the path never came back or the history ends too early; then `at_least_ms` is what is certain
-    and `why` says which of the two it was. `failed` counts every operation that is not `ok`.
+    and `why` says which of the two it was. `failed` counts every bad operation.
     """
 
     path: str
@@ -49,15 +50,20 @@ class Outage:
 
     @property
     def whole_at_least_ms(self) -> float:
-        """What is certain of that time: until the first recovery, or the sum of all outages if that is longer."""
-        return max(self.at_least_ms, self.downtime_ms) if self.ms is not None else self.at_least_ms
+        """What is certain of that time: until the first recovery, plus every later interruption."""
+        if self.ms is None:
+            return self.at_least_ms
+        return round(self.ms + sum(max(0.0, end - max(start, self.ms)) for start, end in self.spans), 1)
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def check(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Every one of `paths` is back within `bound` ms and is not down for longer than that in total."""
-    outages = [outage(recorded.on(recorded.named(path)), recorded.hit_at, recorded.named(path)) for path in paths]
-    return worst([_judge(recorded, found, bound) for found in outages])
+    return worst([judged(recorded, client, bound) for client in _clients(recorded, paths)])
+
+
+def _clients(recorded: Round, paths: Sequence[str]) -> list[Client]:
+    return [client for path in paths for client in recorded.users_of(recorded.named(path))]
 
 
 def worst(findings: Sequence[Finding]) -> Finding:
@@ -101,39 +107,105 @@ def outage(operations: Iterable[Operation], t0: int, path: str = "") -> Outage:
     )
 
 
-def _judge(recorded: Round, found: Outage, bound: float, since: str = "") -> Finding:
-    """Compare a path's whole time without service with the bound; `since` names its start, unless that is t0."""
-    whole = found.whole_ms
+def outage_of(client: Client, t0: int) -> Outage:
+    """Measure the outage of any client after `t0` (ns)."""
+    return outage(client.operations, t0, client.path) if client.is_prober else _of_waiting(client, t0)
+
+
+def _of_waiting(client: Client, t0: int) -> Outage:
+    """Measure a client that waits for each answer, so that its pauses prove neither service nor an outage.
+
+    A kind of request is unavailable from one bad operation to the last in a row, whatever other kinds do meanwhile.
+    Good service between two interruptions, or between `t0` and the first one, counts only if it lasts 3 s.
+    """
+    kinds = {name: [op for op in ops if op.end > t0] for name, ops in client.by_request().items()}
+    after = [op for ops in kinds.values() for op in ops]
+    if not after:
+        return Outage(client.path, None, 0.0, why=f"no operation of {client.title} after the fault")
+    away = [(max(start, t0), end) for ops in kinds.values() for start, end in _bad_series(ops)]
+    spans = joined([(t0, t0), *away], SHORTEST_NS)
+    downtimes = [end - start for start, end in spans if end > start]
+    failed = sum(op.outcome != "ok" for op in after)
+    down = [name for name, ops in kinds.items() if ops and ops[-1].outcome != "ok"]
+    back, watched = spans[0][1], max(op.end for op in after) - spans[0][1]
+    why = f"{described(client, down[0])} did not recover" if down else ""
+    if not why and watched < SHORTEST_NS:
+        why = f"the recording ends too soon after {client.title} was back ({watched / 1e9:.1f} s)"
+    return Outage(
+        path=client.path,
+        ms=milliseconds(back - t0) if watched >= SHORTEST_NS else None,
+        at_least_ms=milliseconds(back - t0),
+        downtime_ms=milliseconds(sum(downtimes)),
+        longest_downtime_ms=milliseconds(max(downtimes, default=0)),
+        longest_gap_ms=milliseconds(_longest_gap(after, t0)),
+        failed=failed,
+        operations=len(after),
+        interruptions=len(downtimes),
+        availability=1 - failed / len(after),
+        recovered_at=back,
+        why=why,
+        down_at_end=bool(down),
+        spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in spans if end > start),
+    )
+
+
+def _bad_series(operations: list[Operation]) -> list[Span]:
+    """Return start and end of each series of bad operations; one that ends in a failure lasts until a prompt retry."""
+    spans: list[Span] = []
+    last_bad = None
+    for is_good, group in groupby(operations, key=lambda op: op.outcome == "ok"):
+        series = list(group)
+        if not is_good:
+            spans.append((series[0].start, max(op.end for op in series)))
+            last_bad = series[-1]
+        elif last_bad and last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= RETRY_NS:
+            spans[-1] = (spans[-1][0], max(spans[-1][1], series[0].end))
+    return spans
+
+
+def described(client: Client, request: str) -> str:
+    """Return a client's name in a sentence, with the kind of request if it has several."""
+    return f"{client.title} ({request})" if request else client.title
+
+
+def judged(recorded: Round, client: Client, bound: float, healed: int | None = None) -> Finding:
+    """Compare a client's whole time without service with the bound; it counts from `healed` (ns) if that is given."""
+    since = recorded.hit_at if healed is None else healed
+    found = outage_of(client, since)
+    whole, errors = found.whole_ms, commonest_errors(op for op in client.operations if op.end > since)
     if whole is None:
-        why = f"{found.why} (unavailable for at least {found.whole_at_least_ms:g} ms){_errors(recorded, found.path)}"
+        why = f"{found.why} (unavailable for at least {found.whole_at_least_ms:g} ms){errors}"
         return Finding("fail" if found.whole_at_least_ms > bound else "unknown", None, why)
-    if whole <= bound and (thin := too_thin(recorded, found.path, found.recovered_at)):
+    if whole <= bound and (thin := too_thin(recorded, client.path, found.recovered_at)):
         return unknown(thin)
-    told = f"was back {found.ms:g} ms after {since}" if since else f"was back after {found.ms:g} ms"
+    told = f"was back after {found.ms:g} ms" if healed is None else f"was back {found.ms:g} ms after the fault ended"
     if whole != found.ms:
         told += f" but failed again: unavailable for {whole:g} ms in total"
-    elif whole > bound and not since:
+    elif whole > bound and healed is None:
         told = f"was unavailable for {whole:g} ms"
     if whole > bound:
-        return Finding("fail", whole, f"{found.path} {told} (allowed: {bound:g} ms)")
-    return Finding("pass", whole, f"{found.path} {told}")
+        return Finding("fail", whole, f"{client.title} {told} (allowed: {bound:g} ms){errors}")
+    return Finding("pass", whole, f"{client.title} {told}")
 
 
-def _errors(recorded: Round, path: str) -> str:
-    """Return a path's commonest errors after the fault, as the end of a sentence."""
-    failed = [op for op in recorded.on(path) if op.start > recorded.hit_at and op.outcome != "ok" and op.reason]
-    told = ", ".join(f"{count} x {reason}" for reason, count in Counter(op.reason for op in failed).most_common(3))
+def commonest_errors(operations: Iterable[Operation]) -> str:
+    """Return the commonest reasons of bad operations, as the end of a sentence."""
+    reasons = Counter(_reason(op) for op in operations if op.outcome != "ok" and op.reason)
+    told = ", ".join(f"{count} x {reason}" for reason, count in reasons.most_common(3))
     return told and f": {told}"
 
 
+def _reason(op: Operation) -> str:
+    return op.reason if op.reason.startswith(op.request) else f"{op.reason} ({op.request})"
+
+
 def _recovery(after: list[Operation], path: str) -> tuple[int | None, str]:
-    """Return the start (ns) of the first series of successes that is long enough (rule 5), or why there is none."""
+    """Return the start (ns) of the first series of successes that fills a window, or why there is none."""
     up_ns, successes = 0, 0
     for first, last in _series(after):
         successes, ends_at = last - first, after[last].start if last < len(after) else after[-1].start
         up_ns = ends_at - after[first].start if successes else 0
-        often = up_ns >= STAYS_UP_NS and successes >= STAYS_UP_SUCCESSES
-        if often or up_ns >= STAYS_UP_SLOW_NS:
+        if fills_a_window(successes, up_ns):
             return min(op.end for op in after[first:last]), ""
     if after[-1].outcome != "ok":
         return None, f"{path} did not recover"
@@ -180,11 +252,11 @@ def _longest_gap(after: list[Operation], t0: int) -> int:
 @checks(HISTORY, TIMELINE, T0, timing=True)
 def each_outage(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """After t0 none of `paths` is down for longer than `bound` ms at a time, and each is back at the end."""
-    return worst([_each(recorded, recorded.named(path), recorded.hit_at, bound) for path in paths])
+    return worst([_each(recorded, client, bound) for client in _clients(recorded, paths)])
 
 
-def _each(recorded: Round, path: str, t0: int, bound: float) -> Finding:
-    found = outage(recorded.on(path), t0, path)
+def _each(recorded: Round, client: Client, bound: float) -> Finding:
+    found, path = outage_of(client, recorded.hit_at), client.title
     longest = found.longest_downtime_ms
     if longest > bound:
         return Finding("fail", longest, f"{path} was unavailable for {longest:g} ms at a time (allowed: {bound:g} ms)")
@@ -195,7 +267,7 @@ def _each(recorded: Round, path: str, t0: int, bound: float) -> Finding:
     if thin := too_thin(recorded, found.path, found.recovered_at):
         return unknown(thin)
     times = f"{found.interruptions} times, for up to {longest:g} ms" if found.interruptions else "at no time"
-    return Finding("pass", longest, f"{found.path} was unavailable {times}")
+    return Finding("pass", longest, f"{path} was unavailable {times}")
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
@@ -204,8 +276,7 @@ def after_heal(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     healed = recorded.reverted
     if healed is None:
         return unknown("the end of the fault was not recorded")
-    outages = [outage(recorded.on(recorded.named(path)), healed, recorded.named(path)) for path in paths]
-    return worst([_judge(recorded, found, bound, "the fault ended") for found in outages])
+    return worst([judged(recorded, client, bound, healed) for client in _clients(recorded, paths)])
 
 
 @checks()
@@ -236,3 +307,7 @@ def below_configured(recorded: Round, bound: float | None, paths: Sequence[str])
     if allowed is None:
         return unknown(recorded.lacks() or f"round.json has no configured bound for {recorded.component}")
     return check(recorded, allowed, paths=paths)
+
+
+_RETIRED = ("STAYS_UP_NS", "STAYS_UP_SUCCESSES", "STAYS_UP_SLOW_NS")
+__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))

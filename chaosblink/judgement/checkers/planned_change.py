@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from statistics import median
 
-from chaosblink.judgement.checkers.coverage import disturbance
+from chaosblink.judgement.checkers.coverage import disturbance, stalled_ms
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
-from chaosblink.judgement.checkers.outage import outage
+from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, load
 
 CHEAP_MS = 1500.0
@@ -22,32 +23,47 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     run = recorded.folder.parent.parent
     if not (run / crash).is_dir():
         return Finding("not run", None, f"nothing to compare with: {crash} is not part of the run")
-    planned, crashed = (
-        _median(run / name, tuple(paths), name == crash) for name in (recorded.folder.parent.name, crash)
-    )
-    if planned is None or crashed is None:
-        return unknown(f"no outage was measured in {recorded.experiment if planned is None else crash}")
+    mine, crashes = (_rounds(run / name, tuple(paths)) for name in (recorded.folder.parent.name, crash))
+    # A crash with late clients is left out, because it would make the planned change look cheap.
+    crashes = [each for each in crashes if not each.late_clients]
+    if not mine or not crashes:
+        return unknown(f"no outage was measured in {crash if mine else recorded.experiment}")
+    planned, crashed = (median(each.ms for each in found) for found in (mine, crashes))
     share = round(100 * planned / max(crashed, 1), 1)
     told = f"{planned / 1000:.1f} s (median), {share:g} % of the {crashed / 1000:.1f} s of {crash}"
-    if share > bound and planned > CHEAP_MS:
-        return Finding("fail", share, f"{told} (allowed: {bound:g} % or {CHEAP_MS / 1000:g} s)")
-    return Finding("pass", share, told)
+    if share <= bound or planned <= CHEAP_MS:
+        return Finding("pass", share, told)
+    told += f" (allowed: {bound:g} % or {CHEAP_MS / 1000:g} s)"
+    if median(each.ms - each.stalled_ms for each in mine) <= max(crashed * bound / 100, CHEAP_MS):
+        return Finding("not timed", share, f"{told}; our clients stood still for the difference")
+    return Finding("fail", share, told)
 
 
-def _median(experiment: Path, paths: tuple[str, ...], crash: bool) -> float | None:
-    found = [_longest(folder, paths, crash) for folder in sorted(experiment.glob("round-*"))]
-    return median(known) if (known := [ms for ms in found if ms is not None]) else None
+@dataclass(frozen=True, slots=True)
+class _Cost:
+    """The longest time without writes in one round, and how the clients kept time."""
+
+    ms: float
+    stalled_ms: float
+    late_clients: bool
+
+
+def _rounds(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
+    return [cost for folder in sorted(experiment.glob("round-*")) if (cost := _cost(folder, paths))]
 
 
 @cache
-def _longest(folder: Path, paths: tuple[str, ...], crash: bool) -> float | None:
-    """Return the longest outage (ms) of `paths` in a round; None if it was not measured.
+def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
+    """Return what a round cost; None if it was not measured.
 
-    It begins with the first failed write, since a leader that must hand over keeps serving for a moment. A crash
-    with late clients is left out, because it would make the planned change look cheap.
+    The time begins with the first bad write, since a leader that must hand over keeps serving for a moment.
     """
     recorded = load(folder)
-    if recorded.t0 is None or recorded.lacks(HISTORY, TIMELINE) or (crash and disturbance(recorded)):
+    if recorded.t0 is None or recorded.lacks(HISTORY, TIMELINE):
         return None
-    found = [outage(recorded.on(path), recorded.t0, path) for path in map(recorded.named, paths)]
-    return None if any(path.ms is None for path in found) else max(path.downtime_ms for path in found)
+    found = [outage_of(recorded.users_of(recorded.named(path))[0], recorded.t0) for path in paths]
+    if any(path.ms is None for path in found):
+        return None
+    longest = max(found, key=lambda path: path.downtime_ms)
+    stalled = sum(stalled_ms(recorded, end) - stalled_ms(recorded, start) for start, end in longest.spans)
+    return _Cost(longest.downtime_ms, stalled, bool(disturbance(recorded)))

@@ -7,7 +7,7 @@ from typing import Any, Literal
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
-from chaosblink.judgement.checkers.outage import outage
+from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
 
 
@@ -152,7 +152,7 @@ def recording(recorded: Round, bound: float) -> Finding:
     paths = recorded.paths(focus=True)
     if not paths:
         return unknown("round.json names no path of the component under fault")
-    recovered = {path: outage(recorded.on(path), recorded.hit_at, path).recovered_at for path in paths}
+    recovered = {path: outage_of(recorded.clients[path], recorded.hit_at).recovered_at for path in paths}
     thin = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
     if unloaded := without_load(recorded):
         thin.append(unloaded)

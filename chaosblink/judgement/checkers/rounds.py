@@ -13,6 +13,7 @@ from chaosblink.history import (
     APPLICATIONS,
     BEHIND,
     IN_SETS,
+    LOCUST,
     METRICS,
     OWN_PATH,
     PATIENT,
@@ -33,6 +34,7 @@ from chaosblink.history import (
     read_transfers,
     store_of,
 )
+from chaosblink.judgement.checkers.clients import Client, gathered
 
 __all__ = ["Round", "load", "store_of"]
 
@@ -68,6 +70,8 @@ class Round:
     problems: dict[str, str] = field(default_factory=dict)
     patient: list[Operation] = field(default_factory=list)
     """The writes of the patient paths. They measure no time, so they are not among `operations` and `paths`."""
+    excused: frozenset[str] = frozenset()
+    """The ids of operations that count as good, to find out whether the machine explains a broken promise."""
 
     @property
     def written(self) -> list[Operation]:
@@ -177,6 +181,17 @@ class Round:
         for operation in sorted(self.operations, key=lambda op: op.start):
             paths.setdefault(operation.path, []).append(operation)
         return paths
+
+    @cached_property
+    def clients(self) -> dict[str, Client]:
+        """Probers, stock clients and Locust by their paths. Availability is judged by these, and data by `written`."""
+        paths = self.settings.get("paths", {})
+        return gathered(paths, self.operations, self.applications, self.load or (), self.excused)
+
+    def users_of(self, path: str) -> list[Client]:
+        """Return the clients that a promise about this path covers; for logins, that includes Locust."""
+        own = self.clients.get(path, Client(path, []))
+        return [own, self.clients[LOCUST]] if path == "login" and LOCUST in self.clients else [own]
 
     def lacks(self, *needs: str) -> str:
         """Return why these files, or an unknown t0, do not allow a judgement, `` if they do."""

@@ -1,0 +1,34 @@
+"""Names of earlier releases that the suite no longer uses. Their old modules still find them here, with a warning."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+OTHERS_SHARE = 0.25
+SUCCESSES = NEEDED = 100
+BYSTANDER_SUCCESSES = FEW = GOES_ON = OPEN = 10
+LOGINS_WITHOUT_LOAD = 40
+STAYS_UP_SUCCESSES = STAYS_UP = 50
+STAYS_UP_NS, STAYS_UP_SLOW_NS, LONG_NS = 3_000_000_000, 10_000_000_000, 1_000_000_000
+CALM_S = 4.0
+
+
+class Calm:
+    """Tells whether every path of a `Companion` has had the successes it needs, and no failure for 4 s."""
+
+    def __init__(self, writers: Any, needed: dict[str, int]) -> None:
+        self._writers, self._needed = writers, needed
+        self._failed: dict[str, int] = {}
+        self._since: dict[str, tuple[float, int]] = {}
+
+    def __call__(self) -> bool:
+        calm = [self._calm(path) for path in self._needed]  # check every path each time
+        return all(calm)
+
+    def _calm(self, path: str) -> bool:
+        now, succeeded, failed = time.monotonic(), self._writers.succeeded(path), self._writers.failed(path)
+        if self._failed.get(path) != failed:
+            self._failed[path], self._since[path] = failed, (now, succeeded + self._writers.in_flight(path))
+        began, had = self._since[path]
+        return now - began >= CALM_S and succeeded - had >= self._needed[path]

@@ -1,0 +1,185 @@
+"""Does a round begin and end in normal service? Compares each client's last window with the one before the fault."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from itertools import dropwhile
+from statistics import median
+
+from chaosblink.history import APPLICATIONS, Operation
+from chaosblink.judgement.checkers.clients import Client
+from chaosblink.judgement.checkers.coverage import too_thin
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.outage import commonest_errors, described, outage_of
+from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.windows import SHORTEST_NS, fills_a_window, last_window
+
+
+@dataclass(frozen=True, slots=True)
+class Tolerance:
+    """How much slower a quantile of the latency may be after a fault: by a factor, plus a time."""
+
+    name: str
+    quantile: float
+    factor: float
+    plus_ms: float
+    fewest: int
+    """The operations that the later window needs for this comparison."""
+
+
+TOLERANCES = (Tolerance("median", 0.5, 3, 100, 5), Tolerance("90th percentile", 0.9, 3, 750, 1))
+"""docs/results.md compares these with what sound runs showed."""
+STRAYS = 1
+"""Bad operations that a window may have. The run waits for none, but one may still occur before the recording ends."""
+RECENT = 3
+"""A rare kind of request is compared by its last three operations, even if they precede the last window."""
+
+
+@checks(HISTORY, APPLICATIONS, TIMELINE, T0)
+def normal_service(recorded: Round, bound: float) -> Finding:
+    """At most `bound` clients are worse off at the round's end than before its fault, in errors or in latency.
+
+    Before the fault, since the previous round ended, no client may have been without service for over 3 s. Both
+    windows come from the same machine, so a slow one excuses nothing.
+    """
+    clients, begun = list(recorded.clients.values()), fault_begun(recorded)
+    calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
+    worse = [why for each in clients if (why := _down_before(each, begun) or abnormal(each, begun, calm))]
+    if len(worse) > bound:
+        return Finding("fail", len(worse), names(worse))
+    unwell_before = [why for each in clients if (why := unwell(until(each, begun)))]
+    if unwell_before:
+        return unknown(f"before the fault, {names(unwell_before)}")
+    if thin := [why for each in clients if (why := _too_short(recorded, each, begun))]:
+        return unknown(names(thin))
+    return Finding("pass", len(worse), f"{len(clients)} clients were served as well as before the fault")
+
+
+def fault_begun(recorded: Round) -> int:
+    """Return when the round's first fault was asked for (ns); its effect may show from then on."""
+    return min([recorded.hit_at, *(event.at for event in recorded.faults("injecting"))])
+
+
+def until(client: Client, moment: int) -> Client:
+    """Return a client with the operations that had ended at this moment, without its failures while it started."""
+    ended = (op for op in client.operations if op.end <= moment)
+    return replace(client, operations=list(dropwhile(lambda op: op.outcome != "ok", ended)))
+
+
+def calm_since(clients: Iterable[Client], fault_over: int) -> int:
+    """Return when the fault was over and the last client was first back (ns)."""
+    return max([fault_over, *(outage_of(each, fault_over).recovered_at or 0 for each in clients)])
+
+
+def _too_short(recorded: Round, client: Client, begun: int) -> str:
+    """Return why a client's recording is too thin, or a prober's lacks a whole window on one side of the fault."""
+    if thin := too_thin(recorded, client.path, recorded.hit_at):
+        return thin
+    after = [op for op in client.operations if op.start > recorded.hit_at]
+    for side, operations in {"before": until(client, begun).operations, "after": after}.items():
+        ns = operations[-1].start - operations[0].start if operations else 0
+        if client.is_prober and not fills_a_window(len(operations), ns):
+            return f"{client.title} was recorded for only {milliseconds(ns):g} ms {side} the fault"
+    return ""
+
+
+def _down_before(client: Client, begun: int) -> str:
+    before = until(client, begun)
+    if not before.operations:
+        return ""
+    ms = outage_of(before, before.operations[0].end).downtime_ms
+    if ms <= milliseconds(SHORTEST_NS) or sum(op.outcome != "ok" for op in before.operations) <= STRAYS:
+        return ""
+    return f"{client.title} was unavailable for {ms:g} ms before the fault{commonest_errors(before.operations)}"
+
+
+def unwell(client: Client, strays: int = STRAYS) -> str:
+    """Return what is wrong in a client's last window, `` if at most `strays` operations were bad."""
+    window = last_window(client.operations)
+    bad = [op for op in window if op.outcome != "ok"]
+    if len(bad) <= strays:
+        return ""
+    return f"{len(bad)} of the last {len(window)} operations of {client.title} were bad{commonest_errors(bad)}"
+
+
+def abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> str:
+    """Return how a client's service at its end is worse than before `begun` (ns), `` if it is not.
+
+    Operations before `calm` belong to the outage. With a `margin` below 1, only that share of each tolerance applies.
+    """
+    if why := unwell(client):
+        return why
+    before, window = until(client, begun), last_window(client.operations)
+    earlier = before.by_request() if client.pause_ms else {"": last_window(before.operations)}
+    for request, operations in client.by_request().items():
+        later = [op for op in operations if op.start >= window[0].start]
+        if len(later) < RECENT:
+            later = [op for op in operations[-RECENT:] if op.start > calm]
+        if len(later) > STRAYS and all(op.outcome != "ok" for op in later):
+            return f"{described(client, request)} failed to the end{commonest_errors(later)}"
+        if why := _slower(earlier.get(request, ()), later, margin):
+            return f"{described(client, request)} stayed slow: {why}"
+    return ""
+
+
+def _slower(earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> str:
+    before, after = _latencies(earlier), _latencies(later)
+    for tolerance in (each for each in TOLERANCES if before and len(after) >= each.fewest):
+        was, now = _quantile(before, tolerance.quantile), _quantile(after, tolerance.quantile)
+        allowed = was + margin * ((tolerance.factor - 1) * was + tolerance.plus_ms)
+        if now > allowed:
+            return f"its {tolerance.name} rose from {was:g} to {now:g} ms (allowed: {allowed:.0f} ms)"
+    return ""
+
+
+def _latencies(operations: Iterable[Operation]) -> list[float]:
+    return sorted(milliseconds(op.end - op.start) for op in operations if op.outcome == "ok")
+
+
+def _quantile(ordered: Sequence[float], share: float) -> float:
+    """Return the measured value at or below this quantile, so that one outlier among few does not decide."""
+    return ordered[int(share * (len(ordered) - 1))]
+
+
+@dataclass(frozen=True, slots=True)
+class Phase:
+    """A client's operations in one part of a round. Rate and latencies are those of the good ones; None without any."""
+
+    operations: int
+    bad: int
+    per_second: float | None
+    median_ms: float | None
+    p99_ms: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class Phases:
+    """Service before a fault, until the platform was redundant and the client back, and from then on."""
+
+    before: Phase
+    during: Phase
+    after: Phase
+
+
+def phases(recorded: Round, path: str) -> Phases | None:
+    """Return how a client, such as `login` or `locust`, was served; None if it or the fault was not recorded."""
+    client = recorded.clients.get(path)
+    if recorded.t0 is None or client is None or not client.operations:
+        return None
+    t0, operations = recorded.t0, client.operations
+    found, last = outage_of(client, t0), operations[-1].start
+    back = last if found.whole_ms is None else t0 + int((found.ms or 0) * 1e6)
+    over = max(back, recorded.reverted or t0, t0 + int((recorded.settings.get("redundant_ms") or 0) * 1e6))
+    return Phases(
+        _phase([op for op in operations if op.end <= t0], t0 - operations[0].start),
+        _phase([op for op in operations if op.end > t0 and op.start <= over], min(over, last) - t0),
+        _phase([op for op in operations if op.start > over], last - over),
+    )
+
+
+def _phase(operations: Sequence[Operation], ns: int) -> Phase:
+    good = _latencies(operations)
+    per_second = round(len(good) / (ns / 1e9), 1) if ns > 0 else None
+    middle, p99 = (round(median(good), 1), good[len(good) * 99 // 100]) if good else (None, None)
+    return Phase(len(operations), len(operations) - len(good), per_second, middle, p99)

@@ -1,0 +1,49 @@
+"""The window: how long a client must be served well before that counts as evidence."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterable, Sequence
+
+from chaosblink.history import Operation
+
+SHORTEST_NS = 3_000_000_000
+OPERATIONS = 50
+LONGEST_NS = 10_000_000_000
+"""A window has 50 operations and lasts at least 3 s. Where 50 operations take longer, 10 s are enough."""
+FEWEST = 10
+"""A prober's recording proves nothing with fewer good operations before the fault, or after the recovery."""
+
+Span = tuple[int, int]
+"""Start and end, in ns of the run's clock."""
+
+
+def fills_a_window(operations: int, ns: int) -> bool:
+    """Return whether this many operations, which started within this time, are a whole window."""
+    return (operations >= OPERATIONS and ns >= SHORTEST_NS) or ns >= LONGEST_NS
+
+
+def last_window(operations: Sequence[Operation]) -> Sequence[Operation]:
+    """Return the last window of operations that are in the order of their start; all of them if they fill none."""
+    if not operations:
+        return operations
+    shortest, longest = (
+        bisect_left(operations, operations[-1].start - ns, key=lambda op: op.start) for ns in (SHORTEST_NS, LONGEST_NS)
+    )
+    return operations[max(longest, min(shortest, len(operations) - OPERATIONS)) :]
+
+
+def joined(spans: Iterable[Span], gap_ns: int = 0) -> list[Span]:
+    """Return the spans in order, with those that overlap or are at most `gap_ns` apart as one."""
+    found: list[Span] = []
+    for start, end in sorted(spans):
+        if found and start <= found[-1][1] + gap_ns:
+            found[-1] = (found[-1][0], max(found[-1][1], end))
+        else:
+            found.append((start, end))
+    return found
+
+
+def covered(spans: Iterable[Span], start: float, end: float) -> int:
+    """Return how much of the time from `start` to `end` (ns) lies in the spans, which must not overlap."""
+    return int(sum(max(0, min(end, last) - max(start, first)) for first, last in spans))
