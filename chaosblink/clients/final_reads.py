@@ -13,6 +13,7 @@ from chaosblink.clients.mail import Mailboxes
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Postgresql as Rows
 from chaosblink.clients.stores import Redis as Lists
+from chaosblink.clients.stores import Store
 from chaosblink.clients.stores import Vault as Secrets
 from chaosblink.clients.stores import of as store_named
 from chaosblink.clients.videoapp import Uploads
@@ -96,7 +97,9 @@ def _read(store: str, instance: Instance, role: str, reader: Reader, positions: 
             return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(positions[0]), inferred=True)
         if follows:
             reader.wait(instance, positions[0])
-        return FinalRead(store, instance.name, role, time.monotonic_ns(), reader.ids(instance))
+        at, ids = time.monotonic_ns(), reader.ids(instance)
+        removed, why = reader.removed(ids) if isinstance(reader, Store) else ([], "")
+        return FinalRead(store, instance.name, role, at, ids, removed=removed, removed_why=why)
     except Exception as error:
         return _failed(store, instance, role, f"{type(error).__name__}: {error}")
 

@@ -7,6 +7,7 @@ import contextlib
 import time
 from collections import defaultdict
 from collections.abc import Callable
+from weakref import WeakKeyDictionary
 
 from redis.asyncio import Connection
 from redis.exceptions import ConnectionError as Lost
@@ -82,6 +83,8 @@ ASK_EVERY_S = 0.05
 """The minimum interval between Sentinel queries for one set, so that a failing path does not overload them."""
 ANSWER_WITHIN_S = 0.3
 """Time to wait for a dead or frozen Sentinel before trying the next one."""
+SHORTEST_IDLE_TIMEOUT_S = 1.0
+"""The lowest value of Redis's `timeout`, which an application's account usually cannot read."""
 
 
 class MasterOfSet:
@@ -171,13 +174,14 @@ class RedisPath:
         self._master = _master(spec, spec.redis, path.path)
         self._edges = None if self._master else turns(spec.redis.edge_address)
         self._kept: Kept[Connection] = Kept(self._connect, path.connections)
+        self._idle_since: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
 
     async def open(self) -> None:
         """Do nothing: a list is created with its first element."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Append the attempt's id and record the server's address."""
-        link = await (self._connect() if self._fresh else self._kept.take())
+        link = await (self._connect() if self._fresh else self._take())
         sound = False
         try:
             attempt.sent = True
@@ -204,6 +208,15 @@ class RedisPath:
         if attempt.step:
             return "unknown", f"{attempt.step}:{reason(error)}"
         return judge(error, attempt, is_certain(error), reason(error))
+
+    async def _take(self) -> Connection:
+        """Return a kept connection, but none that the server may have closed because it was idle."""
+        while True:
+            link, now = await self._kept.take(), time.monotonic()
+            if not self._spec.tidy or now - self._idle_since.pop(link, now) < SHORTEST_IDLE_TIMEOUT_S:
+                return link
+            self._kept.drop()
+            await link.disconnect(nowait=True)
 
     def _server(self, link: Connection) -> str:
         return self._spec.name_of("redis", link.host) if self._master else ""
@@ -235,6 +248,7 @@ class RedisPath:
 
     async def _release(self, link: Connection, sound: bool) -> None:
         if sound and not self._fresh:
+            self._idle_since[link] = time.monotonic()
             self._kept.give(link)
             return
         if not self._fresh:

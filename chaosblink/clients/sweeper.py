@@ -65,6 +65,11 @@ END $$
 When the session `lifeline` is gone, it cancels all of them and ends within 10 s. It runs on the server, so it does this
 even if the sweeper dies together with the client, as in a pod that is killed.
 """
+NO_TIMEOUTS = """
+SELECT set_config(name, '0', false) FROM pg_settings
+WHERE name IN ('statement_timeout', 'idle_session_timeout', 'transaction_timeout')
+"""
+"""An account's timeouts would end a sweep early, and a lifeline while its client lives."""
 CONNECT_EVERY_S = 1.0
 LINGERS_S = 60
 """Seconds after the client's end for which the sweeper still waits for a server that does not answer."""
@@ -176,8 +181,10 @@ class _Sweeping:
         options = self._spec.postgresql.options(server.address, server.port)
         try:
             async with await connect_async(**options) as connection:
+                await connection.execute(NO_TIMEOUTS)
                 if not self._client_ended:
                     self._lifelines[server] = await connect_async(**options)
+                    await self._lifelines[server].execute(NO_TIMEOUTS)
                 while server in self._due:
                     self._due.remove(server)
                     lifeline = await self._lifeline(server)

@@ -26,6 +26,9 @@ STATUSES = {
 5xx is deliberately missing. After a 500, the next leader may still commit the write's Raft entry, which a leader
 appended before it stepped down. With 502 to 504, an edge may have lost the answer.
 """
+SECRET = b'{"data":{"chaos":"1"}}'
+FIRST_VERSION = b'{"data":{"chaos":"1"},"options":{"cas":0}}'
+"""The same secret in the form that an engine with `cas_required` accepts too."""
 
 
 class Answered(Exception):
@@ -119,7 +122,7 @@ class VaultPath:
         headers = {"X-Vault-Token": self._token} | ({"X-Vault-No-Request-Forwarding": "true"} if own_port else {})
         async with client.post(
             url(self._route, self._folder + attempt.id, own_port),
-            data=b'{"data":{"chaos":"1"}}',
+            data=FIRST_VERSION if self._spec.tidy else SECRET,
             headers=headers,
             allow_redirects=not own_port,
             trace_request_ctx=attempt,

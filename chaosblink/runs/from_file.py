@@ -1,10 +1,11 @@
-"""`chaosblink run` and `check` with `--platform FILE`: each starts a Job, in which the same command does the work."""
+"""`run`, `check` and `rollback` with `--platform FILE`: each starts a Job, in which the same command does the work."""
 
 from __future__ import annotations
 
 import datetime
 import shlex
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,10 +20,10 @@ from chaosblink.platforms.kubernetes import described, described_rights, names, 
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, DescribedTarget, refusal
-from chaosblink.platforms.kubernetes.platform_file import KINDS, Part, Parts
+from chaosblink.platforms.kubernetes.platform_file import KINDS, Part, Parts, seconds
 from chaosblink.platforms.local.bring_up import undisturbed
 from chaosblink.report.earlier import Earlier
-from chaosblink.runs import catalogue, cluster_life, experiment, preflight, run_folder, subjects
+from chaosblink.runs import catalogue, cluster_life, experiment, leftovers, preflight, run_folder, scratch, subjects
 from chaosblink.runs.cluster_life import Progress
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.options import Options
@@ -31,6 +32,8 @@ from chaosblink.runs.streams import LOCUSTFILE
 
 STORM_S = 150
 """The length of a storm that is named as an experiment."""
+AROUND_FAULT_S = 60
+"""Seconds that a round is assumed to need before its fault and after the recovery."""
 
 
 def table(file: Path) -> str:
@@ -77,10 +80,30 @@ def check(name: str, file: Path, progress: Progress) -> int:
     """Try the file without a fault, and return the exit code of `chaosblink check`."""
     parts = platform_file.read(file)
     if names.in_pod():
-        _checked(name, progress)
+        default = [each for each in _chosen(parts, Options()) if not _lacking(each, parts)]
+        with _checked(name, progress, _length_s(default, parts, rounds=1)):
+            return 0
+    api = connect(name)
+    selected = _allowed(api, parts, file)[0]
+    return _finished(DescribedJob(api, _usable(parts, progress), [], selected, "", "check", {GRANTED: b""}))
+
+
+def rollback(name: str, file: Path) -> int:
+    """Undo what a killed run or check has left, and return the exit code of `chaosblink rollback`."""
+    parts = platform_file.read(file)
+    if names.in_pod():
+        leftovers.roll_back(_target(name), click.echo)
         return 0
     api = connect(name)
-    job = DescribedJob(api, _usable(parts, progress), [], _allowed(api, parts, file)[0], "", "check", {GRANTED: b""})
+    selected = _selected(api, file)
+    granted = described_rights.guard(api, parts, selected)  # a fault may keep the pods away, so they are not checked
+    return _finished(
+        DescribedJob(api, _usable(parts), [], selected, "", "rollback", {GRANTED: " ".join(granted).encode()})
+    )
+
+
+def _finished(job: DescribedJob) -> int:
+    """Show a Job's output, remove the Job, and return its exit code."""
     try:
         return job.run(click.echo)
     finally:
@@ -151,28 +174,54 @@ def _files(chosen: list[Experiment], parts: Parts, file: Path) -> Iterator[tuple
 
 def _allowed(api: Api, parts: Parts, file: Path) -> tuple[str, list[str]]:
     """Return the options that select cluster and file, and the further rights; PlatformError unless the file fits."""
-    selected = shlex.join(["--context", api.cluster, "--platform", str(file)])
+    selected = _selected(api, file)
     granted = described_rights.guard(api, parts, selected)
     described.check(api, parts)
     return selected, granted
 
 
-def _checked(name: str, progress: Progress) -> tuple[DescribedTarget, dict[str, preflight.Checked]]:
+def _selected(api: Api, file: Path) -> str:
+    return shlex.join(["--context", api.cluster, "--platform", str(file)])
+
+
+def _target(name: str) -> DescribedTarget:
     target = open_target(name)
     assert isinstance(target, DescribedTarget)
-    with target.hold():
-        return target, preflight.tried(target, progress)
+    return target
+
+
+def _length_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int:
+    """Return how long the experiments last if every round uses up its bounds."""
+
+    def round_s(each: Experiment) -> int:
+        part = parts[each.component]
+        return each.storm_s + seconds(part.back_within) + seconds(part.redundant_within) + AROUND_FAULT_S
+
+    return sum((rounds or each.rounds) * round_s(each) for each in chosen)
+
+
+@contextmanager
+def _checked(
+    name: str, progress: Progress, run_s: int
+) -> Iterator[tuple[DescribedTarget, dict[str, preflight.Checked]]]:
+    """Check the platform for a run of this length, and keep its credentials valid until the block ends."""
+    target = _target(name)
+    with scratch.renewed(target):
+        with target.hold():
+            checked = preflight.tried(target, progress, run_s)
+        yield target, checked
 
 
 def _in_pod(name: str, chosen: list[Experiment], not_run: dict[str, str], options: Options, progress: Progress) -> int:
     """Try every account, then run the rounds and judge them."""
-    target, checked = _checked(name, progress)
-    possible = [each for each in chosen if each.name not in not_run]
-    promised = anywhere.promised((one for each in possible for one in subjects.of(each, target.parts)), target.copies)
-    facts = {
-        "target": f"kubernetes/{target.name}",  # runs are compared only if their targets are equal
-        "described": True,
-        "versions": {kind: each.version for kind, each in checked.items()} | {"kubernetes": target.version()},
-        "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
-    }
-    return on(target, chosen, options, progress, Earlier(), Terms(promised, facts, not_run))
+    possible, parts = [each for each in chosen if each.name not in not_run], _target(name).parts
+    with _checked(name, progress, _length_s(possible, parts, options.rounds)) as (target, checked):
+        promised = anywhere.promised((one for each in possible for one in subjects.of(each, parts)), target.copies)
+        facts = {
+            "target": f"kubernetes/{target.name}",  # runs are compared only if their targets are equal
+            "described": True,
+            "versions": {kind: each.version for kind, each in checked.items()} | {"kubernetes": target.version()},
+            "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
+            "warnings": [line for each in checked.values() for line in each.warnings],
+        }
+        return on(target, chosen, options, progress, Earlier(), Terms(promised, facts, not_run))

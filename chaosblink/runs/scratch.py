@@ -1,60 +1,156 @@
-"""Removes what the clients wrote to a platform that is not ours."""
+"""Removes what the clients wrote to a platform that is not ours, and keeps valid the credentials that this needs."""
 
 from __future__ import annotations
 
 import json
+import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from dataclasses import replace
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
+import tenacity
+
 from chaosblink import components
-from chaosblink.clients import stores
-from chaosblink.clients.spec import Spec
+from chaosblink.clients import routes, stores
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.components.foreign import one_line
+from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.local.bring_up import undisturbed
+from chaosblink.runs import ledger
+from chaosblink.runs.ledger import Note
 from chaosblink.runs.streams import Streams
-from chaosblink.waiting import Timeout, until
 
 CLEAN_WITHIN_S = 45.0
-"""Seconds to wait for a leader that removes the data: half of the pod's grace period."""
+"""Seconds to wait for a leader that removes the data after an interrupt: half of the pod's grace period."""
+PATIENCE_S = 180.0
+"""The same after an experiment that has ended by itself."""
+TENDED_EVERY_S = 2.0
+LEFT_BEHIND = "left_behind.json"
+"""The file in a run's folder with a sentence for all scratch data that could not be removed."""
+NEXT_STEP = "`chaosblink rollback --platform FILE` or the next run tries again"
 
 
 @contextmanager
 def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -> Iterator[list[Spec]]:
     """Yield a list for the settings of each round's writers, and finally remove their data and that of the streams.
 
-    What stays is printed, and counts as a trace of the last round's fault.
+    What stays is printed and reported, and counts as a trace of the last round's fault.
     """
     written: list[Spec] = []
+    within = PATIENCE_S
     try:
-        yield written
+        with _repeated(partial(_watch, target, written)):
+            yield written
+    except KeyboardInterrupt:
+        within = CLEAN_WITHIN_S
+        raise
     finally:
-        with undisturbed():
-            left = remove(target, [each for each in (*written, streams.told) if each and each.tidy])
-        for line in left:
-            progress(f"  could not remove {line}: remove that yourself")
-        if left and written and (file := Path(written[-1].folder, "round.json")).exists():
-            about = json.loads(file.read_text())
-            file.write_text(json.dumps(about | {"residue": about.get("residue", []) + left}, indent=1))
+        if streams.told and streams.told.tidy:
+            with undisturbed():
+                left = remove(target, [*written, streams.told], within)
+                _report(Path(streams.told.folder).parents[1], left, progress)
+            if left and written and (file := Path(written[-1].folder, "round.json")).exists():
+                about = json.loads(file.read_text())
+                file.write_text(json.dumps(about | {"residue": about.get("residue", []) + left}, indent=1))
 
 
-def remove(target: Target, written: list[Spec]) -> list[str]:
-    """Remove the data of these clients from every store; return a line for each that is left."""
-    left: list[str] = []
-    for name in stores.written_to(written[0]) if written else ():
+def _report(run: Path, left: list[str], progress: Callable[[str], None]) -> None:
+    """Replace the run's list, because each clean-up also tries what earlier ones have left."""
+    for line in left:
+        progress(f"  could not remove {line}; {NEXT_STEP}")
+    (run / LEFT_BEHIND).unlink(missing_ok=True)
+    if left:
+        (run / LEFT_BEHIND).write_text(json.dumps([f"{line}; {NEXT_STEP}" for line in left], indent=1))
+
+
+def remove(target: Target, written: list[Spec], within: float = CLEAN_WITHIN_S) -> list[str]:
+    """Remove the data of these clients and of earlier ones from every store; return a line for each that is left."""
+    own = [note for spec in written for note in ledger.notes_of(target, spec)]
+    return remove_noted(target, own + [note for note in noted(target) if note not in own], within)
+
+
+def noted(target: Target) -> list[Note]:
+    """Return the notes about data on this platform."""
+    return [note for note in ledger.read(target.state) if note.is_on(target)]
+
+
+def remove_noted(target: Target, notes: list[Note], within: float) -> list[str]:
+    """Remove this data, trying each store for `within` seconds; return a line with the reason for each that is left."""
+    left: dict[str, None] = {}
+    for store in dict.fromkeys(note.store for note in notes):
+        due = [note for note in notes if note.store == store]
+        retrying = tenacity.Retrying(stop=tenacity.stop_after_delay(within), wait=tenacity.wait_fixed(1), reraise=True)
         try:
-            until(partial(_cleaned, target, written, name), CLEAN_WITHIN_S, f"{name} is cleaned", every=1.0)
-        except Timeout:
-            kind = stores.of(written[0], name)
-            left += dict.fromkeys(f"{kind.scratch.format(run=each.run)} in {kind.server.name}" for each in written)
-    return left
+            retrying(_clean, target, due)
+        except Exception as error:  # client libraries raise their own types
+            left |= dict.fromkeys(f"{described(note)} ({one_line(error)})" for note in due)
+    return list(left)
 
 
-def _cleaned(target: Target, written: list[Spec], name: str) -> bool:
-    servers = components.of(target, name.partition("-")[0])
-    [leader] = [each for each in servers.instances() if servers.role(each) == servers.leading]
-    for spec in written:
-        stores.of(replace(spec, instances=target.instances()), name).clean(leader)
-    return True
+def described(note: Note) -> str:
+    """Return what the data is, and where."""
+    store = stores.kind(note.kind) or stores.Store
+    return f"{store.scratch.format(run=note.run)} in {note.kind}"
+
+
+def elsewhere(note: Note) -> str:
+    """Return a sentence about data on servers that the present platform file does not describe."""
+    entry = note.platform[note.kind]
+    place = ", ".join(f"{key} {entry[key]}" for key in ledger.PLACE if key in entry)
+    return f"an earlier run may have left {described(note)} ({place}); use `chaosblink rollback` with its platform file"
+
+
+def _clean(target: Target, due: list[Note]) -> None:
+    """Remove the data of one store, and take each note off the list when it is done."""
+    servers = components.of(target, due[0].kind)
+    leaders = [each for each in servers.instances() if servers.role(each) == servers.leading]
+    if len(leaders) != 1:
+        raise PlatformError(f"{len(leaders)} servers say that they lead")
+    for note in list(due):
+        spec = routes.clients(target, note.run, target.state, [PathSpec(path, 0, 0) for path in note.paths])
+        stores.of(spec, note.store).clean(leaders[0])
+        ledger.strike(target, note)
+        due.remove(note)
+
+
+@contextmanager
+def renewed(target: Target) -> Iterator[None]:
+    """Renew the stores' credentials meanwhile, so that they last until the clean-up has ended."""
+    done: set[str] = set()
+    target.services()  # reads the accounts once, before two threads use them
+
+    def renew() -> None:
+        spec = routes.clients(target, "renewal", target.state, [])
+        for name in set(stores.written_to(spec)) - done:
+            with suppress(Exception):  # the store may be under fault
+                if not stores.of(spec, name).renew():
+                    done.add(name)
+
+    with _repeated(renew):
+        yield
+
+
+def _watch(target: Target, written: list[Spec]) -> None:
+    for spec in (each for each in written[-1:] if each.tidy and Path(each.folder).exists()):
+        now = routes.clients(target, spec.run, Path(spec.folder), spec.paths)
+        for name in stores.written_to(now):
+            stores.of(now, name).watch()
+
+
+@contextmanager
+def _repeated(chore: Callable[[], None]) -> Iterator[None]:
+    """Do a chore in the background every few seconds; one that fails is done again at its next turn."""
+    over = threading.Event()
+
+    def repeat() -> None:
+        while not over.wait(TENDED_EVERY_S):
+            with suppress(Exception):  # client libraries raise their own types
+                chore()
+
+    threading.Thread(target=repeat, daemon=True).start()
+    try:
+        yield
+    finally:
+        over.set()

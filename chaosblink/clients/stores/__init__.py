@@ -3,13 +3,27 @@
 from __future__ import annotations
 
 from chaosblink.clients.spec import Spec
+from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
 from chaosblink.clients.stores.postgresql import Postgresql
 from chaosblink.clients.stores.redis import Redis
 from chaosblink.clients.stores.store import Settings, Store
 from chaosblink.clients.stores.vault import Vault
 from chaosblink.components import plugins
 
-__all__ = ["SHIPPED", "Postgresql", "Redis", "Settings", "Store", "Vault", "kind", "of", "written_to"]
+__all__ = [
+    "SHIPPED",
+    "Concern",
+    "Demand",
+    "Obstacle",
+    "Postgresql",
+    "Redis",
+    "Settings",
+    "Store",
+    "Vault",
+    "kind",
+    "of",
+    "written_to",
+]
 
 SHIPPED: dict[str, type[Store]] = {each.server.name: each for each in (Postgresql, Vault, Redis)}
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -11,15 +12,23 @@ from chaosblink.clients.connections import Path
 from chaosblink.clients.patient import PatientPostgresql
 from chaosblink.clients.postgresql import PostgresqlPath, options_of
 from chaosblink.clients.spec import PathSpec
+from chaosblink.clients.stores import postgresql_check
+from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.stores.store import Settings, Store
-from chaosblink.clients.sweeper import Sweeper
+from chaosblink.clients.sweeper import PLACES, Sweeper
 from chaosblink.components import libpq, postgresql
+from chaosblink.components.foreign import one_line
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.waiting import until
 
 CONNECTIONS = 20
 """New connections that must all accept a write. A Service that also leads to a standby passes once in a million."""
 COMMIT_WITHIN_S = 15.0
+CANCEL_WAITING = f"""
+SELECT pg_cancel_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
+WHERE locktype = 'advisory' AND classid = {PLACES} AND datname = current_database() AND usename = current_user
+"""
+"""Ends the writes of a killed run that still wait for a standby, and keep the tables locked."""
 
 
 class Postgresql(Store):
@@ -47,6 +56,7 @@ class Postgresql(Store):
         route = self._spec.postgresql
         assert route is not None
         with libpq.connect(**options_of(route, instance.address, instance.port)) as link:
+            link.execute("SET statement_timeout = 0")
             return [row[0] for row in link.execute(route.sql(query).encode(), values).fetchall()]
 
     def version(self, instance: Instance) -> str:
@@ -58,6 +68,10 @@ class Postgresql(Store):
         waits = found["synchronous_standby_names"] and found["synchronous_commit"] not in ("off", "local")
         return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
 
+    def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
+        assert self._spec.postgresql is not None
+        return postgresql_check.concerns(self._spec.postgresql, leader, self._spec.of("postgresql"), demand)
+
     def check(self, leader: Instance) -> None:
         """Create a table on the leader, write to it through the Service, and drop it."""
         route = self._spec.postgresql
@@ -68,9 +82,9 @@ class Postgresql(Store):
             try:
                 for _ in range(CONNECTIONS):
                     self._commit("INSERT INTO chaos_check VALUES ('')")
-            except (psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.UndefinedTable):
-                remedy = "name the Service of the primary or of its pooler"
-                raise PlatformError(f"the service also leads to other servers than {leader.name}; {remedy}") from None
+            except (psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.UndefinedTable) as error:
+                cause = f"{one_line(error)}, so the service also leads to other servers than {leader.name}"
+                raise PlatformError(f"{cause}; name the Service of the primary or of its pooler") from None
             finally:
                 link.execute(route.sql("DROP TABLE chaos_check").encode())
 
@@ -86,13 +100,11 @@ class Postgresql(Store):
                 remedy = "check that synchronous_standby_names names a standby that runs"
                 raise PlatformError(f"a commit did not end within {COMMIT_WITHIN_S:g} s; {remedy}") from None
 
-    def clean(self, _leader: Instance) -> None:
-        """Drop the tables without waiting for a standby, which may be missing."""
-        impatient = "SET LOCAL lock_timeout = '5s'; SET LOCAL synchronous_commit = local"
-        self._through_service(f"{impatient}; DROP TABLE IF EXISTS chaos_ops, chaos_accounts")
-
-    def _through_service(self, statement: str) -> None:
+    def clean(self, leader: Instance) -> None:
+        """Drop the tables without waiting for a standby, which may be missing, or for a pooler, which may be full."""
         route = self._spec.postgresql
         assert route is not None
-        with libpq.connect(**options_of(route, route.address, route.port)) as link:
-            link.execute(route.sql(statement).encode())
+        with libpq.connect(**options_of(route, leader.address, leader.port)) as link:
+            link.execute("SET statement_timeout = 0; SET lock_timeout = '5s'; SET synchronous_commit = local")
+            link.execute(CANCEL_WAITING.encode())
+            link.execute(route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path as Folder
 from typing import Any
 
 import redis
@@ -12,11 +14,13 @@ from chaosblink.clients.connections import Path
 from chaosblink.clients.patient import PatientRedis
 from chaosblink.clients.redis import RedisPath, RedisReadPath, key
 from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, secret
+from chaosblink.clients.stores import redis_check, redis_eviction
+from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.stores.store import Settings, Store
 from chaosblink.clients.sweeper import Sweeper
 from chaosblink.components.redis import Redis as Servers
 from chaosblink.components.redis import connection
-from chaosblink.history import kind_of, store_of
+from chaosblink.history import kind_of, read_operations, store_of
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.waiting import until
 
@@ -68,13 +72,9 @@ class Redis(Store):
         return f"Valkey {told['valkey_version']}" if "valkey_version" in told else str(told["redis_version"])
 
     def settings(self, leader: Instance) -> Settings:
-        with self._sentinel(self._spec.of("sentinel")[0]) as link:
-            watched = link.sentinel_masters()[self._route.master]
+        watched = self._watched(self._spec.of("sentinel")[0])
         found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
-        for name in ("min-replicas-to-write", "appendonly"):
-            found[name] = "not readable"
-            with self._connect(leader) as link, suppress(redis.ResponseError):  # charts often disable CONFIG
-                found[name] = str(link.config_get(name)[name])
+        found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
         return {"replication": "asynchronous"} | found
 
     def aliases(self) -> list[Instance]:
@@ -91,19 +91,55 @@ class Redis(Store):
                 found += [replace(one, address=other["ip"]) for one in servers if self._run_id(one) == there]
         return found
 
+    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
+        replicas = []
+        for server in self._spec.of("redis"):
+            with self._connect(server) as link:
+                told = link.info()
+                yield from redis_check.of_server(server.name, told)
+                yield from redis_check.of_commands(server.name, link, key(self.run, "applications"))
+            if server != leader:
+                replicas.append(told)
+        for sentinel in self._spec.of("sentinel"):
+            needed = self._setting(leader, "min-replicas-to-write")
+            yield from redis_check.of_failover(self._watched(sentinel), replicas, needed, demand)
+
+    def watch(self) -> None:
+        for server in self._spec.of("redis"):
+            with suppress(redis.RedisError), self._connect(server) as link:
+                redis_eviction.sample(Folder(self._spec.folder), link.info())
+
+    def removed(self, held: list[str]) -> tuple[list[str], str]:
+        if not self._spec.tidy:  # our own servers never evict
+            return [], ""
+        self.watch()
+        folder = Folder(self._spec.folder)
+        written = [op for op in read_operations(folder / "history.jsonl") if store_of(op.path) == self._store]
+        return redis_eviction.evicted(folder, written, set(held))
+
+    def _watched(self, sentinel: Instance) -> redis_check.Told:
+        """Return a Sentinel's entry for the master."""
+        try:
+            with self._sentinel(sentinel) as link:
+                masters = link.sentinel_masters()
+        except redis.RedisError as error:
+            raise PlatformError(f"{sentinel.name}: {error} (see the entry sentinel and its Secret)") from None
+        if (name := self._route.master) not in masters:
+            raise PlatformError(f"the Sentinels know no {name}: set sentinel.master to {' or '.join(masters)}")
+        return dict(masters[name])
+
+    def _setting(self, instance: Instance, name: str) -> str:
+        with self._connect(instance) as link, suppress(redis.ResponseError, KeyError):  # charts often disable CONFIG
+            return str(link.config_get(name)[name])
+        return "not readable"
+
     def check(self, leader: Instance) -> None:
         """Ask every Sentinel for the master, and write to the address that it names."""
-        name, leading = self._route.master, self._run_id(leader)
+        leading = self._run_id(leader)
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         for sentinel in self._spec.of("sentinel"):
-            try:
-                with self._sentinel(sentinel) as link:
-                    masters = link.sentinel_masters()
-            except redis.RedisError as error:
-                raise PlatformError(f"{sentinel.name}: {error} (see the entry sentinel and its Secret)") from None
-            if name not in masters:
-                raise PlatformError(f"the Sentinels know no {name}: set sentinel.master to {' or '.join(masters)}")
-            named = replace(leader, address=masters[name]["ip"], port=int(masters[name]["port"]))
+            watched = self._watched(sentinel)
+            named = replace(leader, address=watched["ip"], port=int(watched["port"]))
             if self._run_id(named) != leading:
                 where = f"the master of {sentinel.name} is {named.address}, not {leader.name}"
                 raise PlatformError(f"{where}: correct the selectors or sentinel.master")

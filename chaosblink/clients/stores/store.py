@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Iterable
 from typing import Any, ClassVar
 
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.sweeper import Sweeper
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, PlatformError, Service
@@ -66,6 +68,21 @@ class Store:
 
     def wait(self, follower: Instance, position: Any) -> None:
         """Wait until the follower has reached this position; Timeout if it never does."""
+
+    def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:  # noqa: ARG002
+        """Ask the servers what the run's writes would do there, without writing. `check` follows if none objects."""
+        return ()
+
+    def renew(self) -> bool:
+        """Extend credentials that would expire, and return whether to call this again in a few seconds."""
+        return False
+
+    def watch(self) -> None:
+        """Record what `removed` needs as evidence; called every few seconds during a round."""
+
+    def removed(self, held: list[str]) -> tuple[list[str], str]:  # noqa: ARG002
+        """Return the acknowledged ids that `held` lacks because of the store's own policy, and the evidence."""
+        return [], ""
 
     def check(self, leader: Instance) -> None:
         """Write one id through the service before the first fault, find it on the leader, and remove it."""

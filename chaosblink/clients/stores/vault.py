@@ -3,24 +3,32 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import httpx
+import tenacity
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.patient import DirectVault
 from chaosblink.clients.spec import PathSpec, Spec, secret
+from chaosblink.clients.stores import vault_check
+from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
 from chaosblink.clients.stores.store import Settings, Store
+from chaosblink.clients.stores.vault_check import Answered, accepted
 from chaosblink.clients.sweeper import Sweeper
-from chaosblink.clients.vault import VaultPath, folder
+from chaosblink.clients.vault import FIRST_VERSION, VaultPath, folder
 from chaosblink.components import https, vault
+from chaosblink.components.server import PATIENCE_S
 from chaosblink.history import DIRECT, kind_of
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.waiting import Timeout, until
 
 LIST_WITHIN_S = 20.0
 """Vault lists every secret of a round in one answer."""
+THROTTLED_S = 70.0
+"""Seconds for which a request that is over a rate quota is repeated: a quota's interval may be a minute."""
 
 
 class Vault(Store):
@@ -75,10 +83,10 @@ class Vault(Store):
         """Return the names in the run's folder; an empty folder is 404."""
         headers = {"X-Vault-Token": self._token, "X-Vault-No-Request-Forwarding": "true"}
         with self._connect(instance) as link:
-            answer = link.request("LIST", self._folder, headers=headers)
+            answer = _within_quota(link, "LIST", self._folder, headers)
         if answer.status_code == 404 and not answer.json().get("errors"):
             return []
-        return list(answer.raise_for_status().json()["data"]["keys"])
+        return list(accepted(answer).json()["data"]["keys"])
 
     def _applied(self, instance: Instance) -> int:
         with self._connect(instance) as link:
@@ -97,16 +105,46 @@ class Vault(Store):
         with self._connect(instance) as link:
             return str(link.get("/v1/sys/seal-status").json()["version"])
 
+    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
+        assert self._spec.vault is not None
+        self._token = self._log_in(leader)
+        with self._as_client(leader) as link:
+            found = [*vault_check.of_token(link, demand), *vault_check.of_engine(link, self._spec.vault.mount)]
+            yield from found
+            if any(isinstance(each, Obstacle) for each in found):
+                return
+            try:  # nothing is written that cannot be removed
+                self.ids(leader)
+                accepted(link.delete(f"{self._folder}/none"))
+            except Answered as refusal:
+                yield Obstacle(vault_check.advised(refusal))
+                return
+            yield from vault_check.of_quotas(link, self._folder)
+            seal = link.get("/v1/sys/seal-status").json()
+        yield from vault_check.of_failover(seal, len(self._spec.of("vault")), demand)
+
+    def renew(self) -> bool:
+        """Renew the user's token through the Service."""
+        route = self._spec.vault
+        assert route is not None
+        self._token = secret(route.token_file)
+        with self._as_client(replace(self._spec.of("vault")[0], address=route.address, port=route.port)) as link:
+            link.timeout = httpx.Timeout(PATIENCE_S)
+            try:
+                return vault_check.renew(link)
+            except Answered as refusal:
+                return refusal.status != 403
+
     def check(self, leader: Instance) -> None:
         """Write a secret through the Service, but only if the token may also list and delete it on the leader."""
         route = self._spec.vault
         assert route is not None
         self.position(leader)
         self._delete(leader, ["none"])
-        with self._connect(replace(leader, address=route.address, port=route.port)) as link:
-            link.headers["X-Vault-Token"] = self._token
+        with self._as_client(replace(leader, address=route.address, port=route.port)) as link:
             path = f"{route.mount}/{{}}/{folder(self._spec.run)}/check"
-            link.post(f"/v1/{path.format('data')}", json={"data": {"chaos": "1"}}).raise_for_status()
+            if not (answer := link.post(f"/v1/{path.format('data')}", content=FIRST_VERSION)).is_success:
+                raise PlatformError(vault_check.advised(Answered(answer)))
             if not self.ids(leader):
                 link.delete(f"/v1/{path.format('metadata')}")
                 raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
@@ -127,6 +165,21 @@ class Vault(Store):
             raise PlatformError(f"{len(left)} secrets are left")
 
     def _delete(self, leader: Instance, ids: list[str]) -> None:
-        with self._connect(leader) as link, ThreadPoolExecutor(8) as pool:
-            link.headers["X-Vault-Token"] = self._token
-            list(pool.map(lambda name: link.delete(f"{self._folder}/{name}").raise_for_status(), ids))
+        with self._as_client(leader) as link, ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda name: accepted(_within_quota(link, "DELETE", f"{self._folder}/{name}")), ids))
+
+    def _as_client(self, instance: Instance) -> httpx.Client:
+        link = self._connect(instance)
+        link.headers["X-Vault-Token"] = self._token
+        return link
+
+
+def _within_quota(link: httpx.Client, verb: str, path: str, headers: dict[str, str] | None = None) -> httpx.Response:
+    """Send a request, and repeat it while a rate quota refuses it."""
+    retrying = tenacity.Retrying(
+        retry=tenacity.retry_if_result(lambda answer: answer.status_code == 429),
+        wait=tenacity.wait_random(0.5, 1.5),
+        stop=tenacity.stop_after_delay(THROTTLED_S),
+        retry_error_callback=lambda state: state.outcome and state.outcome.result(),
+    )
+    return retrying(link.request, verb, path, headers=headers)

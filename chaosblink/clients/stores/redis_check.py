@@ -1,0 +1,75 @@
+"""Asks Redis and its Sentinels what the suite's lists and connections would do there. It writes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import redis
+
+from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
+
+Told = dict[str, Any]
+"""The fields of INFO, or of a Sentinel's entry for a master."""
+
+ROOM = 4 * 2**20
+"""Bytes that must be free below `maxmemory`, for the lists of an experiment and the buffers of its connections."""
+CONNECTIONS = 20
+"""Connections to the master that the clients may hold at once."""
+
+
+def of_server(name: str, told: Told) -> Iterator[Concern]:
+    """Yield what a server's INFO says against a run; a replica counts too, because it may lead next."""
+    if told.get("cluster_enabled"):
+        yield Obstacle(f"{name} runs in cluster mode; only a master with replicas and Sentinels can be tested")
+    if "maxclients" in told and (free := told["maxclients"] - told["connected_clients"]) < CONNECTIONS:
+        need = f"the clients need {CONNECTIONS} and would lock your applications out"
+        yield Obstacle(
+            f"maxclients of {name} is {told['maxclients']}, which leaves {free} connections; {need}, so raise it"
+        )
+    limit, policy = told.get("maxmemory", 0), told.get("maxmemory_policy", "")
+    free = max(0, limit - told.get("used_memory", 0) + told.get("mem_not_counted_for_evict", 0))
+    if limit and free < ROOM:
+        effect = "make it refuse your writes (OOM)" if policy == "noeviction" else f"evict your keys ({policy})"
+        full = f"{name} has {free / 2**20:.1f} MiB left below its maxmemory of {told['maxmemory_human']}"
+        yield Obstacle(f"{full}, so the scratch data could {effect}; free or add {ROOM // 2**20} MiB")
+    elif evicts_any_key(told) and told["role"] == "master":
+        yield Concern(f"maxmemory-policy is {policy}: if Redis fills up and evicts the scratch data, loss is unknown")
+
+
+def evicts_any_key(told: Told) -> bool:
+    """Return whether a full server also evicts keys without an expiry, as the suite's are."""
+    return bool(told.get("maxmemory")) and str(told.get("maxmemory_policy")).startswith("allkeys")
+
+
+def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
+    """Try the writers' commands without an effect: `key` does not exist, and RPUSH gets no element."""
+    for words in (("LRANGE", key, 0, 0), ("DEL", key), ("RPUSH", key)):
+        try:
+            link.execute_command(*words)
+        except redis.ReadOnlyError:  # a replica checks the command's name and the account's rights first
+            continue
+        except redis.ResponseError as error:
+            said = str(error).partition(", with args beginning")[0]
+            if isinstance(error, redis.exceptions.NoPermissionError):
+                yield Obstacle(f"{name} answers: {said}; allow the user ROLE, INFO, RPUSH, LRANGE and DEL on chaos:*")
+            elif "unknown command" in said:
+                yield Obstacle(f"{name} answers: {said}; the clients need it under this name, so undo rename-command")
+            elif "wrong number of arguments" in said:
+                continue
+            else:
+                yield Obstacle(f"{name} answers {words[0]} with: {said}")
+            return
+
+
+def of_failover(watched: Told, replicas: list[Told], needed: str, demand: Demand) -> Iterator[Concern]:
+    """Yield the settings with which a failover cannot keep the bound; `needed` is `min-replicas-to-write`."""
+    cannot = f"so back_within ({demand.back_within_s:g} s) cannot hold when the master dies"
+    if (waited := int(watched["down-after-milliseconds"])) >= 1000 * demand.back_within_s:
+        yield Concern(f"down-after-milliseconds is {waited}, {cannot}; lower it, or raise back_within")
+    if (quorum := int(watched["quorum"])) > (sentinels := int(watched["num-other-sentinels"]) + 1):
+        yield Concern(f"the quorum is {quorum} of {sentinels} Sentinels, {cannot}")
+    if replicas and all(each.get("slave_priority") == 0 for each in replicas):
+        yield Concern(f"replica-priority is 0 on every replica, {cannot}")
+    if replicas and needed.isdecimal() and int(needed) >= len(replicas):
+        yield Concern(f"min-replicas-to-write is {needed}, but a new master has {len(replicas) - 1} replicas, {cannot}")

@@ -1,0 +1,137 @@
+"""Asks Vault about the engine, the token and the quotas before the first write, and keeps the token alive."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from datetime import datetime
+from typing import Any
+
+import httpx
+
+from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
+from chaosblink.instances import PlatformError
+
+KEPT_VALID_S = 900
+"""A token with fewer seconds left is renewed. This outlasts the longest fault."""
+REQUESTS_A_SECOND = 30
+"""About what the clients send while Vault is under fault."""
+
+
+class Answered(PlatformError):
+    """Vault's refusal of a request, in its own words."""
+
+    def __init__(self, answer: httpx.Response) -> None:
+        self.status = answer.status_code
+        try:
+            said = " ".join(map(str, answer.json()["errors"]))
+        except (ValueError, KeyError, TypeError):
+            said = answer.text
+        self.said = " ".join(said.split())[:300] or answer.reason_phrase
+        super().__init__(f"{answer.request.method} {answer.url.path} got {self.status}: {self.said}")
+
+
+def accepted(answer: httpx.Response) -> httpx.Response:
+    """Return a successful answer; `Answered` for any other."""
+    if not answer.is_success:
+        raise Answered(answer)
+    return answer
+
+
+def advised(refusal: Answered) -> str:
+    """Return a refusal of a request for the scratch data, with a remedy if Vault's words name the cause."""
+    if "invalid token" in refusal.said:
+        return f"{refusal}; put a valid token into the Secret"
+    if "permission denied" in refusal.said:  # Vault says the same for a path without an engine
+        return f"{refusal}; use a valid token with the policy for chaos/*, and check mount"
+    return f"{refusal}; check mount" if "no handler for route" in refusal.said else str(refusal)
+
+
+def of_engine(link: httpx.Client, mount: str) -> Iterator[Concern]:
+    """Yield an obstacle unless the mount is a KV v2 engine. Its first segments may name a namespace."""
+    segments = mount.split("/")
+    for depth in range(len(segments)):
+        answer = link.get("/".join(["/v1", *segments[:depth], "sys/internal/ui/mounts", *segments[depth:]]))
+        if answer.is_success:
+            engine = answer.json()["data"]
+            if engine["type"] not in ("kv", "generic"):
+                yield Obstacle(f"the engine at {mount} is of type {engine['type']}; set mount to a KV version 2 engine")
+            elif (engine.get("options") or {}).get("version") != "2":
+                yield Obstacle(f"the engine at {mount} is KV version 1; set mount to a KV version 2 engine")
+            return
+
+
+def of_token(link: httpx.Client, demand: Demand) -> Iterator[Concern]:
+    """Yield why the token cannot outlast the run. It is renewed, because only that shows the limits of its issuer."""
+    try:
+        token = _looked_up(link)
+    except Answered as refusal:
+        if refusal.status != 403:
+            raise
+        yield Concern(f"the token's TTL is unknown, and it is not renewed: {refusal}")
+        return
+    if token["num_uses"]:
+        yield Obstacle("the token has a use limit, and a run needs thousands of requests; create one without num_uses")
+    elif token["expire_time"] and token["ttl"] < demand.run_s:
+        yield from _of_lifetime(link, token, demand)
+
+
+def _of_lifetime(link: httpx.Client, token: dict[str, Any], demand: Demand) -> Iterator[Concern]:
+    too_short = f"and the run may last {demand.run_s:.0f} s; create a token with a longer TTL, or a periodic one"
+    if not token["renewable"]:
+        yield Obstacle(f"the {token['type']} token expires in {token['ttl']} s and cannot be renewed, {too_short}")
+        return
+    try:
+        renewal = _renewed(link, demand.run_s)
+    except Answered as refusal:
+        yield Obstacle(f"the token expires in {token['ttl']} s and was not renewed ({refusal}), {too_short}")
+        return
+    granted = renewal["auth"]["lease_duration"]
+    capped = any("max_ttl" in warning for warning in renewal.get("warnings") or ())
+    if (left := min(granted if capped else demand.run_s, _until_explicit_limit(token))) < demand.run_s:
+        yield Obstacle(f"the token expires in {left:.0f} s because of its max TTL, {too_short}")
+    elif granted < min(needed := 2 * demand.back_within_s, demand.run_s):
+        expires = f"the token expires {granted} s after each renewal, and an outage of Vault prevents renewals"
+        yield Obstacle(f"{expires}; create one with a period of at least {needed:g} s")
+
+
+def _until_explicit_limit(token: dict[str, Any]) -> float:
+    """Return the seconds until the limit that also ends a periodic token, by Vault's own clock."""
+    now = datetime.fromisoformat(token["expire_time"]).timestamp() - token["ttl"]
+    return float(token["creation_time"] + token["explicit_max_ttl"] - now if token["explicit_max_ttl"] else "inf")
+
+
+def renew(link: httpx.Client) -> bool:
+    """Renew the token if it ends soon, and return whether it may need that again."""
+    token = _looked_up(link)
+    if token["num_uses"] or not token["renewable"]:
+        return False
+    if token["ttl"] < KEPT_VALID_S:
+        _renewed(link, KEPT_VALID_S + 60)
+    return True
+
+
+def _looked_up(link: httpx.Client) -> dict[str, Any]:
+    return {"renewable": False} | dict(accepted(link.get("/v1/auth/token/lookup-self")).json()["data"])
+
+
+def _renewed(link: httpx.Client, seconds: float) -> dict[str, Any]:
+    return dict(accepted(link.post("/v1/auth/token/renew-self", json={"increment": round(seconds)})).json())
+
+
+def of_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
+    """List the empty folder for two seconds at the clients' pace, because only an operator may read the quotas."""
+    for _ in range(2 * REQUESTS_A_SECOND):
+        if (answer := link.request("LIST", folder)).status_code == 429:
+            remedy = f"the clients send about {REQUESTS_A_SECOND} requests a second, so raise the quota"
+            yield Obstacle(f"{Answered(answer)}; {remedy}")
+            return
+        threading.Event().wait(max(0.0, 1 / REQUESTS_A_SECOND - answer.elapsed.total_seconds()))  # the pace
+
+
+def of_failover(seal: dict[str, Any], servers: int, demand: Demand) -> Iterator[Concern]:
+    """Yield the settings with which Vault cannot keep its bounds."""
+    if servers == 2:
+        yield Concern(f"one of 2 servers is no quorum, so back_within ({demand.back_within_s:g} s) cannot hold")
+    if seal["type"] == "shamir":
+        yield Concern("the seal is shamir, so a killed server stays sealed until you unseal it")

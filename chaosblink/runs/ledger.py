@@ -1,0 +1,69 @@
+"""Notes scratch data on the runs' volume before it is written, so that a later command can remove it after a kill.
+
+Only the holder of the cluster's lease writes or reads the notes, so none of them belongs to another live run.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from chaosblink.clients import stores
+from chaosblink.clients.spec import Spec
+from chaosblink.platforms import Target
+
+FOLDER = "scratch"
+PLACE = ("namespace", "selector", "dbname", "mount")
+"""The keys of a platform file's entry that decide where the data is. Accounts and bounds may change meanwhile."""
+
+
+@dataclass(frozen=True, slots=True)
+class Note:
+    """The data of one client process in one store; `platform` is the content of the platform file."""
+
+    store: str
+    run: str
+    paths: list[str]
+    platform: dict[str, Any]
+
+    @property
+    def kind(self) -> str:
+        return self.store.partition("-")[0]
+
+    def is_on(self, target: Target) -> bool:
+        """Return whether the target's file describes the place of this data."""
+        then, now = self.platform[self.kind], target.settings.get(self.kind, {})
+        return all(then.get(key) == now.get(key) for key in PLACE)
+
+
+def notes_of(target: Target, spec: Spec) -> list[Note]:
+    """Return a note for each store from which these clients' data must be removed."""
+    paths = [each.path for each in spec.paths]
+    return [Note(store, spec.run, paths, target.settings) for store in stores.written_to(spec) if spec.tidy]
+
+
+def add(target: Target, spec: Spec, only: str = "") -> None:
+    """Note that these clients are about to write to every store, or `only` to one."""
+    for note in notes_of(target, spec):
+        if only in ("", note.store):
+            file = _file(target, note)
+            file.parent.mkdir(exist_ok=True)
+            file.with_suffix(".part").write_text(json.dumps(asdict(note)), encoding="utf-8")
+            file.with_suffix(".part").replace(file)
+
+
+def strike(target: Target, note: Note) -> None:
+    """Forget data that was removed."""
+    _file(target, note).unlink(missing_ok=True)
+
+
+def read(state: Path) -> list[Note]:
+    """Return a note for all data that may still exist."""
+    return [Note(**json.loads(file.read_text(encoding="utf-8"))) for file in sorted((state / FOLDER).glob("*.json"))]
+
+
+def _file(target: Target, note: Note) -> Path:
+    return target.state / FOLDER / f"{hashlib.sha256(f'{note.store} {note.run}'.encode()).hexdigest()[:16]}.json"
