@@ -7,6 +7,7 @@ import os
 import shlex
 import shutil
 import sys
+from pathlib import Path
 
 import click
 
@@ -16,6 +17,7 @@ from chaosblink.cli.options import (
     instance_argument,
     name_option,
     or_in_cluster,
+    platform_option,
     progress,
     values_options,
 )
@@ -207,11 +209,19 @@ def _instance(target: Target, name: str) -> Instance:
 
 @click.command()
 @name_option
+@platform_option
 @clear_errors
-def rollback(name: str) -> None:
-    """Undo every fault a run left behind, and prove that it is gone."""
+def rollback(name: str, file: Path | None = None) -> None:
+    """Undo every fault a run left behind, and prove that it is gone.
+
+    With --platform, also remove the scratch data of a run or check that was killed.
+    """
     from chaosblink.injection.driver import rollback as undo
 
+    if file:
+        from chaosblink.runs import from_file
+
+        sys.exit(from_file.rollback(name, file))
     or_in_cluster(name, "rollback")
     undone = undo(open_target(name))
     click.echo("\n".join(undone) or "no fault was left")

@@ -115,7 +115,8 @@ def hvac_client(spec: Spec) -> Write:
     kept = client.secrets.kv.v2
     # A guest's token may create secrets, but not update them.
     paths = (f"{folder(spec.run)}/{number}" for number in count()) if spec.tidy else repeat("chaos/applications")
-    return lambda: kept.create_or_update_secret(next(paths), {"chaos": "1"}, mount_point=route.mount)
+    version = 0 if spec.tidy else None  # the engine may have `cas_required`
+    return lambda: kept.create_or_update_secret(next(paths), {"chaos": "1"}, cas=version, mount_point=route.mount)
 
 
 CLIENTS: dict[str, Callable[[Spec], Write]] = {
