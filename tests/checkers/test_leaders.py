@@ -137,7 +137,7 @@ def flicker(at_ms: float) -> list[Event]:
 @pytest.mark.parametrize("at_ms", [900, 5000], ids=["before the promotion", "after the promotion"])
 def test_a_restarted_old_leader_counts_only_if_it_acknowledged_a_write(at_ms: int) -> None:
     idle = failover_checker.check(a_round(SERVED, flicker(at_ms)), 1)
-    assert (idle.verdict, idle.why) == ("pass", "failed over: postgresql-1 led after 2998 ms")
+    assert (idle.verdict, idle.why.partition(";")[0]) == ("pass", "failed over: postgresql-1 led after 2998 ms")
     for server in ("postgresql-0", ""):
         served = a_round([*SERVED, ack(server, at_ms + 100, at_ms + 105)], flicker(at_ms))
         assert failover_checker.check(served, 1).verdict == "fail"
@@ -150,12 +150,12 @@ def test_a_claim_counts_if_the_clients_do_not_know_the_old_leader_by_name() -> N
 def test_a_claim_counts_if_it_lasts_or_if_the_successor_stepped_down_for_it() -> None:
     lasts = [*FAILED_OVER, role(9500, "postgresql-0", "primary")]
     back_and_forth = [*flicker(5000), role(4900, "postgresql-1", "standby"), role(6000, "postgresql-1", "primary")]
-    assert [failover_checker.check(a_round(SERVED, roles), 1).measured for roles in (lasts, back_and_forth)] == [2, 3]
+    assert [failover_checker.check(a_round(SERVED, roles), 1).measured for roles in (lasts, back_and_forth)] == [2, 2]
 
 
 def test_a_leader_that_only_restarted_is_told_from_a_failover() -> None:
     def killed(victim: str, roles: list[Event]) -> bool:
-        recorded = a_round(SERVED, roles)
+        recorded = a_round(SERVED[:1], roles)
         recorded.faults("bitten")[0].data["proof"] = {"victims": [{"instance": victim, "gone_at": T0}]}
         return failover_checker.only_restarted(recorded)
 
@@ -163,9 +163,9 @@ def test_a_leader_that_only_restarted_is_told_from_a_failover() -> None:
     assert killed("postgresql-0", resumed)
     assert not killed("postgresql-0", FAILED_OVER)
     assert not killed("postgresql-1", resumed), "the leader was not the victim"
-    assert "nothing failed over" in failover_checker.check(a_round(SERVED, resumed), 1).why
+    assert "nothing failed over" in failover_checker.check(a_round(SERVED[:1], resumed), 1).why
 
 
 def test_a_leader_that_outlasts_its_fault_is_not_said_to_have_restarted() -> None:
-    stayed = a_round(SERVED, [*BEFORE, role(300, "postgresql-0", "primary")])
+    stayed = a_round(SERVED[:1], [*BEFORE, role(300, "postgresql-0", "primary")])
     assert failover_checker.check(stayed, 1).why == "nothing failed over: postgresql-0 led after 298 ms"

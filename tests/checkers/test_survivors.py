@@ -341,10 +341,12 @@ def test_two_leaders_in_turn_are_never_allowed() -> None:
 def test_successive_leaders_are_distinguished_from_concurrent_ones() -> None:
     orderly = [ack(server, 10_000 * turn + n) for turn, server in enumerate("abab") for n in (0, 2000, 4000)]
     assert single_leader.terms(orderly) == list("abab")
-    assert single_leader.check(a_round(orderly), 0, changes=3).verdict == "pass"
+    follow = [role(15_000, "a", "standby"), role(25_000, "b", "standby"), role(34_000, "a", "standby")]
+    assert single_leader.check(a_round(orderly, follow), 0, changes=3).verdict == "pass"
+    assert single_leader.check(a_round(orderly), 0, changes=3).verdict == "fail", "neither was seen to step down"
     at_once = [ack("ab"[n % 2], 10 * n) for n in range(40)]
     finding = single_leader.check(a_round(at_once), 0, changes=8)
-    assert (finding.verdict, finding.measured) == ("fail", 31)
+    assert (finding.verdict, finding.measured) == ("fail", 19)
 
 
 # the component under fault

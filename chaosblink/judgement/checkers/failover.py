@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from itertools import pairwise
+from itertools import groupby, pairwise
 from typing import Literal
 
-from chaosblink.history import IN_SETS, Event
-from chaosblink.judgement.checkers.durability import LEADERS, says_it_leads
+from chaosblink.history import Event
+from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
-from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round, store_of
+from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers, roles_by_store
+from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+
+TURNED_AWAY_NS = 400_000_000
+"""In recordings that do not say why an answer is missing, a question that failed sooner than this did not time out."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,12 +32,14 @@ class Failover:
 
 @checks(TIMELINE, T0)
 def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
-    """At most `bound` leader changes, and a leader at the end.
+    """At most `bound` leader changes, and one leader at the end.
 
-    With `returns` (the fault was held), an old leader that wakes and still says that it leads is no leader change while
-    its successor keeps leading; `steps_down` judges how soon it steps down.
+    An old leader that claims to lead for a while is no leader change if the writes show that it confirmed none. With
+    `returns` (the fault was held), such a claim is expected, and `steps_down` judges how long it lasts; but the old
+    leader must confirm no write beside its successor once the fault has ended.
     """
-    found = leadership(recorded, returns)
+    group = peers(recorded)
+    found = _failover(group, recorded.hit_at, returns)
     if found.kind == "unknown":
         return unknown(found.why)
     changes = len(found.promotions)
@@ -41,15 +47,74 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
         return Finding("fail", changes, f"{changes} leader changes for one fault: {' then '.join(found.promotions)}")
     kind: str = found.kind
     if kind == "restarted in place":  # or the leader outlasted a fault that did not end it
-        kind = f"{kind}, " * only_restarted(recorded) + "nothing failed over"
-    return Finding("pass", changes, f"{kind}: {found.new_leader} led after {found.new_leader_ms:g} ms")
+        kind = "restarted in place, nothing failed over" if only_restarted(recorded) else "nothing failed over"
+    told = f"{kind}: {found.new_leader} led after {found.new_leader_ms:g} ms"
+    for both in group.at_once:
+        late = [op for op in both.old_writes if op.start > (recorded.reverted or 0) and not is_plain(op)]
+        if both.to_the_end or (returns and late):
+            return Finding("fail", changes + 1, f"{told}, but the old leader went on: {both}")
+    if why := _open_end(recorded, group):
+        return unknown(f"{told}, but {why}")
+    return Finding("pass", changes, "; ".join([told, *map(str, group.at_once)]))
+
+
+def _open_end(recorded: Round, group: Peers) -> str:
+    """Return why it is not known that exactly one server led when the recording ended; empty if it is known."""
+    if not any(map(group.lasts, group.watched)):
+        return f"no server of {group.store} was seen to lead at the end"
+    return group.unheard(recorded.settings.get("victims", []))
 
 
 def leadership(recorded: Round, returns: bool = False) -> Failover:
     """Return the leader changes of a round that has a t0, without claims that had no effect."""
-    roles = sorted(roles_under_fault(recorded), key=lambda event: event.at)
-    roles = without_returns(roles, recorded.hit_at) if returns else roles
-    return failover(_without_idle_claims(recorded, roles), recorded.hit_at)
+    return _failover(peers(recorded), recorded.hit_at, returns)
+
+
+def failover(roles: list[Event], t0: int) -> Failover:
+    """Follow the `role` events of one group of peers across the fault at `t0` (ns), without any writes."""
+    return _failover(Peers("", roles), t0, returns=False)
+
+
+def _failover(group: Peers, t0: int, returns: bool) -> Failover:
+    old = group.leader_at(t0)
+    if old is None:
+        return Failover("unknown", [], why="no leader was recorded before the fault")
+    judged_by_writes = returns or (bool(old.writes) and not group.nameless)
+
+    def idle(term: Term) -> bool:
+        return judged_by_writes and term.server == old.server and not term.confirmed and not group.lasts(term)
+
+    led = [term for term in _succession(group, old, t0) if not idle(term)] or [old.after(t0)]
+    if not led[-1].signs:
+        return Failover("unknown", [], why="no leader was recorded after the fault")
+    promotions = [term.server for term in led]
+    kind: Literal["failed over", "restarted in place", "several failovers"] = "failed over"
+    if len(promotions) > 1:
+        kind = "several failovers"
+    elif promotions == [old.server]:
+        kind = "restarted in place"
+    began = led[-1].claims[0].start if led[-1].claims else led[-1].since
+    return Failover(kind, promotions, promotions[-1], milliseconds(began - t0))
+
+
+def _succession(group: Peers, old: Term, t0: int) -> list[Term]:
+    """Return a term for each time that the lead passed to a server after t0, or to the old one after its absence."""
+    led = [term for term in (*group.watched, _comeback(group, old, t0)) if term.signs and term.since > t0]
+    led.sort(key=lambda term: term.since)
+    if led and not group.lasts(led[-1]):  # the lead may have fallen back to a server that never gave it up
+        stayed = (term.after(led[-1].last) for term in group.watched if group.lasts(term) and term not in led)
+        led += [term for term in stayed if term.signs]
+    return [next(same) for _, same in groupby(led, key=lambda term: term.server)]
+
+
+def _comeback(group: Peers, old: Term, t0: int) -> Term:
+    """Return the part of the old leader's term after it had neither answered nor acknowledged; it may be empty."""
+    silences = (event for event in group.answers[old.server] if event.at > t0 and not event.data["role"])
+    for silence in silences:
+        if not old.acknowledged_within(asked(silence), silence.at):
+            back = old.after(asked(silence))
+            return back if back.claims else Term(old.server)
+    return Term(old.server)
 
 
 def only_restarted(recorded: Round) -> bool:
@@ -64,186 +129,91 @@ def only_restarted(recorded: Round) -> bool:
 
 def unreplaced_ms(recorded: Round) -> float:
     """Return how long the fault lasted if it hit the leader and no other server led before its end, otherwise 0."""
-    roles, ended = sorted(roles_under_fault(recorded), key=lambda event: event.at), recorded.reverted
-    if recorded.t0 is None or ended is None:
+    t0, ended, group = recorded.t0, recorded.reverted, peers(recorded)
+    if t0 is None or ended is None or (old := group.leader_at(t0)) is None:
         return 0.0
-    old = _leader(roles, recorded.t0)
-    led = {event.data["instance"] for event in roles if recorded.t0 < event.at <= ended and says_it_leads(event)}
-    return milliseconds(ended - recorded.t0) if old in recorded.settings.get("victims", []) and led <= {old} else 0.0
-
-
-def failover(roles: list[Event], t0: int) -> Failover:
-    """Follow the `role` events (in order of time) of one group of peers across the fault at `t0` (ns)."""
-    leader = _leader(roles, t0)
-    if not leader:
-        return Failover("unknown", [], why="no leader was recorded before the fault")
-    said = {event.data["instance"]: event.data["role"] for event in roles if event.at <= t0}
-    after = [event for event in roles if _asked(event) > t0]
-    claims = _promotions(after, leader, said) or [event for event in after if says_it_leads(event)][:1]
-    if not claims:
-        return Failover("unknown", [], why="no leader was recorded after the fault")
-    promotions = [str(event.data["instance"]) for event in claims]
-    kind: Literal["failed over", "restarted in place", "several failovers"] = "failed over"
-    if len(promotions) > 1:
-        kind = "several failovers"
-    elif promotions == [leader]:
-        kind = "restarted in place"
-    return Failover(kind, promotions, promotions[-1], milliseconds(_asked(claims[-1]) - t0))
-
-
-def _leader(roles: list[Event], t0: int) -> str:
-    return next((event.data["instance"] for event in reversed(roles) if event.at <= t0 and says_it_leads(event)), "")
-
-
-def _without_idle_claims(recorded: Round, roles: list[Event]) -> list[Event]:
-    """Silence the old leader where it came back, claimed to lead and gave that up without acknowledging a write.
-
-    Its claim stays if a successor had stepped down for it, or if the acknowledgements do not name their servers.
-    """
-    t0 = recorded.hit_at
-    old = _leader(roles, t0)
-    written = [op for op in recorded.operations if op.writes and op.outcome == "ok"]
-    written = [op for op in written if store_of(op.path) == recorded.store and op.server in (old, "")]
-    if not any(op.server for op in written):
-        return roles
-    kept, away_at = list(roles), 0
-    claims: list[int] = []
-    successors: dict[str, bool] = {}
-    for position, event in enumerate(roles):
-        instance, leads = event.data["instance"], says_it_leads(event)
-        if event.at <= t0:
-            continue
-        if instance != old:
-            if leads or (instance in successors and event.data["role"]):
-                successors[instance] = leads
-        elif not leads:
-            meanwhile = (op for op in written if away_at < op.end and op.start < event.at)
-            if claims and all(successors.values()) and not any(meanwhile):
-                for each in claims:
-                    kept[each] = _silenced(roles[each])
-            claims, away_at = [], _asked(event)
-        elif away_at:
-            claims.append(position)
-    return kept
-
-
-def _silenced(event: Event) -> Event:
-    return replace(event, data=event.data | {"role": ""})
-
-
-def without_returns(roles: list[Event], t0: int) -> list[Event]:
-    """Return the role events with the old leader silenced where it claims to lead although its successor does.
-
-    Once the successor says anything else (or nothing), the old leader's answers count again.
-    """
-    old, kept, successor, leads = _leader(roles, t0), [], "", False
-    for event in roles:
-        instance = event.data["instance"]
-        if event.at > t0 and instance != old and says_it_leads(event):
-            successor = instance
-        if instance == successor:
-            leads = says_it_leads(event)
-        claims = event.at > t0 and instance == old and says_it_leads(event) and leads
-        kept.append(_silenced(event) if claims else event)
-    return kept
+    replaced = any(t0 < term.since <= ended for term in group.watched if term.server != old.server)
+    return milliseconds(ended - t0) if old.server in recorded.settings.get("victims", []) and not replaced else 0.0
 
 
 def roles_under_fault(recorded: Round) -> list[Event]:
     """Return role events of the victim's peers: of the component it leads or serves, and of one set only."""
-    events = [event for event in recorded.events if event.kind == "role"]
-    mine = [event for event in events if event.data.get("component") == recorded.led]
-    if recorded.led != IN_SETS or recorded.described:
-        return mine
-    # The names of the servers of set i end with i - 1.
-    ordinal = f"-{int(recorded.redis_set) - 1}"
-    return [event for event in mine if str(event.data.get("instance", "")).endswith(ordinal)]
+    return roles_by_store(recorded).get(recorded.store, [])
 
 
-def _promotions(after: list[Event], leader: str, said: dict[str, str]) -> list[Event]:
-    """Return the answers with which instances began to lead.
+def without_returns(roles: list[Event], t0: int) -> list[Event]:
+    """Return the role events with the old leader silenced where it claims to lead although its successor does."""
+    group = Peers("", roles)
+    old = group.leader_at(t0)
 
-    An old leader that answers as leader after a silence has resumed, which counts; so does one that comes back as
-    leader beside the new one. A new leader that misses one answer and keeps leading is not promoted again.
-    """
-    promotions: list[Event] = []
-    for event in after:
-        instance = str(event.data["instance"])
-        if says_it_leads(event):
-            resumed = instance == leader and not promotions and said.get(instance) == ""
-            if resumed or (instance != leader and said.get(instance) not in LEADERS):
-                promotions.append(event)
-                leader = instance
-        said[instance] = event.data["role"]
-    return promotions
+    def stale(event: Event) -> bool:
+        leaders = [server for server in group.answers if group.says_it_leads(server, event.at)]
+        return old is not None and event.data["instance"] == old.server and says_it_leads(event) and len(leaders) > 1
 
-
-def _asked(event: Event) -> int:
-    """Return when the question was sent (ns): the earlier end of the bracket in which the answer was true (rule 1)."""
-    return int(event.data.get("asked", event.at))
+    return [replace(event, data=event.data | {"role": ""}) if stale(event) else event for event in roles]
 
 
 @checks(TIMELINE, T0)
 def leader_stays(recorded: Round, bound: float) -> Finding:
     """At most `bound` changes of leader after t0, in all groups of peers together (each set is one)."""
-    groups = _groups(recorded)
+    stores = [store for store, roles in roles_by_store(recorded).items() if roles[0].data["component"] == recorded.led]
     changes, gaps = [], []
-    for name, roles in groups.items():
-        before = [event for event in roles if event.at <= recorded.hit_at and says_it_leads(event)]
-        after = [event for event in roles if event.at > recorded.hit_at and says_it_leads(event)]
-        if not before or not after:
-            gaps.append(f"no leader of {name} was recorded {'after' if before else 'before'} the fault")
-        changes += _changes([before[-1], *after]) if before else []
+    for group in (peers(recorded, store) for store in stores):
+        old = group.leader_at(recorded.hit_at)
+        if old is None or not any(term.last > recorded.hit_at for term in group.watched):
+            gaps.append(f"no leader of {group.store} was recorded {'after' if old else 'before'} the fault")
+            continue
+        led = [old.server, *(term.server for term in _succession(group, old, recorded.hit_at))]
+        changes += [f"{before} to {after}" for before, after in pairwise(led) if after != before]
+        gaps += filter(None, [_open_end(recorded, group)])
     if len(changes) > bound:
         return Finding("fail", len(changes), f"the leader changed, but the fault hit another server: {names(changes)}")
-    if gaps or not groups:
+    if gaps or not stores:
         return unknown("; ".join(gaps) or f"no role of {recorded.led} was recorded")
-    return Finding("pass", len(changes), f"no leader changed ({len(groups)} checked)")
-
-
-def _groups(recorded: Round) -> dict[str, list[Event]]:
-    """Return role events by peer group: the component's, or a set's."""
-    groups: dict[str, list[Event]] = {}
-    for event in recorded.events:
-        if event.kind == "role" and event.data.get("component") == recorded.led:
-            ordinal = str(event.data["instance"]).rpartition("-")[2]
-            name = f"set {int(ordinal) + 1}" if recorded.led == IN_SETS and not recorded.described else recorded.led
-            groups.setdefault(name, []).append(event)
-    return groups
-
-
-def _changes(leading: list[Event]) -> list[str]:
-    """`a to b` for each time that another instance says it leads."""
-    said = [str(event.data["instance"]) for event in leading]
-    return [f"{old} to {new}" for old, new in pairwise(said) if new != old]
+    return Finding("pass", len(changes), f"no leader changed ({len(stores)} checked)")
 
 
 @checks(TIMELINE, T0, timing=True)
 def steps_down(recorded: Round, bound: float) -> Finding:
-    """After the end of the fault, a victim claims for at most `bound` ms to lead while another instance leads.
+    """A replaced leader is shown to lead no more within `bound` ms after the end of the fault.
 
-    The figure is the time from the fault's end to the victim's first other answer (or silence) after its last claim; 0
-    if it claims nothing or was not replaced. If the successor comes only after the fault's end, it counts from there.
+    It leads while it says so or acknowledges writes. It is shown to lead no more when it says that it follows, or when
+    it is down and turns connections away. A question that times out shows nothing. If the successor comes only after
+    the fault's end, the time counts from there.
     """
-    healed = recorded.reverted
+    healed, group = recorded.reverted, peers(recorded)
     if healed is None:
         return unknown("the end of the fault was not recorded")
-    victims = {str(victim) for victim in recorded.settings.get("victims", [])}
-    roles = [event for event in roles_under_fault(recorded) if event.at > recorded.hit_at]
-    others = [event for event in roles if says_it_leads(event) and event.data["instance"] not in victims]
-    if not others:
-        return Finding("pass", 0.0, "no other server led during the fault")
-    replaced = max(healed, others[0].at)
-    mine = [event for event in roles if event.data["instance"] in victims and event.at > healed]
-    if not mine:
-        return unknown("the victim's role was not recorded after the fault")
-    claims = [position for position, event in enumerate(mine) if says_it_leads(event)]
-    if not claims:
-        return Finding("pass", 0.0, "the old leader did not claim to lead again")
-    if claims[-1] + 1 == len(mine):
-        return Finding("fail", None, f"{mine[-1].data['instance']} still claims to lead, beside its successor")
-    took = milliseconds(mine[claims[-1] + 1].at - replaced)
-    if took <= 0:
-        return Finding("pass", 0.0, "the old leader stepped down before its successor led")
+    old = group.leader_at(recorded.hit_at)
+    if old is None:
+        return unknown("no leader was recorded before the fault")
+    successors = [term for term in group.watched if term.server != old.server and term.since > recorded.hit_at]
+    if not successors:
+        why = _open_end(recorded, group)
+        return unknown(why) if why else Finding("pass", 0.0, "no other server led during the fault")
+    replaced = max(healed, successors[0].since)
     since = "the fault" if replaced == healed else "it was replaced"
-    told = f"the old leader claimed to lead until {took:g} ms after {since}"
-    return Finding("pass" if took <= bound else "fail", took, told)
+    beside = max((both.start for both in group.at_once if old.server in both.servers), default=old.since)
+    last = [term for term in group.watched if term.server == old.server and term.since <= beside][-1]
+    led_ms = milliseconds(last.last - replaced)
+    if group.lasts(last) and last.last > successors[0].since:
+        return Finding("fail", None, f"{old.server} still claims to lead, beside its successor")
+    if late := last.after(replaced + round(bound * 1e6)).writes:  # no figure, so that no slow machine excuses it
+        until = milliseconds(late[-1].start - replaced)
+        return Finding("fail", None, f"{old.server} acknowledged writes until {until:g} ms after {since}")
+    proof = next((event for event in group.answers[old.server] if event.at > last.last and _leads_not(event)), None)
+    took = milliseconds(proof.at - replaced) if proof else led_ms
+    if led_ms > bound or (proof and group.says_it_leads(old.server, proof.at - 1) and took > bound):
+        return Finding("fail", took, f"the old leader claimed to lead until {took:g} ms after {since}")
+    if not proof or took > bound:
+        return unknown(f"{old.server} gave no answer in time, so it may still have led {bound:g} ms after {since}")
+    if last.last <= replaced:
+        return Finding("pass", 0.0, f"the old leader was seen to lead no more {max(took, 0):g} ms after {since}")
+    return Finding("pass", took, f"the old leader stepped down {took:g} ms after {since}")
+
+
+def _leads_not(answer: Event) -> bool:
+    """Return whether a role event shows that its server did not lead: it followed, or it was down."""
+    if answer.data["role"]:
+        return not says_it_leads(answer)
+    return bool(answer.data.get("down", answer.at - asked(answer) < TURNED_AWAY_NS))

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from itertools import combinations, groupby
 
 from chaosblink.history import PATIENT, PATIENT_KINDS, Operation, kind_of
 from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import NAMED, Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.leaders import Peers, Term, peers
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
 
@@ -32,46 +34,63 @@ class Overlap:
 
 @checks(HISTORY, PATIENT, TIMELINE)
 def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
-    """At most `bound` operations on the store under fault were acknowledged by a leader already replaced.
+    """At most `bound` writes to the store under fault were acknowledged by a leader that was already replaced.
 
-    If a round has several faults, or replaces every server, the leader may change up to `changes` times, even back to
-    an earlier one. Then only further changes count; two servers that lead at once cause dozens.
+    A server that said that it follows may be elected again. If a round may have several `changes` of leader, it need
+    not have been seen to follow, as long as its successor acknowledges nothing more.
 
     Plain writes beside confirmed ones do not count here: a thawed master acknowledges them, and they are lost.
     """
-    writes = [op for op in recorded.written if store_of(op.path) == recorded.store and not is_plain(op)]
-    acknowledged = [op for op in writes if op.outcome == "ok"]
-    found = overlaps(acknowledged)
-    late = sum(len(overlap.late) for overlap in found)
-    if changes > 1:
-        late = max(0, len(terms(acknowledged)) - 1 - changes)
+    found = one_at_a_time(recorded, peers(recorded), bound, may_return=changes > 1)
+    idle = idle_patient_paths(recorded, recorded.store)
+    return unknown("; ".join(idle)) if idle and found.verdict == "pass" else found
+
+
+def one_at_a_time(recorded: Round, group: Peers, bound: float, may_return: bool) -> Finding:
+    """Judge the acknowledgements of one store as `check` does; unknown if no client could have noticed two leaders."""
+    found = _overlaps(group.terms, may_return)
+    late = len({op for overlap in found for op in overlap.late})
     if late > bound:
-        return Finding("fail", late, "; ".join(map(str, found)))
-    if not acknowledged:
-        return unknown(f"no write to {recorded.store} was acknowledged")
-    if idle := idle_patient_paths(recorded, recorded.store):
-        return unknown("; ".join(idle))
-    nameless = sum(1 for op in acknowledged if not op.server)
-    if nameless:
-        return unknown(f"{nameless} of {len(acknowledged)} acknowledgements do not say which server gave them")
-    servers = names(list(_first_acknowledgements(acknowledged)))
-    return Finding("pass", late, f"{len(acknowledged)} writes acknowledged; leaders in order: {servers}")
+        return Finding("fail", late, "; ".join(map(str, found[:NAMED])))
+    if gap := next(_gaps(recorded, group), ""):
+        return unknown(gap)
+    leaders = [server for server, _ in groupby(term.server for term in group.terms if term.confirmed)]
+    acknowledged = sum(len(term.confirmed) for term in group.terms)
+    told = [f"{acknowledged} writes acknowledged; leaders in order: {names(leaders)}", *map(str, group.at_once)]
+    return Finding("pass", late, "; ".join(told))
+
+
+def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
+    """Yield each reason why the acknowledgements cannot show that only one server accepted writes."""
+    if not group.writes:
+        yield f"no write to {group.store} was acknowledged"
+    if nameless := sum(not is_plain(op) for op in group.nameless):
+        yield f"{nameless} of {len(group.writes)} acknowledgements do not say which server gave them"
+    if not any(op.start > (recorded.t0 or 0) for op in group.writes):
+        yield f"no write to {group.store} was acknowledged after the fault"
+    stayed = any(store_of(op.path) == group.store for op in recorded.patient)
+    for both in group.at_once:
+        if not all(map(is_plain, both.old_writes)):
+            yield f"{both}; no client could tell whether both accepted writes"
+        elif not stayed:
+            yield f"{both}; no client stayed with {both.old} to try it"
+    if why := group.unheard(recorded.settings.get("victims", [])):
+        yield why
 
 
 def overlaps(acknowledged: Iterable[Operation]) -> list[Overlap]:
-    """Return the pairs of successive leaders whose older one acknowledged after the newer.
+    """Return the pairs of leaders whose older one acknowledged after the newer, judged by these writes alone."""
+    return _overlaps(Peers("", [], acknowledged).terms, may_return=False)
 
-    An effect lies somewhere between start and end, so only `start of the old one's > end of the new one's first` is
-    certain; anything closer is not reported.
-    """
-    named = sorted((op for op in acknowledged if op.server), key=lambda op: op.start)
-    firsts = _first_acknowledgements(named)
+
+def _overlaps(led: list[Term], may_return: bool) -> list[Overlap]:
+    firsts = {term: min(term.confirmed, key=lambda op: op.end) for term in led if term.confirmed}
     found = []
-    for (old, _), (new, first) in zip(firsts.items(), list(firsts.items())[1:], strict=False):
-        late = [op for op in named if op.server == old and op.start > first.end]
-        if late:
-            interleaved = any(op.server == new and op.start > late[0].end for op in named)
-            found.append(Overlap(old, new, first, late, interleaved))
+    for old, new in combinations(sorted(firsts, key=lambda term: firsts[term].end), 2):
+        first, last = firsts[new], new.confirmed[-1]
+        late = [op for op in old.after(first.end).confirmed if not may_return or op.end < last.start]
+        if late and old.server != new.server:
+            found.append(Overlap(old.server, new.server, first, late, interleaved=last.start > late[0].end))
     return found
 
 
@@ -86,14 +105,6 @@ def terms(acknowledged: Iterable[Operation]) -> list[str]:
         elif op.server == found[-1]:
             since = min(since, op.end)
     return found
-
-
-def _first_acknowledgements(named: Iterable[Operation]) -> dict[str, Operation]:
-    """Return each server's first acknowledgement, in order of time."""
-    firsts: dict[str, Operation] = {}
-    for op in sorted(named, key=lambda op: op.end):
-        firsts.setdefault(op.server, op)
-    return firsts
 
 
 ASKED = 10

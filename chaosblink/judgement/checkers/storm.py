@@ -8,10 +8,11 @@ from dataclasses import replace
 from itertools import groupby
 
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.outage import worst
 from chaosblink.judgement.checkers.proof import proven
-from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE, Round, store_of
-from chaosblink.judgement.checkers.single_leader import terms
+from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE, Round
+from chaosblink.judgement.checkers.single_leader import one_at_a_time
 
 IN_A_ROW = 10
 """Consecutive successful logins (two seconds' worth) after which logins count as back between two waves."""
@@ -53,20 +54,13 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
 
 @checks(HISTORY, TIMELINE)
 def storm_leaders(recorded: Round, bound: float) -> Finding:
-    """In no wave do two servers of a store take turns to acknowledge writes more than `bound` times."""
+    """In no wave does a replaced leader of any store acknowledge more than `bound` writes beside its successor."""
 
     def judge(wave: Round, _ended: int) -> Finding:
-        findings = []
-        for store in wave.stores("all"):
-            writes = [op for op in wave.written if op.outcome == "ok" and store_of(op.path) == store]
-            turns = terms(writes)
-            # A leader may be elected again: then the server in between must not acknowledge after it.
-            again = sum(turns[at : at + 2] == turns[at + 2 : at + 4] for at in range(len(turns)))
-            if again > bound:
-                findings.append(Finding("fail", again, f"writes to {store} alternated between {', '.join(turns[:6])}"))
-            elif not writes or not all(op.server for op in writes):
-                findings.append(unknown(f"it was not recorded which server acknowledged the writes to {store}"))
-        return worst(findings) if findings else Finding("pass", 0, "one leader at a time")
+        findings = [one_at_a_time(wave, peers(wave, store), bound, may_return=True) for store in wave.stores("all")]
+        if wrong := [found for found in findings if found.verdict != "pass"]:
+            return worst(wrong)
+        return Finding("pass", 0, "one leader at a time") if findings else unknown("no client wrote to a store")
 
     return _each_wave(recorded, judge)
 
@@ -80,7 +74,8 @@ def _each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Findi
         events = [event for event in recorded.events if start.at <= event.at < end]
         operations = [op for op in recorded.operations if start.at <= op.end < end]
         patient = [op for op in recorded.patient if start.at <= op.start and op.end < end]
-        wave = replace(recorded, events=events, operations=operations, patient=patient)
+        stock = [op for op in recorded.applications if start.at <= op.end < end]
+        wave = replace(recorded, events=events, operations=operations, patient=patient, applications=stock)
         hit = {event.data["id"] for event in wave.faults("bitten") if proven(event.data.get("proof") or {})}
         undone = hit & {event.data["id"] for event in wave.faults("healed")}
         if wave.reverted is None or len(undone) < start.data["faults"]:

@@ -1,0 +1,270 @@
+"""Who led when, from all the evidence: the servers' answers and every acknowledged write.
+
+A server leads while it says so or acknowledges writes. Its term ends only when it says that it follows: a server that
+gives no answer may still lead. Each piece of evidence was true at some moment between its start and its end, so one
+comes after another only if it started after the other had ended.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from functools import cached_property
+from itertools import combinations
+from typing import NamedTuple
+
+from chaosblink.history import IN_SETS, Event, Operation
+from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
+from chaosblink.judgement.checkers.finding import milliseconds, names
+from chaosblink.judgement.checkers.rounds import Round, store_of
+
+REPEATED_NS = 1_000_000_000
+"""The observer records each change of an answer at once, and an unchanged answer this often."""
+RECENT_NS = 5_000_000_000
+"""An answer stands for this long, so that a few missed answers on a busy machine decide nothing."""
+WORKS = "active"
+"""The role that all servers of a component without a leader have at once."""
+
+
+def asked(answer: Event) -> int:
+    """Return when the question was sent (ns): the earliest moment at which the answer was true."""
+    return int(answer.data.get("asked", answer.at))
+
+
+class Sign(NamedTuple):
+    """A server led at some moment between `start` and `end` (ns), and was seen to go on until `until`."""
+
+    start: int
+    end: int
+    until: int
+    write: Operation | None = None
+    """The write that it acknowledged; None if it said that it leads."""
+
+
+@dataclass(eq=False)
+class Term:
+    """The signs that a server led, in the order of their start, with no answer in between that it follows."""
+
+    server: str
+    signs: list[Sign] = field(default_factory=list)
+
+    @cached_property
+    def since(self) -> int:
+        """When it had certainly begun (ns)."""
+        return min(sign.end for sign in self.signs)
+
+    @property
+    def last(self) -> int:
+        """The last moment at which it had certainly not ended (ns)."""
+        return self.signs[-1].start
+
+    @cached_property
+    def writes(self) -> list[Operation]:
+        """The writes that it acknowledged, in the order of their start."""
+        return [sign.write for sign in self.signs if sign.write]
+
+    @cached_property
+    def confirmed(self) -> list[Operation]:
+        """The same, without the writes that skip `WAIT` only to measure what that loses."""
+        return [op for op in self.writes if not is_plain(op)]
+
+    @cached_property
+    def claims(self) -> list[Sign]:
+        """Its answers that it leads."""
+        return [sign for sign in self.signs if not sign.write]
+
+    def acknowledged_within(self, start: int, end: int) -> bool:
+        """Return whether it acknowledged a write that began and ended between two moments (ns)."""
+        first, last = (bisect_left(self.writes, at, key=lambda op: op.start) for at in (start, end))
+        return any(op.end <= end for op in self.writes[first:last])
+
+    def after(self, moment: int) -> Term:
+        """Return its part that certainly came after a moment (ns), which may have no signs."""
+        return Term(self.server, self.signs[bisect_right(self.signs, moment, key=lambda sign: sign.start) :])
+
+
+@dataclass(frozen=True, slots=True)
+class TwoLeaders:
+    """Two servers of a store led at once, for at least `ms` from `start` (ns); `old` had begun to lead before `new`.
+
+    The time in which the old one was frozen or gone does not count. `old_writes` and `new_writes` are the writes that
+    each acknowledged meanwhile.
+    """
+
+    store: str
+    old: str
+    new: str
+    start: int
+    ms: float
+    old_writes: list[Operation]
+    new_writes: list[Operation]
+    to_the_end: bool
+
+    @property
+    def servers(self) -> tuple[str, str]:
+        """The old leader and the new one."""
+        return self.old, self.new
+
+    @property
+    def both_acknowledged(self) -> bool:
+        """Whether clients wrote to both meanwhile."""
+        return bool(self.old_writes and self.new_writes)
+
+    @property
+    def only_claimed(self) -> bool:
+        """Whether the old leader merely said that it leads for a while, and confirmed no write."""
+        return not self.to_the_end and all(map(is_plain, self.old_writes))
+
+    @property
+    def duration(self) -> str:
+        """`16.0 s`, `a moment`, or `150.0 s, until the recording ended`."""
+        told = f"{self.ms / 1000:.1f} s" if self.ms >= 100 else "a moment"
+        return f"{told}, until the recording ended" if self.to_the_end else told
+
+    def __str__(self) -> str:
+        done = f"{self.old} acknowledged {_counted(self.old_writes)}, and {self.new} {_counted(self.new_writes)}"
+        return f"{self.old} and {self.new} both led for {self.duration}; meanwhile {done}"
+
+
+def _counted(writes: list[Operation]) -> str:
+    told = {0: "no write", 1: "1 write"}.get(len(writes), f"{len(writes):,} writes")
+    return f"{told} without WAIT" if writes and all(map(is_plain, writes)) else told
+
+
+class Peers:
+    """The servers of one store, of which one should lead at a time."""
+
+    def __init__(self, store: str, roles: Iterable[Event], acknowledged: Iterable[Operation] = ()) -> None:
+        self.store = store
+        self.answers: dict[str, list[Event]] = {}
+        """The `role` events of each server that the observer asked, in order of time."""
+        self.writes = list(acknowledged)
+        known: dict[object, str] = {}
+        for event in sorted(roles, key=lambda event: event.at):
+            self.answers.setdefault(event.data["instance"], []).append(event)
+            known[event.data.get("identity")] = event.data["instance"]
+        written = defaultdict(list)
+        for op in self.writes:
+            written[known.get(op.server, op.server)].append(op)
+        self.nameless = written.pop("", [])
+        """The acknowledgements that do not say which server gave them."""
+        servers = dict.fromkeys([*self.answers, *written])
+        found = [term for name in servers for term in _terms(name, self.answers.get(name, []), written[name])]
+        self.terms = sorted(found, key=lambda term: term.since)
+        self.watched = [term for term in self.terms if term.server in self.answers]
+        """The terms of servers that the observer knows. Any other name may be a second one of these servers."""
+        self.end = max((answers[-1].at for answers in self.answers.values()), default=0)
+        """When the observer's last event was recorded (ns)."""
+
+    def leader_at(self, moment: int) -> Term | None:
+        """Return the term of the server that last said that it leads, up to a moment (ns)."""
+        said = [(sign.end, term) for term in self.watched for sign in term.claims]
+        return max((each for each in said if each[0] <= moment), key=lambda each: each[0], default=(0, None))[1]
+
+    def says_it_leads(self, server: str, moment: int) -> bool:
+        """Return whether the server's latest answer at a moment (ns) was that it leads."""
+        answers = self.answers[server]
+        given = bisect_right(answers, moment, key=lambda event: event.at)
+        return given > 0 and says_it_leads(answers[given - 1])
+
+    def lasts(self, term: Term) -> bool:
+        """Return whether a term was still going on when the recording ended."""
+        claims = says_it_leads(last := self.answers[term.server][-1])
+        recent = self.end - (last.at if claims else term.last) <= RECENT_NS
+        return recent and not self.follows_after(term)
+
+    def follows_after(self, term: Term) -> Event | None:
+        """Return the answer that ended a term; None if the server never said that it follows."""
+        return next((event for event in self.answers[term.server] if _follows(event) and event.at > term.last), None)
+
+    def unheard(self, victims: Iterable[str]) -> str:
+        """Return why nothing is known of some server's role at the end, other than a victim's; empty if it is."""
+        if self.answers and max((op.start for op in self.writes), default=0) - self.end > RECENT_NS:
+            return f"the observer stopped asking {self.store} while clients still wrote"
+        silent = []
+        for server in sorted(self.answers.keys() - set(victims)):
+            answers = self.answers[server]
+            heard = max((event.at for event in answers if event.data["role"]), default=answers[0].at)
+            if answers[-1].at - heard > RECENT_NS:
+                silent.append(server)
+        return f"the observer got no more answers from {names(silent)}, whose role is unknown" if silent else ""
+
+    @cached_property
+    def at_once(self) -> list[TwoLeaders]:
+        """Each time that two servers certainly led at once, in order of time."""
+        pairs = (pair for pair in combinations(self.watched, 2) if pair[0].last > pair[1].since)
+        return sorted(filter(None, (self._both(*pair) for pair in pairs)), key=lambda both: both.start)
+
+    def _both(self, old: Term, new: Term) -> TwoLeaders | None:
+        late = old.after(new.since)
+        carried_on = self.says_it_leads(old.server, new.since)
+        if old.server == new.server or not (carried_on or late.since < new.last or self.lasts(new)):
+            return None
+        start = new.since if carried_on else min(sign.end for sign in old.signs if sign.end > new.since)
+        until = [max(sign.until for sign in term.signs) for term in (old, new)]
+        end = max(start, until[0] if self.lasts(new) else min(until))
+        to_the_end = self.lasts(old) and self.lasts(new)
+        old_writes = [op for op in late.writes if op.start <= end]
+        certain = old.last if old_writes and not to_the_end else end
+        new_writes = [op for op in new.writes if start <= op.end <= certain]
+        ms = milliseconds(end - start)
+        return TwoLeaders(self.store, old.server, new.server, start, ms, old_writes, new_writes, to_the_end)
+
+
+def _follows(answer: Event) -> bool:
+    return bool(answer.data["role"]) and not says_it_leads(answer)
+
+
+def _terms(server: str, answers: list[Event], writes: list[Operation]) -> Iterator[Term]:
+    """Yield one server's terms. A write that was open across an end belongs to the first term that it can be from."""
+    signs: dict[int, list[Sign]] = defaultdict(list)
+    ends: list[Event] = []
+    for answer, following in zip(answers, [*answers[1:], None], strict=False):
+        if _follows(answer):
+            ends.append(answer)
+        elif says_it_leads(answer):
+            until = min(asked(following or answer), answer.at + REPEATED_NS)
+            signs[len(ends)].append(Sign(asked(answer), answer.at, until))
+    claimed, ended, not_before = list(signs), [end.at for end in ends], [asked(end) for end in ends]
+    for op in writes:
+        earliest, latest = bisect_left(ended, op.start), bisect_left(not_before, op.end)
+        term = bisect_left(claimed, earliest)
+        number = min(claimed[term], latest) if term < len(claimed) else latest
+        signs[number].append(Sign(op.start, op.end, op.start, op))
+    for each in signs.values():
+        yield Term(server, sorted(each, key=lambda sign: sign.start))
+
+
+def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
+    """Return the role events by the name of their store, or of their component if it is none."""
+    found: dict[str, list[Event]] = {}
+    for event in recorded.events:
+        if event.kind == "role":
+            store = str(event.data.get("component"))
+            if store == IN_SETS:  # the names of the servers of set i end with i - 1
+                ordinal = str(event.data["instance"]).rpartition("-")[2]
+                store += f"-{recorded.redis_set if recorded.described else int(ordinal) + 1}"
+            found.setdefault(store, []).append(event)
+    return found
+
+
+def peers(recorded: Round, store: str = "") -> Peers:
+    """Return the evidence about a store, by default the one under fault.
+
+    The writes are those of probers and patient writers, and those of stock clients that name their server.
+    """
+    store = store or recorded.store
+    writes = [*recorded.written, *(op for op in recorded.applications if op.server)]
+    acknowledged = [op for op in writes if op.outcome == "ok" and store_of(op.path) == store]
+    return Peers(store, roles_by_store(recorded).get(store, []), acknowledged)
+
+
+def two_leaders(recorded: Round) -> list[TwoLeaders]:
+    """Return each time that two servers of any store led at once in a round, the longest first."""
+    found = []
+    for store, roles in roles_by_store(recorded).items():
+        if any(says_it_leads(event) and event.data["role"] != WORKS for event in roles):
+            found += peers(recorded, store).at_once
+    return sorted(found, key=lambda both: both.ms, reverse=True)
