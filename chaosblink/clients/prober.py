@@ -54,6 +54,50 @@ TICK_MS = 10
 """Period of the watchdog, ms (docs/measuring.md rule 11)."""
 LATE_TICK_MS = 50
 """A tick later than this is an event of the timeline."""
+HELD_BACK = "not-sent-while-hanging"
+"""The reason of an operation that `Brake` did not let through."""
+IMPRECISION = 0.05
+"""The share by which `Brake` may lengthen a measured outage."""
+BRAKE_AFTER_NS = 10_000_000_000
+"""An outage up to this length, such as an ordinary failover, is measured at the full rate."""
+FEW_OPEN = 10
+"""So many operations of a path may always be open."""
+
+
+class Brake:
+    """Spares a path that hangs, because each new connection that is abandoned still costs its server work.
+
+    It acts 10 s after the start of an operation that timed out, if none has succeeded since, and until one does.
+    Meanwhile the pause between operations grows to a twentieth of the outage so far, but at most to the deadline.
+    An operation that is not sent counts as failed, so an outage is never hidden or shortened.
+    """
+
+    def __init__(self, spec: PathSpec) -> None:
+        self._interval, self._deadline = spec.interval_ms * 1e6, spec.deadline_ms * 1e6
+        self._pooled = kind_of(spec.path) == "persistent"  # its pool is the limit
+        self._most_open = max(FEW_OPEN, 2 * spec.deadline_ms / (spec.interval_ms or spec.deadline_ms))
+        self._hangs_since: int | None = None
+        self._sent_at = self._succeeded_at = 0
+
+    def lets_through(self, now: int, still_open: int) -> bool:
+        """Return whether an operation may start. Twice as many as fit into a deadline are never open at once."""
+        if still_open >= self._most_open:
+            return False
+        if self._hangs_since is not None and now - self._hangs_since > BRAKE_AFTER_NS and not self._pooled:
+            pause = min(IMPRECISION * (self._sent_at - self._hangs_since), self._deadline)
+            if now + self._interval - self._sent_at <= pause:  # the next one is still early enough
+                return False
+        self._sent_at = now
+        return True
+
+    def timed_out(self, started: int) -> None:
+        """Note that an operation missed its deadline."""
+        if self._hangs_since is None and started > self._succeeded_at:
+            self._hangs_since = started
+
+    def succeeded(self, now: int) -> None:
+        """Note that the path works."""
+        self._hangs_since, self._succeeded_at = None, now
 
 
 class Prober:
@@ -67,6 +111,7 @@ class Prober:
         self._prefix = f"{prefix}-{spec.path.replace('/', '-')}"
         self._issued = 0
         self._open: set[asyncio.Task[None]] = set()
+        self._brake = Brake(spec)
 
     async def run(self, first: int, stopping: asyncio.Event) -> None:
         """Issue operations from `first` (monotonic ns) until `stopping` is set, then wait for those still open."""
@@ -78,10 +123,13 @@ class Prober:
                 due += interval
             await asyncio.sleep(max(0.0, (due - time.monotonic_ns()) / 1e9))
         preparing.cancel()
+        await self._until_all_ended()
+        await self._path.close()
+
+    async def _until_all_ended(self) -> None:
         if self._open:
             # An operation ends by its deadline; the extra second is for a client that is slow to abort.
             await asyncio.wait(self._open, timeout=self._spec.deadline_ms / 1e3 + 1)
-        await self._path.close()
 
     def _attempt(self, due: int) -> Attempt:
         self._issued += 1
@@ -90,6 +138,9 @@ class Prober:
 
     def _issue(self, due: int) -> None:
         attempt = self._attempt(due)
+        if not self._brake.lets_through(attempt.start, len(self._open)):
+            self._record(attempt, "fail", HELD_BACK)
+            return
         task = asyncio.ensure_future(self._path.operate(attempt))
         timer = asyncio.get_running_loop().call_later(attempt.deadline_s, self._expire, attempt, task)
         self._open.add(task)
@@ -98,6 +149,7 @@ class Prober:
     def _expire(self, attempt: Attempt, task: asyncio.Task[None]) -> None:
         outcome, reason = self._path.verdict(TimeoutError("deadline"), attempt)
         self._record(attempt, outcome, reason)
+        self._brake.timed_out(attempt.start)
         if attempt.abort:
             attempt.abort()
         else:
@@ -118,6 +170,7 @@ class Prober:
             self._record(attempt, "unknown", attempt.warning)
         else:
             self._record(attempt, "ok", "")
+            self._brake.succeeded(time.monotonic_ns())
 
     def _record(self, attempt: Attempt, outcome: Outcome, reason: str) -> None:
         attempt.recorded = True
