@@ -16,45 +16,16 @@ from pathlib import Path as File
 
 import uvloop
 
-from chaosblink.clients import stores
 from chaosblink.clients.companion import quieten, take_precedence, watch
-from chaosblink.clients.connections import Path
-from chaosblink.clients.events import EventrelayPath
-from chaosblink.clients.http_path import HttpPath
-from chaosblink.clients.login_path import LoginPath
-from chaosblink.clients.mail import MailPath
-from chaosblink.clients.openid import OpenIdPath
+from chaosblink.clients.paths import PATHS as PATHS
+from chaosblink.clients.paths import path_of as path_of
 from chaosblink.clients.patient import PatientProber
 from chaosblink.clients.prober import Prober, Recorder, watchdog
-from chaosblink.clients.spec import PathSpec, Spec, follow, read_spec, update_instances
+from chaosblink.clients.spec import Spec, follow, read_spec, update_instances
 from chaosblink.clients.sweeper import Sweeper
-from chaosblink.clients.videoapp import VideoappPath
-from chaosblink.history import store_of
 
 FLUSH_S = 0.2
 """At most this much of a history is lost when the process is killed."""
-
-
-PATHS: dict[str, type[Path]] = {
-    "http": HttpPath,
-    "login": LoginPath,
-    "eventrelay": EventrelayPath,
-    "dovecot": MailPath,
-    "videoapp": VideoappPath,
-}
-"""The client of each path that is not a `Store`'s, by the prefix of its name."""
-
-
-def path_of(spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
-    """Return the client of a path; ValueError when its name is unknown or its route is missing."""
-    component = path.path.split("/", maxsplit=1)[0].split("-", maxsplit=1)[0]
-    if component not in PATHS:
-        if not stores.kind(component):
-            raise ValueError(f"unknown path {path.path!r}")
-        return stores.of(spec, store_of(path.path)).writer(path, sweeper)
-    if component == "login" and spec.openid:
-        return OpenIdPath(spec.openid)
-    return PATHS[component](spec, path)  # type: ignore[call-arg]
 
 
 async def run(spec: Spec, sweeper: Sweeper | None = None) -> None:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from chaosblink import scalars
 from chaosblink.clients import credentials, stores
 from chaosblink.clients.events import read_both_sides
 from chaosblink.clients.spec import (
@@ -102,5 +103,7 @@ def allowed(spec: Spec, paths: list[PathSpec]) -> list[PathSpec]:
 
 
 def own_paths(spec: Spec) -> list[PathSpec]:
-    """Return the paths of the user's own application."""
-    return [PathSpec(f"{name}/read", BYSTANDER, LOGIN_DEADLINE) for name in spec.services if name.startswith(OWN_PATH)]
+    """Return the paths of the user's own application. A request may always take as long as its `limit` allows."""
+    own = {name: service for name, service in spec.services.items() if name.startswith(OWN_PATH)}
+    limits = {name: scalars.duration(service.settings.get("limit", 0), "ms") for name, service in own.items()}
+    return [PathSpec(f"{name}/read", BYSTANDER, max(LOGIN_DEADLINE, ms), limit_ms=ms) for name, ms in limits.items()]

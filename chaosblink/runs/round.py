@@ -116,9 +116,9 @@ class RoundUnderWay:
         told = specs.clients(target, run_id, self._folder, [], streams.book, experiment.redis_wait)
         focus = spec.focus_paths(experiment.component, planned.set, experiment.takes_a_node and target.ours)
         others = spec.bystander_paths(focus, experiment.also_used, stores.written_to(told))
-        own = spec.paced(target, routes.own_paths(told))
+        own = streams.rates.applied(routes.own_paths(told))
         self._focus, bystanders, self._patient = (
-            spec.paced(target, routes.allowed(told, paths))
+            streams.rates.applied(routes.allowed(told, paths))
             for paths in (focus, others, spec.patient_paths(focus, experiment.redis_wait))
         )
         self._paths = self._focus + bystanders + own
@@ -286,7 +286,7 @@ class RoundUnderWay:
 
     def _paths_told(self) -> dict[str, Any]:
         in_focus = {path.path for path in self._focus} or {"login"}
-        logins = spec.paced(self._target, [spec.login_path()] * self._streams.with_logins)
+        logins = self._streams.rates.applied([spec.login_path()] * self._streams.with_logins)
         own_load = [spec.PathSpec(OWN_LOAD, 0, spec.LOGIN_DEADLINE)] * bool(own_locustfile())
         return {
             path.path: {

@@ -24,7 +24,7 @@ from chaosblink.report import summary
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import cluster_life, experiment, false_start, plan, run_folder, suites
+from chaosblink.runs import cluster_life, costs, experiment, false_start, plan, rates, run_folder, suites
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
@@ -212,6 +212,8 @@ class Session:
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
         about = terms.facts if terms else {"versions": versions(target)}
+        if possible:
+            about = about | _rates(target, folder, progress).facts()
         self.folder = run_folder.create(target, facts, about["versions"], folder, about)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         if terms:
@@ -289,6 +291,15 @@ class Session:
         if ended.repeats and not any(event.data.get("event") == "bitten" for event in events):
             folder.rename(folder.with_name(f"without-fault-{ended.round:02d}"))
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
+
+
+def _rates(target: Target, folder: Path | None, progress: Progress) -> rates.Rates:
+    """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
+    if folder and folder.name.endswith(reruns.AGAIN):
+        return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
+    found = costs.measured_rates(target, progress)
+    progress(found.summary)
+    return found
 
 
 def versions(target: Target) -> dict[str, str]:

@@ -11,7 +11,6 @@ from dataclasses import asdict
 from pathlib import Path
 
 from chaosblink.clients.routes import clients, events_route, login_route, mail_route
-from chaosblink.clients.spec import pace
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
 from chaosblink.platforms import PlatformError, Target, in_cluster
 
@@ -21,8 +20,8 @@ LOOK_EVERY_S = 1.0
 """Seconds between two checks for moved instances."""
 
 
-def observer(target: Target, folder: Path, focus: list[str], book: str = "") -> ObserverSpec:
-    """Return an observer's settings."""
+def observer(target: Target, folder: Path, focus: list[str], book: str = "", pace: int = 1) -> ObserverSpec:
+    """Return an observer's settings; `pace` is the run's factor on intervals."""
     places = {instance.name: target.whereabouts(instance) for instance in target.instances()}
     return ObserverSpec(
         folder=str(folder),
@@ -34,9 +33,9 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "") -> 
         services=target.services(),
         ca_file=str(target.ca_file) if target.ours else "",
         secrets=str(target.secret_file("user-password").parent) if target.ours else "",
-        focus_hz=20.0 / pace(target),
+        focus_hz=20.0 / pace,
         others_hz=1.0,
-        cpu_hz=1.0 / pace(target),  # each sample reads every process of the machine
+        cpu_hz=1.0 / pace,  # each sample reads every process of the machine
         run=os.getpid(),
     )
 

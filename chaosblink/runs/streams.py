@@ -22,7 +22,7 @@ from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, BEHIND
 from chaosblink.load import measure
 from chaosblink.platforms import Target
-from chaosblink.runs import specs
+from chaosblink.runs import rates, specs
 from chaosblink.runs.experiment import Experiment
 from chaosblink.waiting import until
 
@@ -107,13 +107,14 @@ class Streams:
         """Successful logins until the last failure during the last experiment; None before the first fault."""
         self._logins_failed = 0
         self._logins: Companion | None = None
+        self.rates = rates.of_run(run)
         self.with_logins = "identity" in target.services()
 
     def __enter__(self) -> Streams:
         self._folder.mkdir(parents=True)
         with ExitStack() as started:
             self.book = started.enter_context(specs.address_book(self._target, self._folder))
-            login = spec.paced(self._target, [spec.login_path()] * self.with_logins)
+            login = self.rates.applied([spec.login_path()] * self.with_logins)
             self.told = specs.clients(self._target, f"{self._run.name}-logins", self._folder, login, self.book)
             self._start_clients(started)
             self._running = started.pop_all()
@@ -148,7 +149,9 @@ class Streams:
 
         for client in self._clients:
             client.check()
-        until(enough, within=90, what=f"{needed} successful logins {when}", every=0.2)
+        [login] = self.rates.applied([spec.login_path()])
+        within = max(90, 2 * needed * login.interval_ms / 1000)
+        until(enough, within, what=f"{needed} successful logins {when}", every=0.2)
 
     def hit(self) -> None:
         """Count the successes after a fault from now on."""
@@ -187,7 +190,7 @@ class Streams:
             return client
 
         watched = [self._component, BEHIND.get(self._component, self._component)]
-        observer = specs.observer(self._target, self._folder, watched, self.book)
+        observer = specs.observer(self._target, self._folder, watched, self.book, self.rates.pace)
         python = [sys.executable, "-m"]
         assert self.told is not None
         told = str(self.told.write(self._folder / "logins.json"))
@@ -199,6 +202,7 @@ class Streams:
         start("observer", [*python, "chaosblink.observer", told], "timeline.jsonl")
         if self.with_logins:
             command, env = measure.headless(self._target, self._folder / "logins.jsonl")
+            command += ["--users", str(self.rates.users), "--think-s", str(self.rates.think_s)]
             start("locust", command, "logins.jsonl", env)
         if locustfile := own_locustfile():
             command, env = measure.own(locustfile, self._folder / OWN_REQUESTS)

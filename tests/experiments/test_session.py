@@ -50,6 +50,7 @@ def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     made = Rounds()
     monkeypatch.setattr(run, "run_rounds", made)
     monkeypatch.setattr(run, "versions", lambda _: {})
+    monkeypatch.setattr(run.costs, "measured_rates", lambda *_: run.rates.Rates())
     monkeypatch.setattr(run.suites, "own", list)  # a test that runs beside this one writes a suite
     monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [])
     return made

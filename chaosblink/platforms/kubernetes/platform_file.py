@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from chaosblink import components, scalars, text_files
 from chaosblink.components import plugins
+from chaosblink.platforms import chart_values
 from chaosblink.platforms.kubernetes import label_selectors
 from chaosblink.text_files import FileError, Schema
 
@@ -45,7 +46,8 @@ KINDS = {
 }
 LARGEST = 2**16
 """Bytes of a file; it travels to the run's pod in a Secret."""
-PATHS, LOCUSTFILE = "paths", "locustfile"
+PATHS, LOCUSTFILE, RATES = "paths", "locustfile", "rates"
+NOT_SERVERS = (PATHS, LOCUSTFILE, RATES)
 """The file's keys that are not a kind of server."""
 
 
@@ -75,12 +77,13 @@ KEYS: dict[str, Schema] = {
     "status": {"type": "integer", "minimum": 100, "maximum": 599, "description": "an HTTP status, as in 200"},
     "method": _text("[A-Z]+", "an HTTP method, as in POST"),
     **dict.fromkeys(("contains", "body"), _text(r"[^\x00]+", "a text")),
+    "limit": _text(r"([1-9]\d{0,3}|10000)ms", "1 ms to 10 s, as in 500ms"),
 }
 PATH: Schema = {
     "type": "object",
     "additionalProperties": False,
     "required": ["url"],
-    "properties": {key: KEYS[key] for key in ("url", "method", "body", "status", "contains", "back_within")},
+    "properties": {key: KEYS[key] for key in ("url", "method", "body", "status", "contains", "back_within", "limit")},
     "description": "a mapping, as in {url: http://web.shop/cart}",
 }
 
@@ -111,6 +114,7 @@ SCHEMA: Schema = {
         **{name: _entry(name) for name in KINDS},
         PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
         LOCUSTFILE: _text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
+        RATES: chart_values.schema()["properties"][RATES],
     },
 }
 
@@ -162,7 +166,7 @@ class Parts(dict[str, Part]):
         self.given = content
         self.paths: dict[str, dict[str, Any]] = content.get(PATHS, {})
         self.locustfile: str = content.get(LOCUSTFILE, "")
-        for kind in (name for name in content if name not in (PATHS, LOCUSTFILE)):
+        for kind in (name for name in content if name not in NOT_SERVERS):
             self[kind] = Part(kind, **{"port": kind_of(kind).port, **content[kind]}, given=content[kind])
 
 
@@ -176,6 +180,8 @@ def _typed(key: str, text: Any) -> Any:
     with suppress(ValueError):
         if key in (*BOUNDS, LOSS):
             return f"{scalars.whole_duration(text)}s"
+        if key == "limit":
+            return f"{round(1000 * scalars.duration(text))}ms"
         if read := {"integer": scalars.whole, "boolean": scalars.switch}.get(str(KEYS.get(key, {}).get("type"))):
             return read(text)
     return text
@@ -207,7 +213,7 @@ def _with_types(entry: Any) -> Any:
 
 
 def _nested(content: dict[str, Any]) -> Iterator[str]:
-    for kind in (name for name in content if name not in (PATHS, LOCUSTFILE)):
+    for kind in (name for name in content if name not in NOT_SERVERS):
         for key, value in content[kind].items():
             if isinstance(value, dict | list) and key != "keys":
                 yield f"{kind}.{key}: it takes one line of text, no list or mapping"

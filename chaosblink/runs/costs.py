@@ -1,0 +1,121 @@
+"""Measures, before a run's first fault, what a login and a new connection cost and how much CPU is free."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from statistics import median
+
+import psutil
+
+from chaosblink.clients import routes, spec, stores
+from chaosblink.clients.paths import path_of
+from chaosblink.clients.prober import Prober, Recorder
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.history import Operation, kind_of, read_operations, store_of
+from chaosblink.judgement.machine import REFERENCE_US
+from chaosblink.observer import machine
+from chaosblink.platforms import Target, capacity, in_cluster
+from chaosblink.platforms.local.bring_up import undisturbed
+from chaosblink.runs import rates, scratch
+from chaosblink.runs.rates import Cost, Rates
+
+FEWEST, MOST, ENOUGH_S = 3, 15, 1.0
+"""A path is timed at least FEWEST times, and then until it has MOST operations or has taken ENOUGH_S."""
+IDLE_SAMPLES, IDLE_SAMPLE_S = 5, 0.3
+"""The median of these samples of the idle CPU ignores a short burst, such as a scrape."""
+TIMED_OUT = 0.99
+"""The share of its deadline after which a failed operation has timed out; a timer may fire a millisecond early."""
+
+
+def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
+    """Return the rates for a platform that has no fault and no other load of this run."""
+    spare = None if in_cluster(target) else spare_cores()
+    return rates.chosen(costs(target, progress), spare, target.settings)
+
+
+def spare_cores() -> float:
+    """Return the idle CPU that this process may use, in cores of the reference machine."""
+    allowed = os.sched_getaffinity(0)
+
+    def idle() -> float:
+        busy = psutil.cpu_percent(IDLE_SAMPLE_S, percpu=True)
+        # A container may list only its own cores, with other numbers.
+        mine = busy if len(busy) <= len(allowed) else [busy[core] for core in allowed if core < len(busy)]
+        return sum(1 - percent / 100 for percent in mine)
+
+    free = min(median(idle() for _ in range(IDLE_SAMPLES)), capacity.here().cores)
+    slowness = median(machine.sample().data["work_us"] for _ in range(MOST)) / REFERENCE_US
+    return round(float(free / max(1.0, slowness)), 2)
+
+
+def costs(target: Target, progress: Callable[[str], None]) -> dict[str, Cost]:
+    """Time each path that opens a connection for every operation, one operation at a time, and remove what it wrote."""
+    with tempfile.TemporaryDirectory() as folder:
+        told = routes.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
+        told = replace(told, paths=_connecting(told))
+        try:
+            found = {path: asyncio.run(cost(told, path)) for path in told.paths}
+        finally:
+            with undisturbed():
+                for line in scratch.remove(target, [told] if told.tidy else []):
+                    progress(f"could not remove {line}: remove that yourself")
+    return {_name(path): Cost(path.interval_ms, ms) for path, ms in found.items()}
+
+
+def _connecting(told: Spec) -> list[PathSpec]:
+    """Return the login, the path with new connections of each kind of store, and the user's own paths."""
+    kinds = dict.fromkeys(store.partition("-")[0] for store in stores.written_to(told))
+    fresh = [path for kind in kinds for path in spec.focus_paths(kind, 1) if kind_of(path.path) == "fresh"]
+    login = [spec.login_path()] if "identity" in told.services else []
+    return [*login, *routes.allowed(told, fresh), *routes.own_paths(told)]
+
+
+def _name(path: PathSpec) -> str:
+    is_store = stores.kind(store_of(path.path).partition("-")[0])
+    return rates.for_all_sets(path.path) if is_store else path.path
+
+
+async def cost(told: Spec, path: PathSpec) -> float | None:
+    """Return the median ms of a path's operations; None if it only refuses them.
+
+    An operation that misses its deadline cost at least that long. A quick error says nothing about the cost.
+    """
+    recorder = Recorder(Path(told.folder), [path.path])
+    try:
+        client = path_of(told, path)
+    except (OSError, ValueError):  # the first round reports what this client lacks
+        return None
+    await OneAtATime(path, client, recorder, "cost").sample()
+    recorder.flush()
+    mine = [op for op in read_operations(Path(told.folder, "history.jsonl")) if op.path == path.path]
+    took = [_ms(op) for op in mine if op.outcome == "ok" or _ms(op) >= path.deadline_ms * TIMED_OUT]
+    return round(median(took), 1) if took else None
+
+
+def _ms(operation: Operation) -> float:
+    return (operation.end - operation.start) / 1e6
+
+
+class OneAtATime(Prober):
+    """Drives a path in a closed loop, so that no operation waits for another."""
+
+    async def sample(self) -> None:
+        """Record a few operations. Stop early if they fail, because wrong passwords could lock a user out."""
+        counts = self._recorder.counts[self._spec.path]
+        try:
+            with suppress(TimeoutError):  # the operations then tell what is wrong
+                await asyncio.wait_for(self._path.open(), self._spec.deadline_ms / 1e3)
+            enough_at = time.monotonic() + ENOUGH_S
+            while counts["due"] < FEWEST or (counts["due"] == counts["ok"] < MOST and time.monotonic() < enough_at):
+                self._issue(time.monotonic_ns())
+                await self._until_all_ended()
+        finally:
+            await self._path.close()

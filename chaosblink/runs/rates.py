@@ -1,0 +1,144 @@
+"""Chooses the rates of a run's clients from what their operations cost, and keeps them in run.json."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from chaosblink.clients.spec import PathSpec
+from chaosblink.history import kind_of, store_of
+from chaosblink.judgement.recorded_run import RUN, read_object
+from chaosblink.load.measure import USERS
+
+RATES, LOGIN = "rates", "login"
+"""The key in run.json, in the values and in a platform file; and the path of the logins."""
+BUSY_SHARE = 1 / 3
+"""A path may have an operation open for this share of the time. It then takes at most a third of one core."""
+SLOWEST = 32
+"""The largest factor on an interval. Logins are then further apart than their deadline, so they never overlap."""
+FULL, HALF = 1, 2
+"""The two paces: factors on every interval."""
+ROUND_CORES = 1.0
+"""The cores of the reference machine that a round at full pace needs beyond the idle platform."""
+THINK_S = 1.0
+"""The mean pause of Locust's users, unless the prober's logins are further apart."""
+NEED_A_LOGIN = ("dovecot",)
+"""Other clients that have a password checked in every operation."""
+
+
+@dataclass(frozen=True, slots=True)
+class Cost:
+    """A path's usual interval, and the median time of its operations without other load; None if none succeeded."""
+
+    usual_ms: float
+    cost_ms: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class Rate(Cost):
+    """The same with the interval that was chosen."""
+
+    interval_ms: float
+
+
+@dataclass(frozen=True, slots=True)
+class Rates:
+    """The load of one run. `paths` has those that were measured; all others follow `pace`."""
+
+    pace: int = FULL
+    users: int = USERS
+    think_s: float = THINK_S
+    paths: dict[str, Rate] = field(default_factory=dict)
+    spare_cores: float | None = None
+    given: dict[str, float] = field(default_factory=dict)
+
+    def applied(self, paths: list[PathSpec]) -> list[PathSpec]:
+        """Return paths that have their usual intervals with those of this run."""
+        return [replace(path, interval_ms=path.interval_ms * self._factor(path.path)) for path in paths]
+
+    def _factor(self, path: str) -> float:
+        if store_of(path) in NEED_A_LOGIN:
+            return max(self.pace, self._factor(LOGIN))
+        rate = self.paths.get(path) or self.paths.get(for_all_sets(path))
+        return rate.interval_ms / rate.usual_ms if rate else self.pace
+
+    @property
+    def summary(self) -> str:
+        """The rates and the reasons for them, for the terminal and the report."""
+        parts = [f"{_per_second(rate)} {_operations(path)}" for path, rate in self.paths.items()]
+        load = f"The load each second is {', '.join(parts)}" if parts else "No path was measured"
+        if LOGIN in self.paths:
+            load += f"; Locust has {self.users} {'user' if self.users == 1 else 'users'}"
+        return " ".join(f"{sentence}." for sentence in (load, *self._reasons()))
+
+    def _reasons(self) -> Iterator[str]:
+        if self.given:
+            yield f"Set in `{RATES}`: {', '.join(self.given)}"
+        if self.pace == HALF and "pace" not in self.given:
+            why = "in a cluster" if self.spare_cores is None else f"with {self.spare_cores:g} cores to spare"
+            yield f"Rates are halved {why}"
+        for path, rate in self.paths.items():
+            if rate.cost_ms is None:
+                yield f"The cost of {path} is unknown, because it failed"
+            elif _key(path) not in self.given and rate.interval_ms > rate.usual_ms * self.pace:
+                missed = f"an outage under {rate.interval_ms / 1000:g} s can be missed"
+                yield f"The rate of {path} is lower, because one operation took {rate.cost_ms:.0f} ms: {missed}"
+
+    def facts(self) -> dict[str, Any]:
+        """Return the entry of run.json."""
+        return {RATES: {"summary": self.summary, **asdict(self)}}
+
+
+def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mapping[str, Any]) -> Rates:
+    """Return rates that the platform carries easily, except where its settings state them.
+
+    Without `spare_cores`, the servers' machines could not be measured, so the pace is the careful one.
+    """
+    given = {name: float(value) for name, value in (settings.get(RATES) or {}).items()}
+    pace = int(given.get("pace", FULL if spare_cores is not None and spare_cores >= ROUND_CORES else HALF))
+    paths = {}
+    for path, cost in costs.items():
+        per_second = given.get(_key(path))
+        interval_ms = 1000 / per_second if per_second else _easy_interval(cost, pace)
+        paths[path] = Rate(cost.usual_ms, cost.cost_ms, interval_ms)
+    login = paths.get(LOGIN)
+    slowed = login.interval_ms > login.usual_ms if login else pace == HALF
+    think_s = max(THINK_S, login.interval_ms / 1000) if login else THINK_S
+    return Rates(pace, int(given.get("users", 1 if slowed else USERS)), think_s, paths, spare_cores, given)
+
+
+def of_run(run: Path) -> Rates:
+    """Return the rates that a run has recorded; the usual ones if it has none."""
+    return msgspec.convert(read_object(run / RUN, {}).get(RATES, {}), Rates)
+
+
+def for_all_sets(path: str) -> str:
+    """Return `redis/fresh` for `redis-2/fresh`: the sets of a store share one measurement."""
+    return f"{store_of(path).partition('-')[0]}/{kind_of(path)}"
+
+
+def _easy_interval(cost: Cost, pace: int) -> float:
+    """Double the interval until the path is idle for most of it. Such coarse steps give most runs equal rates."""
+    factor = pace
+    while factor < SLOWEST and (cost.cost_ms or 0) > BUSY_SHARE * cost.usual_ms * factor:
+        factor *= 2
+    return cost.usual_ms * factor
+
+
+def _key(path: str) -> str:
+    """Return the key of `rates` that sets a measured path."""
+    if path == LOGIN:
+        return "logins"
+    return "connections" if kind_of(path) == "fresh" else "requests"
+
+
+def _operations(path: str) -> str:
+    return _key(path) if path == LOGIN else f"{_key(path)} to {store_of(path)}"
+
+
+def _per_second(rate: Rate) -> str:
+    return f"{round(1000 / rate.interval_ms, 2):g}"

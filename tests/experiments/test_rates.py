@@ -1,0 +1,165 @@
+"""A run's rates follow from what the platform's operations cost, unless its description sets them."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from threading import Event, Thread
+from typing import Any
+
+import pytest
+
+from chaosblink.clients import routes, spec
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.instances import PlatformError, Service
+from chaosblink.platforms import chart_values
+from chaosblink.platforms.kubernetes import platform_file
+from chaosblink.runs import costs, rates
+from chaosblink.runs.rates import Cost, Rates
+from chaosblink.text_files import FileError
+
+USUAL = {"login": Cost(200, 40), "postgresql/fresh": Cost(100, 6), "redis/fresh": Cost(25, 1)}
+QUIET = 1.6
+PATHS = [
+    spec.login_path(),
+    *spec.focus_paths("postgresql", 1),
+    *spec.focus_paths("redis", 2),
+    *spec.focus_paths("dovecot", 1),
+]
+
+
+def factors(chosen: Rates) -> dict[str, float]:
+    """Return the paths whose interval differs from the usual one, with the factor."""
+    pairs = zip(PATHS, chosen.applied(PATHS), strict=True)
+    return {old.path: new.interval_ms / old.interval_ms for old, new in pairs if old != new}
+
+
+def test_a_quiet_machine_keeps_the_usual_rates() -> None:
+    chosen = rates.chosen(USUAL, QUIET, {})
+    assert (factors(chosen), chosen.users, chosen.think_s) == ({}, 2, 1)
+
+
+@pytest.mark.parametrize(("spare_cores", "why"), [(0.6, "with 0.6 cores to spare"), (None, "in a cluster")])
+def test_busy_cores_and_clusters_get_half_the_load(spare_cores: float | None, why: str) -> None:
+    chosen = rates.chosen(USUAL, spare_cores, {})
+    assert (factors(chosen), chosen.users) == ({path.path: 2 for path in PATHS}, 1)
+    assert f"Rates are halved {why}." in chosen.summary
+
+
+def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
+    chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, QUIET, {})
+    assert factors(chosen) == dict.fromkeys(("login", "dovecot/fresh", "dovecot/read", "dovecot/webmail"), 16)
+    assert (chosen.users, chosen.think_s) == (1, 3.2)
+    assert "one operation took 1000 ms: an outage under 3.2 s can be missed" in chosen.summary
+
+
+def test_an_expensive_connection_slows_only_new_connections_to_that_store() -> None:
+    assert factors(rates.chosen(USUAL | {"redis/fresh": Cost(25, 30)}, QUIET, {})) == {"redis-2/fresh": 4}
+
+
+def test_the_slowest_logins_never_overlap() -> None:
+    [login] = rates.chosen({"login": Cost(200, 5000)}, QUIET, {}).applied([spec.login_path()])
+    assert login.deadline_ms < login.interval_ms == 6400
+
+
+def test_a_path_that_failed_keeps_its_rate_and_is_named() -> None:
+    chosen = rates.chosen(USUAL | {"login": Cost(200, None)}, QUIET, {})
+    assert factors(chosen) == {}
+    assert "The cost of login is unknown" in chosen.summary
+
+
+def test_given_rates_win_over_the_measurement(tmp_path: Path) -> None:
+    file = tmp_path / "shop.yaml"
+    file.write_text("rates: {logins: 0.5, connections: 20, users: 3, pace: 1}")
+    parts = platform_file.read(file)
+    values = chart_values.complete(
+        chart_values.given((), ("rates.logins=0.5,rates.connections=20,rates.users=3,rates.pace=1",), ())
+    )
+    assert not parts
+    for settings in (parts.given, values):
+        chosen = rates.chosen(USUAL | {"postgresql/fresh": Cost(100, 900)}, None, settings)
+        assert [rate.interval_ms for rate in chosen.paths.values()] == [2000, 50, 50]
+        assert (chosen.users, chosen.pace) == (3, 1)
+
+
+@pytest.mark.parametrize("wrong", ["logins: 0", "logins: -1", "logins: fast", "users: 1.5", "pace: 3", "login: 1"])
+def test_impossible_rates_are_refused(tmp_path: Path, wrong: str) -> None:
+    file = tmp_path / "file.yaml"
+    file.write_text(f"rates: {{{wrong}}}")
+    with pytest.raises(FileError, match=r"rates\."):
+        platform_file.read(file)
+    with pytest.raises(PlatformError, match=r"rates\."):
+        chart_values.given((file,), (), ())
+
+
+def test_the_rounds_use_the_rates_in_run_json(tmp_path: Path) -> None:
+    chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, 0.3, {"rates": {"users": 4}})
+    (tmp_path / "run.json").write_text(json.dumps(chosen.facts()))
+    assert rates.of_run(tmp_path) == chosen
+
+
+def own_path(folder: Path, **settings: str) -> tuple[Spec, PathSpec]:
+    told = Spec("run", str(folder), [], [], services={"http-cart": Service(settings=settings)})
+    return told, routes.own_paths(told)[0]
+
+
+@pytest.mark.parametrize(("limit", "limit_ms", "deadline_ms"), [("250ms", 250, 5000), ("8", 8000, 8000)])
+def test_a_path_may_take_as_long_as_its_limit(tmp_path: Path, limit: str, limit_ms: int, deadline_ms: int) -> None:
+    file = tmp_path / "shop.yaml"
+    file.write_text(f"paths: {{cart: {{url: 'http://web/', limit: {limit}}}}}")
+    path = own_path(tmp_path, **platform_file.read(file).paths["cart"])[1]
+    assert (path.limit_ms, path.deadline_ms) == (limit_ms, deadline_ms)
+
+
+@pytest.mark.parametrize("limit", ["0", "11s", "-1", "soon", "1e999"])
+def test_an_impossible_limit_is_refused(tmp_path: Path, limit: str) -> None:
+    file = tmp_path / "shop.yaml"
+    file.write_text(f"paths: {{cart: {{url: 'http://web/', limit: {limit}}}}}")
+    with pytest.raises(FileError, match="it takes 1 ms to 10 s"):
+        platform_file.read(file)
+
+
+@contextmanager
+def serving(takes_s: float, status: int) -> Iterator[tuple[str, list[str]]]:
+    """Yield the URL of a server on loopback, and the requests that it gets."""
+    asked: list[str] = []
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            asked.append(self.path)
+            Event().wait(takes_s)
+            self.send_response(status)
+            self.end_headers()
+
+        def log_message(self, *_: Any) -> None:
+            pass
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}/", asked
+        server.shutdown()
+
+
+def test_the_cost_is_the_time_of_one_operation(tmp_path: Path) -> None:
+    with serving(0.4, 200) as (url, asked):
+        found = asyncio.run(costs.cost(*own_path(tmp_path, url=url)))
+    assert found is not None
+    assert (400 <= found < 1200, len(asked)) == (True, costs.FEWEST)
+
+
+def test_a_path_that_refuses_has_no_cost_and_is_hardly_tried(tmp_path: Path) -> None:
+    with serving(0, 401) as (url, asked):
+        assert asyncio.run(costs.cost(*own_path(tmp_path, url=url))) is None
+    assert len(asked) == costs.FEWEST
+
+
+def test_a_path_that_times_out_costs_its_deadline(tmp_path: Path) -> None:
+    with serving(1, 200) as (url, _):
+        told, path = own_path(tmp_path, url=url)
+        found = asyncio.run(costs.cost(told, PathSpec(path.path, 200, 200)))
+    assert found is not None
+    assert found >= 198
