@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable, Iterable
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +14,6 @@ from chaosblink.components import libpq, tls
 from chaosblink.components.server import Known
 from chaosblink.history import BEHIND, DIRECT, EDGE_REDIS, PATIENT_KINDS, PLAIN, THROUGH_EDGE, kind_of, store_of
 from chaosblink.instances import Instance, Service, Services, name_at
-from chaosblink.platforms import Target
 
 LOOK_EVERY_S = 0.2
 
@@ -303,10 +302,6 @@ DEADLINE, LOGIN_DEADLINE = 2000, 5000
 EVENT, EVENT_DEADLINE = 200, 20000
 
 
-CLUSTER_PACE = 2
-"""In a cluster every interval is twice as long. On kind all nodes share two cores, of which Kubernetes and the idle
-platform take 0.9."""
-
 EDGE_PATHS = dict.fromkeys(("vault/persistent", "vault/fresh", "postgresql/persistent", "postgresql/fresh"), 100)
 """All paths through the edge besides logins, including its Redis entrance, at most as often as in that store's own
 experiments."""
@@ -384,16 +379,6 @@ def usable_paths() -> dict[str, int]:
     return {f"{kind.name}/{client}": kind.deadline_ms for kind in kinds for client in kind.intervals}
 
 
-def paced(target: Target, paths: list[PathSpec]) -> list[PathSpec]:
-    """Return the paths at a rate that the target can sustain."""
-    return [replace(path, interval_ms=path.interval_ms * pace(target)) for path in paths]
-
-
-def pace(target: Target) -> int:
-    """Return the factor by which intervals are longer, and the load smaller, than locally."""
-    return CLUSTER_PACE if target.kind == "kubernetes" else 1
-
-
 def login_path() -> PathSpec:
-    """The open-loop login, five a second."""
+    """Return the open-loop login at its usual rate, five a second."""
     return PathSpec("login", LOGIN, LOGIN_DEADLINE)

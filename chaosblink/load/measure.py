@@ -20,7 +20,6 @@ from typing import Any
 import psutil
 
 from chaosblink import components, text_files
-from chaosblink.clients.spec import pace
 from chaosblink.environment import LOADTESTS, clean
 from chaosblink.instances import PlatformError, authority
 from chaosblink.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
@@ -28,8 +27,7 @@ from chaosblink.platforms import Target
 from chaosblink.waiting import until
 
 USERS = 2
-"""Concurrent users during chaos. They only confirm the prober, whose five logins per second are already close to what
-two cores can handle beside the whole platform."""
+"""Concurrent users during chaos, unless a run chooses fewer. They only confirm the prober."""
 SCRIPT = LOADTESTS / "locustfile.py"
 
 
@@ -111,10 +109,12 @@ def _against(target: Target) -> list[str]:
     return ["-f", str(SCRIPT), "--host", f"{'https' if found.ca_file else 'http'}://{place}"]
 
 
-def headless(target: Target, logins: Path) -> tuple[list[str], dict[str, str]]:
+def headless(
+    target: Target, logins: Path, users: int = USERS, think_s: float = 1.0
+) -> tuple[list[str], dict[str, str]]:
     """Return command and environment for the load during an experiment; each request adds a line to `logins`."""
-    users = str(max(1, USERS // pace(target)))
-    options = ["--headless", "--users", users, "--spawn-rate", users, "--shape", "steady"]
+    options = ["--headless", "--users", str(users), "--spawn-rate", str(users), "--shape", "steady"]
+    options += ["--think-s", str(think_s)]
     options += ["--logins", str(logins), "--only-summary", "--loglevel", "WARNING"]
     return alone(target, *options), environment(target)
 

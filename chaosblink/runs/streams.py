@@ -201,8 +201,9 @@ class Streams:
         told = str(observer.write(self._folder / "observer.json"))
         start("observer", [*python, "chaosblink.observer", told], "timeline.jsonl")
         if self.with_logins:
-            command, env = measure.headless(self._target, self._folder / "logins.jsonl")
-            command += ["--users", str(self.rates.users), "--think-s", str(self.rates.think_s)]
+            command, env = measure.headless(
+                self._target, self._folder / "logins.jsonl", self.rates.users, self.rates.think_s
+            )
             start("locust", command, "logins.jsonl", env)
         if locustfile := own_locustfile():
             command, env = measure.own(locustfile, self._folder / OWN_REQUESTS)
