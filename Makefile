@@ -5,6 +5,8 @@ TOX    := $(VENV)/bin/tox
 KIND_TESTS := node-kill
 KIND_ENV   := kind-whole
 KIND_OPTIONS := --slow-machine
+# ZITADEL=PATH runs `chaos` and `kind` on ZITADEL itself (docs/guides/zitadel.md).
+WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
 
 .PHONY: help chaos defects track-record check test test-long kind test-kind test-your-platform load packages packages-kind packages-remove browser clean
 .NOTPARALLEL: # tox needs the packages
@@ -13,7 +15,7 @@ help: ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 18
 
 chaos: packages $(TOX) ## Platform up, leaders killed under login load, report, platform down
-	$(TOX) run -q -e chaos -- $(ROUNDS:%=--rounds %) $(OPTIONS)
+	$(TOX) run -q -e chaos -- $(ROUNDS:%=--rounds %) $(WITH_ZITADEL) $(OPTIONS)
 
 defects: packages $(TOX) ## Broken platforms, each of which the suite must notice
 	$(TOX) run -q -e defects -- $(OPTIONS)
@@ -28,7 +30,7 @@ test-long: packages $(TOX) ## The tests on a real platform that `make test` leav
 	$(TOX) run -q -e tests-long
 
 kind: packages-kind $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
-	$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
+	$(if $(ZITADEL),KIND_VALUES="--set 'zitadel.program=$$ZITADEL'" )$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
 
 test-kind: packages-kind $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
 	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm $(KIND_OPTIONS) $(KIND_TESTS:%=--experiment %)

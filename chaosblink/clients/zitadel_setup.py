@@ -66,6 +66,7 @@ class Order:
     user_password: str = field(repr=False)
     vault_password: str = field(repr=False)
     within_s: float = 120.0
+    bcrypt_cost: int = BCRYPT_COST
 
 
 class Refused(Exception):
@@ -119,7 +120,7 @@ class Setup:
         administrator = "internal_permission.v2.InternalPermissionService/CreateAdministrator"
         self._add(administrator, userId=NAME, resource={"instance": True}, roles=ROLES)
         # A hash, because the generated password may lack a kind of character that ZITADEL's policy demands.
-        hashed = bcrypt.hashpw(self._order.user_password.encode(), bcrypt.gensalt(BCRYPT_COST)).decode()
+        hashed = bcrypt.hashpw(self._order.user_password.encode(), bcrypt.gensalt(self._order.bcrypt_cost)).decode()
         for number in range(self._order.users):
             self._add(
                 f"{USERS}/AddHumanUser",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 from chaosblink.components import edge
@@ -21,6 +21,17 @@ else:
     httpx, https = Library("httpx"), Library("chaosblink.components.https")
 
 HOST = "identity.blinkchamber.test"
+
+
+def runs_program(values: dict[str, Any]) -> bool:
+    """Return whether the chart's identity nodes run ZITADEL's own program."""
+    zitadel = values.get("zitadel", {})
+    return bool(zitadel.get("program") and zitadel.get("enabled", True))
+
+
+def is_stand_in(values: dict[str, Any]) -> bool:
+    """Return whether the stand-in serves logins, and not ZITADEL from our chart or from its own."""
+    return bool(values.get("zitadel", {}).get("enabled", True)) and not runs_program(values)
 
 
 def discovery(issuer: str) -> str:
@@ -48,9 +59,10 @@ class Identity(Server):
         return Http(cls.question.path, HOST if os.environ.get(TRUSTED_CA) else "")
 
     @classmethod
-    def variables(cls, _layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Its public host name."""
-        return {"EXTERNAL_URL": f"https://{HOST}"}
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """Its public host name, and the product if it is not the stand-in."""
+        product = {"IDENTITY_PRODUCT": "zitadel"} if runs_program(layout.values) else {}
+        return {"EXTERNAL_URL": f"https://{HOST}"} | product
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
@@ -67,14 +79,17 @@ class Identity(Server):
         return https.client(self._target, *place, host=HOST)
 
     def version_of(self, instance: Instance) -> str:
-        """ZITADEL reveals its version only after a login. The stand-in must never be mistaken for it."""
+        """Read from its metrics. The stand-in must never be mistaken for it."""
         try:
             with self.client(instance) as asked:
                 metrics = asked.get("/debug/metrics").raise_for_status().text
         except httpx.HTTPError:
             return ""
         cost = re.search(r"^zitadel_standin_bcrypt_cost ([0-9.]+)", metrics, re.MULTILINE)
-        return f"ZITADEL stand-in, bcrypt cost {float(cost[1]):g}" if cost else "ZITADEL, version not told"
+        if cost:
+            return f"ZITADEL stand-in, bcrypt cost {float(cost[1]):g}"
+        told = re.search(r'^target_info\{.*\bservice_version="([\w.+:-]+)"', metrics, re.MULTILINE)
+        return f"ZITADEL {told[1]}" if told else "ZITADEL, version not told"
 
     def bound(self) -> Bound:
         """The longest time for which the edge may route to a dead node: until its health checks have failed."""

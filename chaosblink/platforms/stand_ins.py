@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from chaosblink.components.identity import is_stand_in
 from chaosblink.components.vault import is_hashicorp
 from chaosblink.platforms import Target
 
@@ -24,6 +25,8 @@ def of(target: Target) -> dict[str, str]:
     for component, stand_in in OPTIONAL_STAND_INS.items():
         if target.instances(component):
             found |= stand_in
+    if not is_stand_in(target.settings):
+        del found["ZITADEL"]
     if is_hashicorp(target.settings):
         del found["Vault"]
         found["KMS"] = "a key in a file of mode 0600, which unseals the real HashiCorp Vault"

@@ -2,6 +2,7 @@
 # `env` goes unchanged to the component's start script, which explains each variable.
 zitadel:
   enabled: true # false where a real ZITADEL is installed beside this chart (platform/upstream)
+  program: "" # the path of ZITADEL's own program, which then runs in place of the stand-in (docs/guides/zitadel.md)
   generatedIds: true # as in ZITADEL, clients have random ids, which are kept in Vault; decided at the first installation
   replicaCount: 2
   podDisruptionBudget: {minAvailable: 1}
@@ -178,6 +179,7 @@ images:
   backup-vault: {repository: blinkchamber.test/backup-vault, tag: "0.1.0"}
   edge: {repository: blinkchamber.test/edge, tag: "0.1.0"}
   identity: {repository: blinkchamber.test/identity, tag: "0.1.0"}
+  zitadel: {repository: blinkchamber.test/zitadel, tag: "0.1.0"} # only for zitadel.program
   eventrelay: {repository: blinkchamber.test/eventrelay, tag: "0.1.0"}
   injector: {repository: hashicorp/vault-k8s, tag: "1.6.2"}
   suite: {repository: blinkchamber.test/suite, tag: "0.1.0"}
@@ -223,6 +225,8 @@ resources:
   redis: {requests: {cpu: 100m, memory: 24Mi}, limits: {cpu: "2", memory: 256Mi}}
   sentinel: {requests: {cpu: 250m, memory: 16Mi}, limits: {cpu: "1", memory: 96Mi}}
   identity: {requests: {cpu: 100m, memory: 96Mi}, limits: {cpu: "2", memory: 384Mi}}
+  # in place of `identity`, with zitadel.program
+  zitadel: {requests: {cpu: 200m, memory: 256Mi}, limits: {cpu: "2", memory: 1Gi}}
   eventrelay: {requests: {cpu: 30m, memory: 48Mi}, limits: {cpu: "1", memory: 192Mi}}
   edge: {requests: {cpu: 100m, memory: 48Mi}, limits: {cpu: "2", memory: 384Mi}}
   server: {requests: {cpu: 50m, memory: 64Mi}, limits: {cpu: "1", memory: 256Mi}} # each of `servers`

@@ -19,6 +19,8 @@ if [[ -n ${HASHICORP_VAULT:-} ]]; then
   ALL+=(vault)
   [[ " ${LEFT_OUT:-} " == *" backup "* ]] || ALL+=(backup-vault)
 fi
+# ZITADEL: the path of ZITADEL's program, for zitadel.program.
+[[ -z ${ZITADEL:-} ]] || ALL+=(zitadel)
 NAME=blinkchamber
 BUILD_ONLY=
 ONLY=()
@@ -139,6 +141,13 @@ one() {
     need base
     install -D --compare --mode=755 "$HASHICORP_VAULT" "$CACHE/vault/vault"
     image vault "$CACHE/vault" "$CACHE/vault" -- BASE="${TAG[base]}"
+    ;;
+  zitadel)
+    [[ -f ${ZITADEL:-} ]] || refuse "this image needs ZITADEL's program: set ZITADEL to its path"
+    need identity
+    until_fewer_than 1
+    install -D --compare --mode=755 "$ZITADEL" "$CACHE/zitadel/zitadel"
+    image zitadel "$CACHE/zitadel" "$CACHE/zitadel" -- BASE="${TAG[identity]}"
     ;;
   backup-vault)
     need vault

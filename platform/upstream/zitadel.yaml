@@ -23,6 +23,10 @@ zitadel:
     ExternalPort: 443
     ExternalSecure: true
     TLS: {Enabled: false}
+    # By default ZITADEL asks a cloud's metadata address for a node's id, and reports to its makers.
+    Machine: {Identification: {Hostname: {Enabled: true}, Webhook: {Enabled: false}}}
+    ServicePing: {Enabled: false}
+    Telemetry: {Enabled: false}
     Database:
       Postgres:
         Host: edge.ingress.svc.cluster.local
@@ -36,7 +40,12 @@ zitadel:
         MaxConnIdleTime: 1m
     Caches:
       Connectors:
-        Redis: {Enabled: true, Addr: "redis-master.database.svc.cluster.local:6379"}
+        Redis:
+          Enabled: true
+          Addr: redis-master.database.svc.cluster.local:6379
+          # Without these the cache is never used; chart/files/identity/zitadel.yaml has the reasons.
+          DisableIndentity: true
+          CircuitBreaker: {MaxFailureRatio: 0, MaxRetryRequests: 50, Timeout: 2s}
       Instance: {Connector: redis, MaxAge: 1h, LastUseAge: 10m}
       Organization: {Connector: redis, MaxAge: 1h, LastUseAge: 10m}
     SystemDefaults:

@@ -15,17 +15,19 @@ from typing import Any
 import helm_python as helm
 
 from chaosblink import text_files
+from chaosblink.components.identity import runs_program
 from chaosblink.components.vault import is_hashicorp
 from chaosblink.environment import CHART, PLATFORM
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.capacity import fitting, here, said
 from chaosblink.platforms.chart_values import complete, laid_over, overridden, with_text_variables
-from chaosblink.platforms.kubernetes import cert_manager, generated, names
+from chaosblink.platforms.kubernetes import cert_manager, generated, names, zitadel
 from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
 from chaosblink.platforms.kubernetes.listing import PART_OF, Workload, pods, unready, workloads
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.platforms.kubernetes.names import is_kind
 from chaosblink.platforms.kubernetes.values import settle
+from chaosblink.platforms.zitadel_program import refuse_unfit
 from chaosblink.waiting import Timeout, until
 
 Progress = Callable[[str], None]
@@ -93,6 +95,7 @@ class Release:
         A failed first installation is removed and retried; volumes and secrets of an earlier one are reused.
         `allow_chaos` labels the namespaces for chaos (a kind cluster's always are). `within` is in seconds.
         """
+        refuse_unfit(complete(chosen))
         status = self.helm_status()
         if status == "deployed":
             raise PlatformError(f"{RELEASE} is installed on {self.api.cluster}: use upgrade, or uninstall it first")
@@ -112,6 +115,12 @@ class Release:
                 ),
                 "install",
             )
+        self._set_up_zitadel(complete(chosen), within)
+
+    def _set_up_zitadel(self, values: dict[str, Any], within: int) -> None:
+        if runs_program(values):
+            zitadel.keep_admin_token(self.api)
+            self._progress(f"the suite's clients in ZITADEL: {zitadel.set_up(self.api, values, within)}")
 
     def prepare(self, chosen: dict[str, Any], allow_chaos: bool = False) -> dict[str, Any]:
         """Create missing namespaces, secrets and certificates, and return the values that refer to them.
@@ -140,6 +149,11 @@ class Release:
                 "vault.product cannot be changed, because neither product can unseal the other's data: "
                 "install a new platform with it"
             )
+        if runs_program(chosen) != runs_program(before):
+            raise PlatformError(
+                "zitadel.program cannot be added or removed, because ZITADEL and its stand-in cannot read each other's "
+                "database: install a new platform with it"
+            )
         chosen = laid_over(chosen, self._generated(chosen))
         with helm.Chart.load(CHART) as chart:
             self._settle(chart, chosen)
@@ -149,6 +163,7 @@ class Release:
                 ),
                 "upgrade",
             )
+        self._set_up_zitadel(complete(chosen), within)
 
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""

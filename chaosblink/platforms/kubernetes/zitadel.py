@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from chaosblink.instances import PlatformError
+from chaosblink.platforms import zitadel_clients
 from chaosblink.platforms.kubernetes import changes, generated, listing, names
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.execution import output_of
@@ -18,7 +19,7 @@ from chaosblink.waiting import Timeout, until
 NAMESPACE = "blinkchamber"
 ADMINISTRATOR = ("identity", "iam-admin-pat")
 """The Secret in which ZITADEL's chart stores its administrator's token."""
-COMMAND = ["python", "-m", "chaosblink.clients.zitadel_setup"]
+COMMAND = ["python", "-m", zitadel_clients.MODULE]
 WITHIN_S = 900
 """Seconds for the whole set-up, whose steps have deadlines of their own."""
 
@@ -38,20 +39,23 @@ def set_up(api: Api, values: Json, within: int) -> str:
     return "ready, and a test user has logged in"
 
 
+def keep_admin_token(api: Api) -> None:
+    """Copy the administrator's token from the pod of our chart that has set up a new database, if there is one."""
+    for pod in filter(listing.ready, api.pods(ADMINISTRATOR[0])):
+        if pod["metadata"].get("labels", {}).get(listing.COMPONENT) == "identity":
+            place = (ADMINISTRATOR[0], pod["metadata"]["name"], "identity")
+            if token := output_of(api, place, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
+                generated.put_secret(api, *ADMINISTRATOR, {"pat": token.encode()})
+
+
 def _order(api: Api, values: Json) -> Json:
     held = api.secret(NAMESPACE, names.SECRETS)
     token = (generated.held_secret(api, *ADMINISTRATOR) or {}).get("pat")
     if not token:
         raise PlatformError(f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMINISTRATOR)}")
     edge = api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
-    return {
-        "edge": edge["spec"]["clusterIP"],
-        "ca_file": "/tls/ca.crt",
-        "users": max(1, int(values["zitadel"]["env"]["SEED_USERS"])),
-        "admin_token": token.decode().strip(),
-        "user_password": held["user-password"].decode().strip(),
-        "vault_password": held["vault-clients-password"].decode(),
-    }
+    order = zitadel_clients.order(values, lambda name: held[name].decode().strip(), token.decode().strip())
+    return order | {"edge": edge["spec"]["clusterIP"], "ca_file": "/tls/ca.crt"}
 
 
 def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
@@ -70,8 +74,7 @@ def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
 
 def _hand_out(api: Api, secret: dict[str, str]) -> None:
     """Replace the stand-in's values in the Secrets of all namespaces that have them."""
-    ids = {key: value for key, value in secret.items() if key.endswith("_id")}
-    files = {"login-client-token": secret["token"], "api-secret": secret["api_secret"], "client-ids": json.dumps(ids)}
+    files = zitadel_clients.files(secret)
     for namespace, held in generated.HOLDERS.items():
         if wanted := {name: text.encode() for name, text in files.items() if name in held}:
             generated.put_secret(api, namespace, names.SECRETS, wanted)

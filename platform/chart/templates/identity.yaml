@@ -4,6 +4,11 @@
 {{- $env := merge (deepCopy .Values.zitadel.env) (dict
   "VAULT_AGENT" "external" "VAULT_SECRETS_DIR" "/vault/secrets" "EXTERNAL_URL" "https://identity.blinkchamber.test"
   "DATABASE_HOST" $edge "DATABASE_PORT" "5432" "REDIS_HOST" $edge "REDIS_PORT" "6379" "PORT" "8080" "STOP_DELAY_S" "3") -}}
+{{- if .Values.zitadel.program -}}
+{{- /* ZITADEL does not fail its readiness check before it stops, so the pod waits for the edge to drop it. */ -}}
+{{- $identity = merge (dict "image" "zitadel" "size" "zitadel" "stopDelay" 3) $identity -}}
+{{- $_ := set $env "IDENTITY_PRODUCT" "zitadel" -}}
+{{- end -}}
 {{- $probes := include "blinkchamber.httpProbes" (dict "port" 8080 "ready" "/debug/ready" "alive" "/debug/healthz"
   "scheme" (ternary "HTTPS" "HTTP" .Values.tls.everywhere)) -}}
 {{/* The injector's init container logs in with this pod's token, which the server never sees, and writes the secrets. */}}

@@ -5,7 +5,7 @@
 # Secrets come from Vault through its agent: VAULT_ADDR, $TLS/ca.crt, $SECRETS/approle-role-id,
 # $SECRETS/approle-secret-id; BAO names the agent's program. With VAULT_AGENT=external an injector has already put
 # the files into VAULT_SECRETS_DIR. Without Vault no node starts: secrets of an earlier start are not reused.
-# With TRUSTED_CA it speaks TLS, with $TLS/tls.crt.
+# With TRUSTED_CA it speaks TLS, with $TLS/tls.crt. With IDENTITY_PRODUCT=zitadel, the server is `zitadel` on the PATH.
 set -eu
 umask 077
 
@@ -103,4 +103,5 @@ if [ -n "${TRUSTED_CA-}" ]; then
     "$FILES/on-renewal.sh" kill -HUP $$ &
 fi
 say "secrets are here, starting ${INSTANCE:-identity}"
+[ "${IDENTITY_PRODUCT-}" != zitadel ] || exec "${PYTHON:-python3}" "$FILES/zitadel.py"
 exec "${PYTHON:-python3}" -m zitadel_standin

@@ -1,0 +1,22 @@
+# ZITADEL's settings that are the same on every node; zitadel.py adds addresses and secrets.
+ExternalSecure: true
+TLS: {Enabled: false}
+Log: {Level: warn}
+Caches:
+  Connectors:
+    Redis:
+      Enabled: true
+      # Redis 7.0 refuses two commands with which the client greets it, and the breaker counts each refusal as a failure.
+      # This turns one off. The other is sent only once, but is enough to exceed any ratio of failures.
+      DisableIndentity: true
+      CircuitBreaker:
+        MaxFailureRatio: 0
+        # The greeting of a new connection also counts as a request. With the default of 1, the breaker never closes.
+        MaxRetryRequests: 50
+        Timeout: 2s
+  Instance: {Connector: redis, MaxAge: 1h, LastUseAge: 10m}
+  Organization: {Connector: redis, MaxAge: 1h, LastUseAge: 10m}
+SystemDefaults:
+  PasswordHasher:
+    Hasher: {Algorithm: bcrypt}
+    Limits: {Bcrypt: {MinCost: 4}}

@@ -1,0 +1,108 @@
+"""ZITADEL's own program in place of the stand-in: how it is found, and what it is never allowed to do."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import runpy
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from chaosblink.environment import CHART, PLATFORM, minimal
+from chaosblink.platforms import PlatformError, zitadel_program
+from chaosblink.platforms.local import zitadel
+from chaosblink.platforms.local.layout import Layout, environment, load_values
+
+SECRETS = {f"{name}_FILE": name for name in ("MASTERKEY", "DATABASE_PASSWORD", "REDIS_PASSWORD")}
+CALLING_OUT = ("MACHINE_IDENTIFICATION_WEBHOOK", "SERVICEPING", "TELEMETRY")
+
+
+def program(folder: Path, says: str = "zitadel version v4.19.2") -> Path:
+    made = folder / "zitadel"
+    made.write_text(f"#!/bin/sh\necho '{says}'\n")
+    made.chmod(0o755)
+    return made
+
+
+def given(folder: Path, *overrides: str) -> dict[str, str]:
+    """Return the variables of the first identity node."""
+    layout = Layout("try", load_values(overrides), "198.18.0", namespaces=True)
+    return environment(layout, folder, layout.instances("identity")[0])
+
+
+def zitadels_variables(folder: Path, *overrides: str) -> dict[str, str]:
+    for name in SECRETS.values():
+        (folder / name).write_text(f'{name}: "$x\n')
+    files = {variable: str(folder / name) for variable, name in SECRETS.items()}
+    variables = runpy.run_path(str(CHART / "files/identity/zitadel.py"))["variables"]
+    return dict(variables(given(folder, "zitadel.program=zitadel", *overrides) | files))
+
+
+def test_the_stand_in_runs_unless_a_program_is_named(tmp_path: Path) -> None:
+    made = program(tmp_path)
+    assert zitadel_program.chosen(load_values()) is None
+    assert "IDENTITY_PRODUCT" not in given(tmp_path)
+    assert zitadel_program.chosen(load_values((f"zitadel.program={made}",))) == made
+    assert given(tmp_path, f"zitadel.program={made}")["IDENTITY_PRODUCT"] == "zitadel"
+
+
+def test_a_missing_or_other_program_is_refused(tmp_path: Path) -> None:
+    for path in (tmp_path / "zitadel", tmp_path):
+        with pytest.raises(PlatformError, match=r"is not at .* download"):
+            zitadel_program.find(str(path))
+    with pytest.raises(PlatformError, match="does not name ZITADEL"):
+        zitadel_program.find(str(program(tmp_path, "OpenBao v2.7.2")))
+
+
+@pytest.mark.parametrize("unfit", ["tls.everywhere=true", "zitadel.generatedIds=false"])
+def test_values_with_which_zitadel_cannot_work_are_refused(tmp_path: Path, unfit: str) -> None:
+    with pytest.raises(PlatformError, match=f"needs {unfit.partition('=')[0]}"):
+        zitadel_program.chosen(load_values((f"zitadel.program={program(tmp_path)}", unfit)))
+
+
+def test_zitadel_is_refused_without_network_namespaces(tmp_path: Path) -> None:
+    assert zitadel.program(load_values(), namespaces=False) is None
+    with pytest.raises(PlatformError, match="need network namespaces"):
+        zitadel.program(load_values((f"zitadel.program={program(tmp_path)}",)), namespaces=False)
+
+
+def test_no_value_makes_zitadel_ask_a_metadata_address_or_ping_its_makers(tmp_path: Path) -> None:
+    names = [f"ZITADEL_{name}_ENABLED" for name in CALLING_OUT]
+    for overrides in ((), [f"zitadel.env.{name}=true" for name in names]):
+        found = zitadels_variables(tmp_path, *overrides)
+        assert [found[name] for name in names] == ["false"] * len(names)
+
+
+def test_the_values_of_zitadels_own_chart_turn_them_off_too() -> None:
+    config = yaml.safe_load((PLATFORM / "upstream/zitadel.yaml").read_text())["zitadel"]["configmapConfig"]
+    switches = config["Machine"]["Identification"]["Webhook"], config["ServicePing"], config["Telemetry"]
+    assert [switch["Enabled"] for switch in switches] == [False] * len(switches)
+
+
+def test_secrets_arrive_unchanged_and_other_settings_can_be_replaced(tmp_path: Path) -> None:
+    found = zitadels_variables(tmp_path, "zitadel.env.ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME=30m")
+    assert found["ZITADEL_DATABASE_POSTGRES_USER_PASSWORD"] == 'DATABASE_PASSWORD: "$x'
+    assert found["ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME"] == "30m"
+    assert found["POD_IP"] == "198.18.0.20"
+
+
+def test_the_installer_takes_only_a_release_with_its_checksum(tmp_path: Path) -> None:
+    version = yaml.safe_load((PLATFORM / "upstream/zitadel.yaml").read_text())["image"]["tag"]
+    name = f"zitadel-linux-{'arm64' if os.uname().machine == 'aarch64' else 'amd64'}"
+    (tmp_path / name).mkdir()
+    program(tmp_path / name)
+    archive = Path(shutil.make_archive(str(tmp_path / version / name), "gztar", tmp_path, name))
+    installed = tmp_path / "opt" / "zitadel"
+
+    def install(checksum: str) -> int:
+        archive.with_name("checksums.txt").write_text(f"{checksum}  {archive.name}\n")
+        command = [PLATFORM.parent / ".ci/install-zitadel.sh", installed.parent]
+        return subprocess.run(command, env=minimal(RELEASES=tmp_path.as_uri()), check=False).returncode
+
+    assert (install("0" * 64), installed.exists()) == (2, False)
+    assert install(hashlib.sha256(archive.read_bytes()).hexdigest()) == 0
+    assert zitadel_program.find(str(installed)) == installed
