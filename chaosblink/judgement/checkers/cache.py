@@ -1,0 +1,39 @@
+"""Did every ZITADEL node use its cache before the fault, and when did it use it again?"""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from chaosblink.history import CACHE_USE, Event, HistoryError, read_events
+from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+
+PAUSE_NS = 2_000_000_000
+"""A node that is not seen using the cache for longer has stopped using it: Redis counts idle time in whole seconds."""
+
+
+@checks(CACHE_USE, TIMELINE, T0, timing=True)
+def cache_in_use(recorded: Round, bound: float) -> Finding:
+    """Every node used the cache just before the fault, and uses it without a pause from `bound` ms after it."""
+    try:
+        looks = read_events(recorded.folder / CACHE_USE)
+    except (HistoryError, OSError) as error:
+        return unknown(f"the use of the cache was not recorded: {error}")
+    t0 = recorded.hit_at
+    if not looks or not looks[0].at < t0 < looks[-1].at - PAUSE_NS:
+        return unknown("the use of the cache was not recorded both before and after the fault")
+    used = {node: _times(looks, node) for node in looks[0].data["nodes"]}
+    if idle := [node for node, times in used.items() if not any(t0 - PAUSE_NS <= at <= t0 for at in times)]:
+        return Finding("fail", None, f"{names(idle)} did not use Redis before the fault, so its loss proves nothing")
+    if gone := [node for node, times in used.items() if times[-1] < looks[-1].at - PAUSE_NS]:
+        waited = milliseconds(looks[-1].at - t0)
+        told = f"{names(gone)} did not use Redis again until the round ended, {waited:g} ms after the fault"
+        return Finding("fail", None, told) if waited > bound else unknown(told)
+    ends = [after for times in used.values() for before, after in pairwise(times) if after - before > PAUSE_NS]
+    back = milliseconds(max([t0, *ends]) - t0)
+    since = f"again {back:g} ms after it" if back else f"never paused for more than {PAUSE_NS / 1e9:g} s after it"
+    return Finding("pass" if back <= bound else "fail", back, f"every node used Redis before the fault, and {since}")
+
+
+def _times(looks: list[Event], node: str) -> list[int]:
+    return [look.at for look in looks if node in look.data["using"]]
