@@ -24,7 +24,7 @@ from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.observer import machine
 from chaosblink.platforms import Target, capacity, in_cluster
 from chaosblink.platforms.local.bring_up import undisturbed
-from chaosblink.runs import rates, scratch
+from chaosblink.runs import ledger, rates, scratch
 from chaosblink.runs.rates import Cost, Rates
 
 FEWEST, MOST, ENOUGH_S = 3, 15, 1.0
@@ -61,12 +61,14 @@ def costs(target: Target, progress: Callable[[str], None]) -> dict[str, Cost]:
     with tempfile.TemporaryDirectory() as folder:
         told = routes.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
         told = replace(told, paths=_connecting(told))
+        ledger.add(target, told)
         try:
             found = {path: asyncio.run(cost(told, path)) for path in told.paths}
         finally:
             with undisturbed():
-                for line in scratch.remove(target, [told] if told.tidy else []):
-                    progress(f"could not remove {line}: remove that yourself")
+                left = scratch.remove(target, [told]) if told.tidy else []
+            for line in left:
+                progress(f"could not remove {line}; {scratch.NEXT_STEP}")
     return {_name(path): Cost(path.interval_ms, ms) for path, ms in found.items()}
 
 
