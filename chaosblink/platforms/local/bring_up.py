@@ -15,11 +15,12 @@ from pathlib import Path
 import filelock
 import psutil
 
+from chaosblink.components.identity import runs_program
 from chaosblink.environment import CHART, usual_umask
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import vault_program
 from chaosblink.platforms.chart_values import laid_over
-from chaosblink.platforms.local import network, preflight, secret_files, unpacked
+from chaosblink.platforms.local import network, preflight, secret_files, unpacked, zitadel
 from chaosblink.platforms.local.certificates import Authority
 from chaosblink.platforms.local.layout import COMPONENTS, Layout, environment, hosts, run_as
 from chaosblink.platforms.local.supervisor import Supervisor, configure
@@ -60,7 +61,7 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
     if not name.replace("-", "").isalnum() or len(name) > 30:
         raise PlatformError(f"--name {name!r}: use up to 30 letters, digits and hyphens")
     namespaces = preflight.check(network_kind, name)
-    vault = vault_program.chosen(values)
+    vault, identity = vault_program.chosen(values), zitadel.program(values, namespaces)
     if values["storage"]["enabled"] and (why := preflight.cannot_mount()):
         progress(f"storage is left out: {why}")
         values = laid_over(values, {"storage": {"enabled": False}})
@@ -68,6 +69,8 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
         layout, state = _claim(name, values, namespaces, stack)
         try:
             _prepare(layout, state, vault)
+            if identity:
+                _lay_out(identity, state / "bin" / "zitadel")
             _unpack(layout, state, progress)
             progress(f"{len(layout.instances())} instances, addresses {layout.prefix}.0/24")
             configure(layout, state)
@@ -128,6 +131,8 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
     if layout.namespaces:
         network.create(layout)
     needed = {name for each in layout.instances() for name in layout.secrets(each)}
+    if runs_program(layout.values):
+        needed.add("vault-clients-password")
     secret_files.create(state / "secrets", needed, bool(layout.values["zitadel"].get("generatedIds")))
     authority = Authority(layout.name, renewed=bool(layout.instances("certificates")))
     (state / "ca.crt").write_bytes(authority.certificate())
@@ -221,6 +226,9 @@ def _start(target: LocalTarget, progress: Progress) -> None:
     healthy("vault", "postgresql")
     start("pgpool", "identity")
     healthy("pgpool", "sentinel", "identity", "edge")
+    if runs_program(target.settings):
+        zitadel.set_up(target)
+        progress("ZITADEL set up")
     last = [name for name in COMPONENTS if name not in started and target.instances(name)]
     start(*last)
     healthy(*last)
