@@ -30,7 +30,7 @@ REDUNDANT_WITHIN = 60.0
 
 
 def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Callable[[str], None]) -> LocalTarget:
-    """Bring a local platform up and wait until every component is redundant; on failure nothing is left behind."""
+    """Bring a local platform up and wait until every component is redundant; a failure leaves only the logs."""
     began = time.monotonic()
     machine = capacity.here()
     values = load_values((json.dumps(capacity.fitting("local", machine)), *overrides))
@@ -41,8 +41,9 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     try:
         for component in components.ALL:
             _until_redundant(target, component)
-    except BaseException:
+    except BaseException as error:
         with local.undisturbed():
+            local.keep_logs(target.state, error, progress)
             local.down(name)
         raise
     progress(f"platform {name} is up and redundant after {time.monotonic() - began:.1f} s")

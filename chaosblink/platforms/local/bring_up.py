@@ -8,6 +8,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import tempfile
 import zlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -54,7 +55,7 @@ class NotComeUp(PlatformError):
 
 
 def up(name: str, values: dict, network_kind: str, progress: Progress, start: bool = True) -> LocalTarget:
-    """Bring up platform `name`; after a failure or an interruption, remove everything before raising the error.
+    """Bring up platform `name`; after a failure or an interruption, remove all but its logs and raise the error.
 
     Without `start`, every server is prepared but none runs.
     """
@@ -77,12 +78,28 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
             Supervisor(state).launch()
             if start:
                 _start(LocalTarget(name), progress)
-        except BaseException:
+        except BaseException as error:
             with undisturbed():
+                keep_logs(state, error, progress)
                 _remove(layout, state)
             raise
         write_record(state, layout, "up")
     return LocalTarget(name)
+
+
+def keep_logs(state: Path, error: BaseException, progress: Progress) -> None:
+    """Copy the logs of a platform that failed to come up into a private folder, and name it with the error."""
+    if not isinstance(error, Exception):  # an interrupt is no failure
+        return
+    with contextlib.suppress(OSError):  # the disk may be full, and the platform must still be removed
+        if logs := [file for file in state.glob("logs/*.log*") if file.stat().st_size]:
+            folder = tempfile.mkdtemp(prefix=f"chaosblink-up-{state.name}-")
+            for file in logs:
+                shutil.copyfile(file, Path(folder, file.name))
+            if isinstance(error, PlatformError):
+                error.args = (f"{error}; all logs are kept in {folder}",)
+            else:
+                progress(f"all logs are kept in {folder}")
 
 
 def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStack) -> tuple[Layout, Path]:
