@@ -26,9 +26,11 @@ from chaosblink.report.summary import with_promises
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import FAIL, NOT_TIMED, UNKNOWN, Row, amount, word_of
 from chaosblink.runs import experiment
+from measurements import red_runs
+from measurements.red_runs import BROKEN, NOT_JUDGED, RED, TARGETS, Red
 
-BROKEN, INTERRUPTED, KEPT = "broken", "interrupted", "kept"
-OUTCOMES = (BROKEN, INTERRUPTED, "not judged", "not timed", KEPT)
+INTERRUPTED, KEPT = "interrupted", "kept"
+OUTCOMES = (BROKEN, INTERRUPTED, NOT_JUDGED, "not timed", KEPT)
 """How a run or one of its experiments ended; the first that applies."""
 INCIDENTAL = ("--seed", "--name", "--context", "--baseline", "--history", "--experiment")
 """Options whose values do not change what is measured, or stand in the table's rows."""
@@ -46,6 +48,17 @@ class Result:
     judged: list[Judged]
     outcome: str
     run_outcome: str
+
+    @property
+    def target(self) -> str:
+        """The column of its target."""
+        return "local" if self.run.target == "local" else "kind"
+
+    @property
+    def entry(self) -> Red:
+        """Its row in the list of red runs."""
+        started = plain(text(self.run.facts.get("wall"))).replace("\\", "").replace("|", "/")
+        return Red(_name(self), self.target, self.outcome, _commits([self]).replace("|", "/"), started)
 
 
 Results = Sequence[Result]
@@ -92,29 +105,44 @@ def blocks(results: Results, page: str) -> dict[str, str]:
         whole = {each.name for each in result.run.experiments} | {*result.run.plan.get("not_run", ())} == default
         return "staged" if result.figures.name in staged else "default" if whole else ""
 
+    cells = {name: both for name, *both in ROW.findall(page.partition("<!-- results: experiments -->")[2])}
+    given = {each.entry for each in results if each.outcome in RED}
+    earlier = [each for each in red_runs.listed(page, cells) if each not in given]
     tables = {
         name: "\n\n".join(
-            _table(name, alike) for alike in _grouped(mine, lambda each, n=name: _setup(each, n)).values()
+            _table(name, alike, earlier) for alike in _grouped(mine, lambda each, n=name: _setup(each, n)).values()
         )
         for name, mine in _grouped(results, block_of).items()
         if name
     }
-    return tables | {"experiments": _by_target(results, page)}
+    lines = [*_by_target(results, cells, earlier), *red_runs.table([*earlier, *given])]
+    return tables | {"experiments": "\n".join(lines)}
 
 
-def _by_target(results: Results, page: str) -> str:
+def _by_target(results: Results, old_cells: dict[str, list[str]], earlier: list[Red]) -> list[str]:
     """Return a row for each shipped experiment. A cell without new results keeps what the page says."""
-    earlier = {name: cells for name, *cells in ROW.findall(page.partition("<!-- results: experiments -->")[2])}
-    columns = [_cells([each for each in results if (each.run.target == "local") == local]) for local in (True, False)]
+    columns = [_cells([each for each in results if each.target == target]) for target in TARGETS]
     lines = ["| experiment | local | kind |", "|---|---|---|"]
     for each in sorted(map(experiment.read, EXPERIMENTS.rglob("*.yaml")), key=lambda each: each.name):
         supported = (not each.needs_cluster, not each.needs_local)
         cells = [
-            new.get(each.name, old) if runs else UNSUPPORTED
-            for new, old, runs in zip(columns, earlier.get(each.name, NO_RUNS), supported, strict=True)
+            (new[each.name] + _before(earlier, each.name, target) if each.name in new else old) if runs else UNSUPPORTED
+            for target, new, old, runs in zip(
+                TARGETS, columns, old_cells.get(each.name, NO_RUNS), supported, strict=True
+            )
         ]
         lines.append(f"| `{each.name}` | {' | '.join(cells)} |")
-    return "\n".join(lines)
+    return lines
+
+
+def _before(earlier: list[Red], name: str, target: str) -> str:
+    """Return what follows an experiment's result if other runs of it were red."""
+    outcomes = [each.outcome for each in earlier if (each.experiment, each.target) == (name, target)]
+    return f"; before: {_tally(outcomes)}" if outcomes else ""
+
+
+def _name(result: Result) -> str:
+    return re.sub(r"[^\w.-]", "-", result.figures.name)
 
 
 def _cells(results: Results) -> dict[str, str]:
@@ -158,26 +186,30 @@ def _command(run: Run, block: str) -> str:
     return f"`{' '.join(shlex.join(kept).replace('`', '').split())}{named}`"
 
 
-def _table(block: str, results: Results) -> str:
+def _table(block: str, results: Results, earlier: list[Red]) -> str:
     columns = COLUMNS[block]
     commits = _commits(results)
     rows = [
-        [f"`{name}`", *(CELLS[column](mine) for column in columns)]
-        for name, mine in _grouped(results, lambda each: re.sub(r"[^\w.-]", "-", each.figures.name)).items()
+        [f"`{name}`", *(CELLS[column](mine) for column in columns), _runs(mine, earlier)]
+        for name, mine in _grouped(results, _name).items()
     ]
     runs = {each.run.folder: each.run_outcome for each in results}
     commands = sorted({_command(each.run, block) for each in results})
     caption = _setup(results[0], block) + f": {', '.join(commands)}" * (block != "default")
     caption += f" at commit{'s' * (', ' in commits)} {commits}"
     caption += f". {len(runs)} run{'s' * (len(runs) > 1)}: {_tally(runs.values())}."
-    lines = [f"| {' | '.join(row)} |" for row in [["experiment", *columns], *rows]]
-    return "\n".join([caption, "", lines[0], "|---" * (len(columns) + 1) + "|", *lines[1:]])
+    lines = [f"| {' | '.join(row)} |" for row in [["experiment", *columns, "runs"], *rows]]
+    return "\n".join([caption, "", lines[0], "|---" * (len(columns) + 2) + "|", *lines[1:]])
 
 
 def _tally(outcomes: Iterable[str], counted: bool = True) -> str:
     counts = Counter(outcomes)
     said = {word: f"{counts[word]} " * counted + word for word in reversed(OUTCOMES) if counts[word]}
-    return ", ".join(f"**{told}**" if word == BROKEN else told for word, told in said.items())
+    return ", ".join(red_runs.bold(word, told) for word, told in said.items())
+
+
+def _runs(results: Results, earlier: list[Red]) -> str:
+    return _tally(each.outcome for each in results) + _before(earlier, _name(results[0]), results[0].target)
 
 
 def _commits(results: Results) -> str:
@@ -247,11 +279,10 @@ CELLS: dict[str, Callable[[Results], str]] = {
     "writes lost": _lost,
     "stage, rounds that hit it": _stages,
     "worst reaction": _reaction,
-    "runs": lambda results: _tally(each.outcome for each in results),
 }
 COLUMNS = {
-    "default": ("rounds", WRITES, "failed logins", "writes lost", "runs"),
-    "staged": ("stage, rounds that hit it", "worst reaction", WRITES, "writes lost", "runs"),
+    "default": ("rounds", WRITES, "failed logins", "writes lost"),
+    "staged": ("stage, rounds that hit it", "worst reaction", WRITES, "writes lost"),
 }
 
 
@@ -293,7 +324,7 @@ def runs_in(folders: Iterable[Path]) -> Iterator[Path]:
 def main(folders: tuple[Path, ...], page: Path) -> None:
     """Rewrite each table for which FOLDERS hold runs, from all those runs and no others.
 
-    In the table of all experiments, only the cells of these runs change.
+    In the table of all experiments, only the cells of these runs change. Red runs stay listed and counted.
     """
     runs, old = list(runs_in(folders)), text_files.read_text(page)
     tables = blocks([result for run in runs for result in read(run)], old)

@@ -67,6 +67,23 @@ def test_every_experiment_has_a_row_and_a_run_changes_only_its_own_cells(runs, t
     assert written(tmp_path, runs / "second", text=page)[1] == page
 
 
+def test_a_later_run_does_not_hide_a_broken_one(runs, tmp_path, monkeypatch):
+    monkeypatch.setattr(results, "tagged", lambda tag: DEFAULT if tag == "default" else set())
+    _, red = written(tmp_path, runs / "first")
+    assert written(tmp_path, runs / "first", text=red)[1] == red, "a run counts once"
+    _, page = written(tmp_path, runs / "second", text=red)
+    assert "| `postgresql-primary-kill` | interrupted (bbbbbbb); before: **1 broken** | not measured |" in page
+    assert "| 1 interrupted; before: **1 broken** |" in page
+    assert page.count("| `postgresql-primary-kill` | local | **broken** | aaaaaaa |") == 1
+
+
+def test_broken_runs_that_only_a_cell_shows_are_kept_too(runs, tmp_path):
+    earlier = "| `redis-master-kill` | 1 kept, **2 broken** (0000000, 1111111) | not measured |"
+    _, page = written(tmp_path, runs / "second", text=PAGE.replace("old experiments", earlier))
+    assert "| `redis-master-kill` | interrupted (bbbbbbb); before: **2 broken** |" in page
+    assert page.count("| local | **broken** | 0000000 or 1111111 |") == 2
+
+
 @pytest.mark.parametrize("text", ["Prose.\n", "<!-- results: experiments -->\nProse.\n" + PAGE, PAGE + PAGE])
 def test_a_page_with_wrong_markers_is_left_alone(runs, tmp_path, text):
     done, page = written(tmp_path, runs / "second", text=text)
