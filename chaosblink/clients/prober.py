@@ -175,12 +175,9 @@ class Prober:
     def _record(self, attempt: Attempt, outcome: Outcome, reason: str) -> None:
         attempt.recorded = True
         end, path = time.monotonic_ns(), self._spec.path
-        record = Operation(path, self._path.op, attempt.id, attempt.due, attempt.start, end, outcome, reason)
-        if attempt.server and outcome == "ok":
-            record = Operation(
-                path, self._path.op, attempt.id, attempt.due, attempt.start, end, "ok", "", attempt.server
-            )
-        self._recorder.operation(record)
+        server = "" if outcome == "unknown" else attempt.server  # a refusal also shows that the server was reached
+        times = attempt.due, attempt.start, end
+        self._recorder.operation(Operation(path, self._path.op, attempt.id, *times, outcome, reason, server))
 
 
 async def watchdog(recorder: Recorder) -> None:
