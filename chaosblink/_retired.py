@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 from typing import Any
 
 OTHERS_SHARE = 0.25
@@ -12,6 +13,17 @@ LOGINS_WITHOUT_LOAD = 40
 STAYS_UP_SUCCESSES = STAYS_UP = 50
 STAYS_UP_NS, STAYS_UP_SLOW_NS, LONG_NS = 3_000_000_000, 10_000_000_000, 1_000_000_000
 CALM_S = 4.0
+CLUSTER_PACE = 2
+
+
+def pace(target: Any) -> int:
+    """Return the fixed factor on the intervals of a target; a run now chooses it (`runs/rates.py`)."""
+    return CLUSTER_PACE if target.kind == "kubernetes" else 1
+
+
+def paced(target: Any, paths: list[Any]) -> list[Any]:
+    """Return the paths with that factor on their intervals."""
+    return [replace(path, interval_ms=path.interval_ms * pace(target)) for path in paths]
 
 
 class Calm:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components
+from chaosblink._moved import moved_names
 from chaosblink.components import libpq, tls
 from chaosblink.components.server import Known
 from chaosblink.history import BEHIND, DIRECT, EDGE_REDIS, PATIENT_KINDS, PLAIN, THROUGH_EDGE, kind_of, store_of
@@ -382,3 +383,6 @@ def usable_paths() -> dict[str, int]:
 def login_path() -> PathSpec:
     """Return the open-loop login at its usual rate, five a second."""
     return PathSpec("login", LOGIN, LOGIN_DEADLINE)
+
+
+__getattr__ = moved_names(__name__, CLUSTER_PACE="_retired", pace="_retired", paced="_retired")
