@@ -37,6 +37,8 @@ class FakeApi:
     acts: dict[tuple[str, str], Callable[[Json], tuple[int, Any]]] = field(default_factory=dict)
     asked: list[tuple[str, str]] = field(default_factory=list)
     query: dict[str, list[str]] = field(default_factory=dict)
+    retry_after: str = ""
+    """The header Retry-After of each answer with the status 429."""
 
     def start(self) -> None:
         api = self
@@ -76,6 +78,8 @@ class FakeApi:
                 self.send_response(status)
                 self.send_header("Content-Type", kind)
                 self.send_header("Content-Length", str(len(sent) + (100 if self.close_connection else 0)))
+                if status == 429 and api.retry_after:
+                    self.send_header("Retry-After", api.retry_after)
                 self.end_headers()
                 self.wfile.write(sent)
 

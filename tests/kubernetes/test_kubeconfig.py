@@ -1,4 +1,4 @@
-"""A kubeconfig's login program, a refused login, and the CA of an old cluster."""
+"""The files of a kubeconfig, its login program, a refused login, and the CA of an old cluster."""
 
 import json
 import ssl
@@ -102,3 +102,61 @@ def test_a_ca_without_key_identifiers_is_accepted_and_another_is_not(api, tmp_pa
     change(tmp_path, "cluster", {"server": address, "certificate-authority": "other.crt"})
     with pytest.raises(PlatformError, match="CERTIFICATE_VERIFY_FAILED"):
         of_context(CONTEXT).uid()
+
+
+def listed(monkeypatch, *files):
+    monkeypatch.setattr("kubernetes.config.kube_config.KUBE_CONFIG_DEFAULT_LOCATION", ":".join(map(str, files)))
+
+
+@pytest.mark.usefixtures("api")
+@pytest.mark.parametrize("other", ["", "# nothing yet", "{}", "---\n", "clusters: null\ncontexts: []\nusers:"])
+def test_a_file_without_entries_is_skipped(tmp_path, monkeypatch, other):
+    (tmp_path / "other").write_text(other)
+    listed(monkeypatch, tmp_path / "other", tmp_path / "gone", "/dev/null", tmp_path / "kubeconfig", "")
+    assert of_context(CONTEXT).uid() == "cluster-uid"
+    with pytest.raises(PlatformError, match=f"there are {CONTEXT}$"):
+        of_context("another")
+
+
+@pytest.mark.usefixtures("api")
+def test_the_first_file_wins_and_its_paths_are_relative_to_it(tmp_path, monkeypatch):
+    (tmp_path / "own").mkdir()
+    (tmp_path / "own/token").write_text("first\n")
+    user = {"tokenFile": "token", "token": "", "exec": None, "auth-provider": None}
+    (tmp_path / "own/config").write_text(json.dumps({"users": [{"name": "u", "user": user}]}, indent="\t"))
+    listed(monkeypatch, tmp_path / "own/config", tmp_path / "kubeconfig")
+    assert of_context(CONTEXT).credentials() == {"authorization": "Bearer first"}
+
+
+@pytest.mark.usefixtures("api")
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_file_from_windows_and_a_user_without_settings_work(tmp_path, encoding):
+    change(tmp_path, "user", None)
+    (tmp_path / "kubeconfig").write_text((tmp_path / "kubeconfig").read_text(), encoding=encoding)
+    assert of_context(CONTEXT).uid() == "cluster-uid"
+
+
+@pytest.mark.usefixtures("api")
+def test_an_empty_variable_means_the_usual_file(tmp_path, monkeypatch):
+    (tmp_path / ".kube").mkdir()
+    (tmp_path / "kubeconfig").rename(tmp_path / ".kube/config")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    listed(monkeypatch)
+    assert of_context(CONTEXT).uid() == "cluster-uid"
+
+
+@pytest.mark.usefixtures("api")
+@pytest.mark.parametrize("broken", ["token: [hunter2", "hunter2", "users: hunter2", "users: [{user: hunter2}]"])
+def test_a_broken_file_is_named_and_not_quoted(tmp_path, monkeypatch, broken):
+    (tmp_path / "broken").write_text(broken)
+    listed(monkeypatch, tmp_path / "kubeconfig", tmp_path / "broken")
+    with pytest.raises(PlatformError, match=r"/broken .*kubectl config view") as refused:
+        of_context(CONTEXT)
+    assert "hunter2" not in str(refused.value)
+
+
+@pytest.mark.usefixtures("api")
+def test_a_cluster_without_a_server_is_refused(tmp_path):
+    change(tmp_path, "cluster", {"server": ""})
+    with pytest.raises(PlatformError, match="its cluster has no server"):
+        of_context(CONTEXT)

@@ -11,15 +11,15 @@ import json
 import os
 import ssl
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cached_property
-from typing import Any
+from typing import Any, TypeVar
 from urllib.parse import urlencode
 
+import tenacity
 import urllib3
 from kubernetes import client, config
-from kubernetes.config import kube_config
 from urllib3.util import create_urllib3_context
 from websocket import WebSocketException
 
@@ -35,6 +35,8 @@ CONNECTIONS = 32
 """Kept connections: each watch occupies one."""
 SILENT_S = 3600.0
 """Maximum silence of a followed log."""
+THROTTLED_S = 60.0
+"""How long a request is repeated while the API answers 429 with Retry-After."""
 CORE, APPS = "/api/v1", "/apis/apps/v1"
 WORKLOADS = {"StatefulSet": "statefulsets", "Deployment": "deployments"}
 """Kinds of workloads and their names in paths."""
@@ -42,6 +44,7 @@ MERGE, APPLY = "application/strategic-merge-patch+json", "application/apply-patc
 REPLACE = "application/merge-patch+json"
 """Types of PATCH: change the given fields, also become their owner, or replace whole lists."""
 Json = dict[str, Any]
+T = TypeVar("T")
 
 
 class Away(PlatformError):
@@ -50,6 +53,14 @@ class Away(PlatformError):
 
 class Later(Away):
     """The API asks to retry later: too many requests, or a disruption budget that forbids an eviction now."""
+
+
+class Throttled(Later):
+    """The API has too many requests, and says after how many seconds to repeat this one."""
+
+    def __init__(self, message: str, after_s: float) -> None:
+        super().__init__(message)
+        self.after_s = after_s
 
 
 class Missing(PlatformError):
@@ -83,6 +94,7 @@ class Api:
         configuration.retries, configuration.connection_pool_maxsize = False, CONNECTIONS
         self.cluster = cluster
         self.configuration = configuration
+        self.throttled_s = THROTTLED_S
         self.client = client.ApiClient(configuration)
         self._kinds: dict[str, dict[str, Json]] = {}
         if configuration.verify_ssl and configuration.ssl_ca_cert:
@@ -139,6 +151,20 @@ class Api:
         patience: tuple[float, float] = PATIENCE,
     ) -> urllib3.BaseHTTPResponse:
         """Return the answer before its body is read (by `.data`, or `.stream()` for a followed log)."""
+        return self.patiently(lambda: self._answer(what, method, address, content, kind, patience))
+
+    def patiently(self, request: Callable[[], T]) -> T:
+        """Repeat a request when the API says, as long as it is throttled; the API has not acted on such a request."""
+        return tenacity.Retrying(
+            retry=tenacity.retry_if_exception_type(Throttled),
+            wait=_as_asked,
+            stop=tenacity.stop_before_delay(self.throttled_s),
+            reraise=True,
+        )(request)
+
+    def _answer(
+        self, what: str, method: str, address: str, content: str | None, kind: str, patience: tuple[float, float]
+    ) -> urllib3.BaseHTTPResponse:
         with connection(f"cluster {self.cluster} cannot be reached"):
             answer: urllib3.BaseHTTPResponse = self.client.rest_client.pool_manager.request(
                 method,
@@ -148,6 +174,8 @@ class Api:
                 timeout=urllib3.Timeout(connect=patience[0], read=patience[1]),
                 preload_content=False,
             )
+            if answer.status == 429 and (after_s := retry_after(answer.headers.get("Retry-After"))):
+                raise Throttled(f"cluster {self.cluster} would not {what} now: {_said(answer)}", after_s)
             if "html" in answer.headers.get("Content-Type", ""):
                 raise Away(f"cluster {self.cluster} did not {what}: it answered with a web page, probably from a proxy")
             if answer.status >= 300:
@@ -197,6 +225,13 @@ class Api:
         except Missing:
             self.ask(f"create {name} among {kind}", path, "POST", body)
 
+    def is_openshift(self) -> bool:
+        """Return whether pods also need a security context constraint."""
+        try:
+            return bool(self.ask("list OpenShift's kinds", "/apis/security.openshift.io/v1").get("resources"))
+        except Missing:
+            return False
+
     def uid(self) -> str:
         """Return the cluster's unique id: the UID of its namespace kube-system."""
         return str(self.namespace("kube-system")["metadata"]["uid"])
@@ -231,6 +266,19 @@ class Api:
         if status in (500, 502, 503, 504):
             return Away(f"cluster {self.cluster} could not {what}: {status} {said}")
         return PlatformError(f"cluster {self.cluster} would not {what}: {status} {said}")
+
+
+def retry_after(header: str | None) -> float | None:
+    """Return the seconds that a Retry-After header asks for, as a number or a date; None without a valid one."""
+    try:
+        return max(urllib3.Retry().parse_retry_after(header or ""), 0.1)
+    except urllib3.exceptions.InvalidHeader:
+        return None
+
+
+def _as_asked(state: tenacity.RetryCallState) -> float:
+    error = state.outcome.exception() if state.outcome else None
+    return error.after_s if isinstance(error, Throttled) else 0.0
 
 
 def _accept_old_cas(pool: dict[str, Any]) -> None:
@@ -304,10 +352,5 @@ def context_of(name: str) -> str:
 
 def _contexts() -> str:
     """List the contexts, also if none is current (then `list_kube_config_contexts` would fail)."""
-    try:
-        found = kube_config.KubeConfigMerger(kube_config.KUBE_CONFIG_DEFAULT_LOCATION).config
-    except (config.ConfigException, OSError):
-        found = None
-    if not found:
-        return "there is no kubeconfig"
-    return f"there are {', '.join(each.value['name'] for each in found.value['contexts']) or 'none'}"
+    found = kubeconfig.contexts()
+    return "there is no kubeconfig" if found is None else f"there are {', '.join(found) or 'none'}"

@@ -20,7 +20,7 @@ from websocket import WebSocketBadStatusException
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import CORE, Api, Away, connection
+from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Throttled, connection, retry_after
 from chaosblink.platforms.kubernetes.manifests import Applier, render
 from chaosblink.waiting import Timeout, until
 
@@ -68,7 +68,7 @@ def _exchange(
 ) -> Iterator[tuple[bytes, bytes, bytes]]:
     """Yield parts of standard output and standard error, and finally the command's status as JSON."""
     namespace, pod, _ = place
-    socket, deadline = _opened(api, place, command, bool(given)), time.monotonic() + within
+    socket, deadline = api.patiently(lambda: _opened(api, place, command, bool(given))), time.monotonic() + within
     try:
         with connection(f"the connection to {pod} broke off"):
             if given:
@@ -106,7 +106,10 @@ def _opened(api: Api, place: tuple[str, str, str], command: list[str], stdin: bo
         try:
             return WSClient(api.configuration, address, api.credentials(), capture_all=True, binary=True)
         except WebSocketBadStatusException as error:
-            raise PlatformError(f"cluster {api.cluster} refuses commands in {pod}: {error.status_code}") from None
+            refusal = f"cluster {api.cluster} refuses commands in {pod}: {error.status_code}"
+            if error.status_code == 429 and (after_s := retry_after((error.resp_headers or {}).get("retry-after"))):
+                raise Throttled(refusal, after_s) from None
+            raise PlatformError(refusal) from None
 
 
 RUNS = f"{names.KEPT}/runs"

@@ -6,8 +6,10 @@ import json
 import os
 import subprocess
 import sys
+from pathlib import Path
 from typing import Any
 
+import yaml
 from kubernetes import client
 from kubernetes.config import ConfigException, kube_config
 from kubernetes.config.dateutil import parse_rfc3339
@@ -16,19 +18,83 @@ from chaosblink.instances import PlatformError
 
 QUIET_S = 2.0
 """Seconds after which a login program's messages are shown without a terminal, because it may wait for a person."""
+SECTIONS = {"clusters": "cluster", "contexts": "context", "users": "user"}
+USUAL = "~/.kube/config"
 
 
 def load(context: str, configuration: client.Configuration) -> None:
     """Fill in a context's address and credentials; ConfigException or OSError, or PlatformError if a login fails."""
-    merged = kube_config.KubeConfigMerger(kube_config.KUBE_CONFIG_DEFAULT_LOCATION)
+    merged = _merged()
     if merged.config is None:
         raise ConfigException("Invalid kube-config file. No configuration found.")
     loader = _Loader(merged.config, active_context=context, config_base_path=None, config_persister=merged.save_changes)
     loader.load_and_set(configuration)
 
 
+def contexts() -> list[str] | None:
+    """Return the names of the contexts, None if there is no kubeconfig; PlatformError if a file cannot be used."""
+    found = _merged().config
+    return None if found is None else [each.value["name"] for each in found.value["contexts"]]
+
+
+def _merged() -> _Merger:
+    return _Merger(kube_config.KUBE_CONFIG_DEFAULT_LOCATION or USUAL)
+
+
+class _Merger(kube_config.KubeConfigMerger):
+    """Merges the files of KUBECONFIG. For kubectl, but not for the library, whatever is empty is absent."""
+
+    def load_config(self, path: str) -> None:
+        content = self.config_files[path] = _read(Path(path))
+        if content and self.config_merged is None:
+            self.config_merged: Any = kube_config.ConfigNode(path, {section: [] for section in SECTIONS}, path)
+        for section, key in SECTIONS.items():
+            entries = content.get(section) or []
+            if not isinstance(entries, list) or not all(_is_entry(entry, key) for entry in entries):
+                raise PlatformError(f"the kubeconfig {path} has invalid {section}: try `kubectl config view`")
+            for entry in entries:
+                self._merge(section, [{"name": str(entry.get("name", "")), key: _settings(entry.get(key))}], path)
+
+
+def _read(path: Path) -> dict[str, Any]:
+    """Return a file's content. An error quotes nothing of it, because it holds secrets."""
+    try:
+        text = path.read_bytes()
+        try:
+            content = json.loads(text)  # YAML would refuse the tabs that JSON allows
+        except ValueError:
+            content = next(yaml.safe_load_all(text), None) or {}
+    except OSError as error:
+        raise PlatformError(f"the kubeconfig {path} cannot be read ({error.strerror}): check KUBECONFIG") from None
+    except yaml.YAMLError:
+        content = None
+    if not isinstance(content, dict):
+        raise PlatformError(f"{path} is not a kubeconfig: try `kubectl config view`, or remove it from KUBECONFIG")
+    return content
+
+
+def _is_entry(entry: Any, key: str) -> bool:
+    return isinstance(entry, dict) and isinstance(entry.get(key) or {}, dict)
+
+
+def _settings(given: dict[str, Any] | None) -> dict[str, Any]:
+    """Return the settings of a cluster, context or user without the empty ones, and with names as text."""
+    found = {key: value for key, value in (given or {}).items() if value not in (None, "", {}, [])}
+    return found | {key: str(found[key]) for key in ("cluster", "user") if key in found}
+
+
 class _Loader(kube_config.KubeConfigLoader):
     """The library's loader only logs a failed login program, and then sends requests as an anonymous user."""
+
+    def _load_user_token(self) -> bool:
+        if found := bool(super()._load_user_token()):
+            self.token: str = self.token.strip()  # a token's file usually ends with a line break
+        return found
+
+    def _load_cluster_info(self) -> None:
+        if "server" not in self._cluster:  # the library would ask localhost
+            raise ConfigException("its cluster has no server")
+        super()._load_cluster_info()
 
     def _load_from_exec_plugin(self) -> bool:
         if "exec" not in self._user:
