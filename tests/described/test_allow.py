@@ -151,3 +151,15 @@ def test_check_runs_as_a_job_and_passes_on_its_exit_code(cluster, monkeypatch):
     result = CliRunner().invoke(main, ["check", "--context", CONTEXT, "--platform", str(cluster.shop.file)])
     assert (result.exit_code, result.output) == (2, "")
     assert not [key for key in cluster.applied if key.startswith("Job/")]
+
+
+@pytest.mark.parametrize("openshift", [True, False])
+def test_only_on_openshift_agents_and_runs_may_use_the_privileged_constraint(cluster, openshift):
+    if openshift:
+        served = {"resources": [{"name": "securitycontextconstraints"}]}
+        cluster.shop.api.objects["/apis/security.openshift.io/v1"] = served
+    said = cluster.allow("first").output
+    assert said.count("in chaosblink: use securitycontextconstraints privileged") == (2 if openshift else 0)
+    for account in ("run", "agent"):
+        rules = cluster.applied[f"Role/chaosblink/chaosblink-{account}"]["rules"]
+        assert any(rule.get("resourceNames") == ["privileged"] for rule in rules) == openshift

@@ -85,7 +85,8 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
     _, nodes = nodes_by_use(api)
     agents, runs = certificates.issue()
     certificate = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
-    made = render("suite", image=image, certificate=certificate, nodes=nodes, platform_namespaces=api.namespaces)
+    cluster = {"nodes": nodes, "platform_namespaces": api.namespaces, "openshift": api.is_openshift()}
+    made = render("suite", image=image, certificate=certificate, **cluster)
     objects = [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs), *made[1:]]
     if nightly:
         objects += render("nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder=""))

@@ -41,7 +41,8 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
         raise PlatformError("every node is reserved for the suite, so none can be drained: leave out --also drain")
     agents, runs = agent_certificates.issue()
     certificate = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
-    namespace, *suite = render("suite", image=image, certificate=certificate, nodes=[], platform_namespaces=[])
+    cluster = {"nodes": [], "platform_namespaces": [], "openshift": api.is_openshift()}
+    namespace, *suite = render("suite", image=image, certificate=certificate, **cluster)
     own = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
     tls = [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs)]
     pulling = agent_placement.pulling(api, pull_secret, own) if pull_secret else []

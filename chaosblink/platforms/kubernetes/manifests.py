@@ -17,6 +17,7 @@ MANAGER = "chaosblink"
 NAMES = {
     "namespace": names.NAMESPACE,
     "platform_namespaces": list(names.PLATFORM_NAMESPACES),
+    "openshift": False,
     "lease": names.LEASE,
     "token": names.TOKEN,
     "volume": names.VOLUME,
