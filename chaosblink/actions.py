@@ -143,13 +143,23 @@ def pause(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
 
 
 def isolate(
-    victim: str, ttl: float = TTL_S, inbound: bool = True, outbound: bool = True, clients: bool = True
+    victim: str,
+    ttl: float = TTL_S,
+    inbound: bool = True,
+    outbound: bool = True,
+    clients: bool = True,
+    restart: bool = False,
 ) -> dict[str, Any]:
     """Cut the instance `victim` names off from all others until `revert`, at most `ttl` seconds.
 
     With `inbound` or `outbound` false the cut is one-way; with `clients` false the run's own clients still reach it.
+    With `restart` it is then killed, so that it starts again without its peers; the effect is the partition's.
     """
-    return _inject("isolate", victim, ttl, inbound=inbound, outbound=outbound, clients=clients)
+    effect = _inject("isolate", victim, ttl, inbound=inbound, outbound=outbound, clients=clients)
+    if restart:
+        for name in effect["victims"]:
+            kill(f"{victim.partition('/')[0]}/={name}", ttl)
+    return effect
 
 
 def delay(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
 import os
 import time
@@ -25,6 +26,7 @@ from chaosblink.clients.routes import openid_route
 from chaosblink.clients.spec import LoginRoute, OpenIdRoute, read_spec
 from chaosblink.components.receiver import Receiver
 from chaosblink.faults import FaultError
+from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.history import RESTORED, write_lines
 from chaosblink.injection import driver, journal
 from chaosblink.injection.journal import ROUND, mark
@@ -38,8 +40,8 @@ logger = logging.getLogger("chaostoolkit")
 STEADY_WITHIN_S, STEADY_IN_CLUSTER_S = 15.0, 45.0
 """Seconds for a steady state to show: longer than two logins' deadline, shorter than a user would wait. In a cluster on
 two cores, a Sentinel in a new pod reports every master as down for over 17 s."""
-BACK_OFF_S = 330.0
-"""A kubelet waits for up to five minutes before it restarts a container that has died again."""
+FAILOVER_S, LONGEST_FAILOVER_S = 180.0, 600.0
+"""Seconds for which `fails_over` holds a fault at least, and at most because of the servers' own settings."""
 RESTS_FOR, LONGEST_REST_S = 5, 2.0
 """A check of redundancy logs in to every server, which slows their recovery. It rests five times as long as it took."""
 
@@ -50,6 +52,7 @@ __all__ = [
     "backed_up",
     "becomes_led",
     "becomes_redundant",
+    "fails_over",
     "healthy",
     "login_succeeds",
     "nothing_left",
@@ -152,10 +155,28 @@ def another_leads(component: str, within: float = 30.0) -> bool:
     return True
 
 
+def fails_over(component: str, within: float = 30.0) -> bool:
+    """Like `another_leads`, but wait longer than `within` if the servers need that: a late failover is tested too.
+
+    It waits for three minutes, or for twice the time after which the servers say that they detect a failure.
+    """
+    return another_leads(component, max(within, FAILOVER_S, min(2 * _detects_in_s(component), LONGEST_FAILOVER_S)))
+
+
+def _detects_in_s(component: str) -> float:
+    """Return the failure detector's timeout from the settings that the run has recorded; 0 if it is not known."""
+    try:
+        run = json.loads((Path(os.environ[ROUND]).parents[1] / "run.json").read_text())
+        return float(run["settings"][component]["down-after-milliseconds"]) / 1000
+    except (LookupError, OSError, TypeError, ValueError):
+        return 0.0
+
+
 def runs_again(within: float = BACK_OFF_S) -> float:
-    """Wait until a kubelet has restarted every killed server; return how many seconds that took."""
+    """Wait until a kubelet has restarted every killed server that is not held down; return the seconds it took."""
     target, began = _target(), time.monotonic()
     kills = [entry for entry in map(journal.load, journal.open_faults(target)) if entry.fault == "kill"]
+    kills = [entry for entry in kills if not entry.arguments.get("stays_down")]
     try:
         until(lambda: not any(driver.traces(target, each) for each in kills), within, "the victim runs", every=0.5)
     except Timeout as timeout:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -28,3 +30,16 @@ def test_a_slow_platform_is_asked_less_often(monkeypatch: pytest.MonkeyPatch, ta
         monkeypatch.setattr(probes, name, stand_in)
     probes.becomes_redundant("postgresql")
     assert asked == [0, apart, 2 * apart]
+
+
+@pytest.mark.parametrize(
+    ("down_after", "back_within", "held"),
+    [("60000", 30, 180), ("150000", 30, 300), ("9000000", 30, 600), ("not readable", 30, 180), ("5000", 900, 900)],
+)
+def test_a_fault_is_held_for_as_long_as_the_servers_wait(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, down_after: str, back_within: int, held: int
+) -> None:
+    (tmp_path / "run.json").write_text(json.dumps({"settings": {"redis": {"down-after-milliseconds": down_after}}}))
+    monkeypatch.setenv("CHAOSBLINK_ROUND", str(tmp_path / "redis-master-kill/round-01"))
+    monkeypatch.setattr(probes, "another_leads", lambda _, within: within)
+    assert probes.fails_over("redis", back_within) == held

@@ -16,6 +16,8 @@ DEATH_S = 5.0
 """SIGKILL acts immediately, except on a process that waits for its disk in uninterruptible sleep."""
 RESTART_S = 20.0
 """A supervisor restarts a server within a second, but waits longer after repeated deaths (kubelet: 10 s, 20 s)."""
+BACK_OFF_S = 330.0
+"""A kubelet waits for up to five minutes before it restarts a container that has died again."""
 
 
 class Kill:
@@ -76,15 +78,11 @@ class Kill:
         return alive(self._target, instance) or self._target.removed(instance)
 
     def _hold_down(self, victims: list[Victim]) -> None:
-        """Keep the victims down after the kill. Stopping them first would be an orderly shutdown.
-
-        A kubelet always restarts a container, so a pod counts as down when it refuses all connections.
-        """
+        """Keep the victims down after the kill. Stopping them first would be an orderly shutdown."""
         instances = instances_of(self._target, victims)
         with ThreadPoolExecutor(max_workers=len(instances)) as pool:
             list(pool.map(self._target.stop, instances))
-        running = [instance for instance in instances if alive(self._target, instance)]
-        if up := [instance.name for instance in running if self._target.dropped(instance) is None]:
+        if up := [instance.name for instance in instances if alive(self._target, instance)]:
             raise FaultError(f"kill: {', '.join(up)} restarted although it should stay down")
 
     def _kill_newborn(self, victims: list[Victim]) -> None:

@@ -12,12 +12,14 @@ from typing import Any, TypeVar
 
 from chaosblink import faults
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
+from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.replace_ca import replaced
 from chaosblink.injection import journal
-from chaosblink.injection.agent.partition import own_addresses
+from chaosblink.injection.agent.partition import Places, own_addresses
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import Agent, Reply, keep_contact
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.waiting import until
 
 GONE, DROPPED = ("first_gone_at", "gone_at", "frozen_at"), ("cut", "first_drop_after", "first_drop_before")
 MOMENTS = ("asked", "signalled", "hit_before", *GONE, *DROPPED)
@@ -54,11 +56,12 @@ class AgentFault:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
+        peers = self._peers(victims) if self._name == "isolate" else {}
 
         def one(agent: Agent, own: list[Victim]) -> Reply:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
             keep_contact(agent)
-            more = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses()}
+            more = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses(), "peers": peers}
             return agent.ask(self._verb, self._body(own) | more, INJECTING_S)
 
         replies = self._each_node(victims, one)
@@ -70,19 +73,33 @@ class AgentFault:
         return Effect(self._name, victims, t0, {**proofs[0], **whole, "agents": list(replies)})
 
     def revert(self, effect: Effect) -> None:
-        """Have every agent undo the fault and prove it."""
+        """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
+        escaped = self._restarted(effect.victims) if self._arguments.get("stays_down") else []
         self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
+        if escaped:
+            raise FaultError(f"kill: {', '.join(escaped)} restarted although it should stay down")
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the traces of the fault that the agents still find."""
         replies = self._each_node(victims, lambda agent, own: agent.ask("residue", self._body(own)))
         return [line for reply in replies.values() for line in reply.result]
 
+    def _restarted(self, victims: list[Victim]) -> list[str]:
+        """End the hold and wait out the kubelet's back-off; return the victims that had restarted before."""
+        replies = self._each_node(victims, lambda agent, own: agent.ask("end-hold", self._body(own), UNDOING_S))
+        until(lambda: not self.residue(victims), BACK_OFF_S, "the kubelet restarts the victim", every=0.5)
+        return [name for reply in replies.values() for name in reply.result]
+
+    def _peers(self, victims: list[Victim]) -> Places:
+        """Return the other servers of the victims' components, except those in the victims' own pods."""
+        names, everyone = {victim.instance for victim in victims}, self._target.instances()
+        hit = [each for each in everyone if each.name in names]
+        kinds, addresses = {each.component for each in hit}, {"", *(each.address for each in hit)}
+        peers = [each for each in everyone if each.component in kinds and each.address not in addresses]
+        return {each.name: (each.address, each.port) for each in peers}
+
     def _body(self, victims: list[Victim]) -> dict[str, Any]:
-        arguments = self._arguments
-        if "stays_down" in arguments and any(victim.place.get("network") == "host" for victim in victims):
-            arguments = arguments | {"stays_down": False}  # holding it down would close its node's network
-        return {"fault": self._verb, "arguments": arguments, "victims": [asdict(victim) for victim in victims]}
+        return {"fault": self._verb, "arguments": self._arguments, "victims": [asdict(victim) for victim in victims]}
 
     def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
         """Return which agent is responsible for which victims."""

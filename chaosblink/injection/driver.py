@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,10 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
         from chaosblink.injection.node_driver.faults import of_node
 
         return of_node(name, target, arguments)
+    if target.kind == "node":
+        from chaosblink.injection.agent.faults import of_pod
+
+        return of_pod(name, target, arguments)
     if target.kind != "kubernetes":
         if name in faults.BY_CLUSTER:
             raise FaultError(f"{name} needs a cluster")
@@ -63,6 +68,14 @@ def undo(target: Platform, place: Path) -> str:
     if left:
         raise FaultError(f"{entry.title}: something is left: {'; '.join(left)}")
     return f"{entry.title}: undone, nothing is left"
+
+
+def end_hold(target: Platform, place: Path) -> None:
+    """End a fault's hold on its victims, if it has one; `undo` waits for their restart, and reports any failure."""
+    entry = journal.load(place)
+    with suppress(PlatformError):
+        if hasattr(fault := of(target, entry.fault, entry.arguments, entry.ttl), "end_hold"):
+            fault.end_hold(entry.victims)
 
 
 def _revert(target: Platform, entry: journal.Entry) -> list[str]:

@@ -12,11 +12,12 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
-from chaosblink.injection.driver import undo, undo_all
+from chaosblink.injection.driver import end_hold, undo, undo_all
 from chaosblink.platforms import TARGET, PlatformError, open_target
 from chaosblink.platforms.interface import Platform
 from chaosblink.waiting import Timeout, until
@@ -53,9 +54,12 @@ class Guardian:
     def undo_due(self) -> list[str]:
         """Undo everything that is due and return one line each, including failures, which are retried."""
         lines, silent = [], time.monotonic() - self._heard > self.CONTACT_S
-        for place in journal.open_faults(self):
-            if not (silent or journal.load(place).due) or time.monotonic() - self._tried.get(place, -9e9) < AGAIN_S:
-                continue
+        due = [place for place in journal.open_faults(self) if silent or journal.load(place).due]
+        due = [place for place in due if time.monotonic() - self._tried.get(place, -9e9) >= AGAIN_S]
+        for place in due[1:]:  # no server stays held down while the guardian waits for another one's restart
+            with suppress(PlatformError):
+                end_hold(self._opened(), place)
+        for place in due:
             try:
                 lines.append(undo(self._opened(), place))
             except (FaultError, PlatformError) as error:

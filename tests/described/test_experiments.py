@@ -52,9 +52,19 @@ def test_the_released_names_of_test_cases_stay(tmp_path):
 def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):
     [kill] = from_file._chosen(platform_file.read(written(tmp_path, SHOP)), Options())
     steps = {step["provider"]["func"]: step["provider"]["arguments"] for step in kill.content["method"]}
-    assert list(steps) == ["kill", "another_leads", "runs_again", "revert", "becomes_redundant"]
-    assert (steps["kill"]["stays_down"], steps["another_leads"]["within"]) == (True, 7)
+    assert list(steps) == ["kill", "fails_over", "revert", "becomes_redundant"]
+    assert (steps["kill"]["stays_down"], steps["fails_over"]["within"]) == (True, 7)
     assert promised(tmp_path, SHOP)["postgresql-redundant-within"].arguments == {"since": "heal"}
+
+
+def test_a_restart_inside_a_partition_is_judged_for_two_leaders(tmp_path):
+    name = "postgresql-primary-restart-isolated"
+    found = promised(tmp_path, SHOP, name)
+    assert found.keys() > {"one-leader-acknowledges", "nothing-acknowledged-is-lost", "one-failover-while-held"}
+    [chosen] = from_file._chosen(platform_file.read(tmp_path / "shop.yaml"), Options((name,)))
+    steps = {step["provider"]["func"]: step["provider"]["arguments"] for step in chosen.content["method"]}
+    assert list(steps) == ["isolate", "fails_over", "runs_again", "revert", "becomes_redundant"]
+    assert (steps["isolate"]["restart"], steps["isolate"]["clients"]) == (True, False)
 
 
 def test_every_experiment_of_the_guides_file_is_valid_and_judged_by_its_data_and_its_outage(tmp_path):

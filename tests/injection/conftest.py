@@ -62,10 +62,18 @@ class FakePods:
             "spec": {"nodeName": NODE},
             "status": {"containerStatuses": statuses},
         }
+        self.logs(name).mkdir(parents=True)
+        (self.logs(name) / "0.log").write_text("started\n")
         self.run(uid, _hexadecimal(), ["sleep", "600"], comm="pause")
         for number in boxes.values():
             self.run(uid, number, TREE)
         return {"namespace": "database", "name": name, "uid": uid}
+
+    def logs(self, name: str) -> Path:
+        """Return the log folder of a pod's server."""
+        pod = self.pods[name]
+        server: str = pod["status"]["containerStatuses"][0]["name"]
+        return self.proc.with_name("pods") / f"database_{name}_{pod['metadata']['uid']}" / server
 
     def run(self, uid: str, number: str, command: list[str], comm: str = "sh") -> int:
         """Start a process tree in a container of a pod."""
@@ -145,7 +153,8 @@ class RunningAgent:
 
     def build(self) -> None:
         """Build the agent's parts at each start."""
-        self.node: Any = Node(NODE, self.home / "state", Cgroups(self.pods.proc), Partition())
+        places = {"logs": self.pods.proc.with_name("pods"), "pins": self.home / "netns"}
+        self.node: Any = Node(NODE, self.home / "state", Cgroups(self.pods.proc), Partition(), None, **places)
         self.permission: Any = Permission(self.pods, NODE)  # type: ignore[arg-type]
         self.verbs: Verbs = PodVerbs(self.node, self.permission.pod)
 

@@ -6,7 +6,6 @@ import os
 import signal
 import ssl
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -109,43 +108,20 @@ def test_a_kill_is_closed_when_an_operator_replaces_the_pod(agent: Any, pods: An
 class Cuts:
     """A partition that only records its calls, because these containers have no network of their own."""
 
-    def __init__(self, meanwhile: Callable[[], None] | None = None) -> None:
+    def __init__(self) -> None:
         self.asked: list[object] = []
-        self._meanwhile = meanwhile
 
     def cut(self, _pid: int, _inbound: bool, _outbound: bool, spared: list[str] | None = None, **_ways: bool) -> None:
         self.asked.append(spared)
 
-    def refuse(self, _pid: int) -> None:
-        self.asked.append("refuse")
-        if self._meanwhile:
-            self._meanwhile()
+    def reached(self, _pid: int, _places: object) -> list[str]:
+        return []
 
     def mend(self, _pid: int) -> None:
         self.asked.append("mend")
 
     def dropped(self, _pid: int) -> int | None:
         return 1 if self.asked and self.asked[-1] != "mend" else None
-
-
-@pytest.mark.parametrize("kubelet_is_quick", [True, False])
-def test_a_lasting_kill_makes_the_pod_refuse_connections_until_it_is_undone(
-    agent: Any, pods: Any, monkeypatch: pytest.MonkeyPatch, kubelet_is_quick: bool
-) -> None:
-    asked = pods.add("postgresql-0")
-
-    def restarted() -> None:
-        pods.run(asked["uid"], "f" * 64, ["sleep", "600"])
-
-    cuts = Cuts(restarted if kubelet_is_quick else None)
-    monkeypatch.setattr(agent.node, "_partition", cuts)
-    body = _body(_victims(agent, asked), "kill") | {"arguments": {"stays_down": True}}
-    agent.client().ask("kill", body)
-    if not kubelet_is_quick:
-        restarted()
-    assert cuts.asked == ["refuse"]
-    agent.client().ask("undo", body)
-    assert cuts.asked == ["refuse", "mend"]
 
 
 def test_a_partition_spares_the_runs_clients_only_when_it_says_so(

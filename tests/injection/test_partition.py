@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
+from chaosblink.faults.effect import FaultError, snapshot
+from chaosblink.injection.agent.faults import IsolatePod
+from chaosblink.injection.agent.node import Cgroups, Node, Pod
 from chaosblink.injection.agent.partition import Partition, Uplink
 from chaosblink.waiting import until
 
 HERE, THERE = "198.19.77.1", "198.19.77.2"
+SERVICE, UID = "198.19.77.3", "11111111-0000-0000-0000-000000000000"
 pytestmark = pytest.mark.skipif(
     os.geteuid() != 0 or not shutil.which("nft"), reason="a network namespace needs root, a cut needs nft"
 )
@@ -91,36 +95,6 @@ def test_the_runs_own_clients_are_spared_when_they_are_named(pod: int) -> None:
     assert not _reaches(pod, THERE)
 
 
-def test_a_pod_that_refuses_answers_at_once_although_a_server_listens(pod: int) -> None:
-    inside = ["nsenter", f"--net=/proc/{pod}/ns/net"]
-    server = subprocess.Popen(
-        [
-            *inside,
-            "python3",
-            "-uc",
-            "import socket as s; l = s.create_server(('', 77)); print(); l.accept(); l.accept()",
-        ],
-        stdout=subprocess.PIPE,
-    )
-    assert server.stdout is not None
-    server.stdout.readline()
-    partition = Partition(spared=lambda: [THERE])  # not even the kubelet
-    assert _answer_to_the_rest() == 0
-    partition.refuse(pod)
-    assert _answer_to_the_rest() == errno.ECONNREFUSED
-    assert partition.dropped(pod)
-    partition.mend(pod)
-    assert _answer_to_the_rest() == 0
-    server.wait(5)
-
-
-def _answer_to_the_rest() -> int:
-    """What a connection from outside the pod ends with: 0, or the error's number."""
-    probe = "import socket,sys; s=socket.socket(); s.settimeout(2); sys.exit(s.connect_ex((sys.argv[1], 77)))"
-    command = ["ip", "netns", "exec", f"cut-{os.getpid()}-rest", "python3", "-c", probe, HERE]
-    return subprocess.run(command, check=False).returncode
-
-
 @pytest.mark.parametrize("way", ["inbound", "outbound"])
 def test_a_node_is_cut_off_at_its_uplink_and_its_own_addresses_are_not(pod: int, way: str) -> None:
     uplink = Uplink()
@@ -138,7 +112,75 @@ def test_a_node_is_cut_off_at_its_uplink_and_its_own_addresses_are_not(pod: int,
 
 
 def test_a_pod_in_the_agents_own_network_is_never_cut_off(pod: int) -> None:
-    cut = "import os; from chaosblink.injection.agent.partition import Partition; Partition().refuse(os.getpid())"
+    cut = "import os; from chaosblink.injection.agent.partition import Partition; Partition().cut(os.getpid(), 1, 1)"
     done = subprocess.run(["nsenter", f"--net=/proc/{pod}/ns/net", sys.executable, "-c", cut], capture_output=True)
     assert b"the whole node would be cut off" in done.stderr
     assert Partition().dropped(pod) is None
+
+
+def _in_the_rest(*command: str) -> str:
+    inside = ["ip", "netns", "exec", f"cut-{os.getpid()}-rest", *command]
+    return subprocess.run(inside, check=True, capture_output=True, text=True).stdout
+
+
+def _node(pod: int, folder: Path, spared: list[str]) -> Node:
+    """Return a node with CRI-O: the pod has no pause process. The API is at a Service's address."""
+    _in_the_rest("ip", "link", "add", "kube-ipvs0", "type", "bridge")
+    _in_the_rest("ip", "address", "add", f"{SERVICE}/32", "dev", "kube-ipvs0")
+    (process := folder / "proc" / str(pod)).mkdir(parents=True)
+    (process / "cgroup").write_text(f"0::/kubepods.slice/kubepods-pod{UID}.slice/crio-{'a' * 64}.scope\n")
+    partition, api = Partition(lambda: spared), {"the API": (SERVICE, 443)}
+    node = Node("worker", folder, Cgroups(folder / "proc"), partition, api, pins=Path("/run/netns"))
+    node.know(Pod(name="db-0", uid=UID, component="postgresql", namespace="shop"))
+    node.peers = {"db-1": (THERE, 5432)}
+    return node
+
+
+def _isolated(node: Node, pod: int, **ways: bool) -> dict:
+    """Isolate the pod while it talks to its peer, and return the proof."""
+    talk = f"while sleep 0.05; do echo >/dev/udp/{THERE}/9; done"
+    with subprocess.Popen(
+        ["nsenter", f"--net=/proc/{pod}/ns/net", "bash", "-c", talk], stderr=subprocess.DEVNULL
+    ) as talking:
+        try:
+            return IsolatePod(node, **ways).inject([snapshot(node, *node.instances())]).proof["victims"][0]
+        finally:
+            talking.kill()
+
+
+@pytest.mark.parametrize("ways", [{}, {"inbound": False}, {"outbound": False}])
+def test_a_partition_proves_that_peers_and_api_are_unreachable(pod: int, tmp_path: Path, ways: dict) -> None:
+    assert _isolated(_node(pod, tmp_path, []), pod, **ways)["unreachable"] == ["db-1", "the API"]
+
+
+def test_a_partition_that_drops_packets_but_lets_the_api_through_is_no_fault(pod: int, tmp_path: Path) -> None:
+    with pytest.raises(FaultError, match="db-0 still reaches the API;"):
+        _isolated(_node(pod, tmp_path, [SERVICE]), pod)
+
+
+def test_the_services_addresses_of_ipvs_are_not_the_nodes_own(pod: int, tmp_path: Path) -> None:
+    _node(pod, tmp_path, [])
+    asked = "from chaosblink.injection.agent.partition import own_addresses; print(*own_addresses())"
+    assert {THERE, SERVICE} & set(_in_the_rest(sys.executable, "-c", asked).split()) == {THERE}
+
+
+def test_a_meshs_sidecar_does_not_answer_for_the_peers(pod: int, tmp_path: Path) -> None:
+    chain = "add table ip mesh; add chain ip mesh out { type nat hook output priority -100; }"
+    redirect = f"{chain}; add rule ip mesh out ip protocol tcp redirect to :15001"
+    subprocess.run(["nsenter", f"--net=/proc/{pod}/ns/net", "nft", redirect], check=True)
+    assert _reaches(pod, "198.19.77.9")  # no such host: the sidecar's port answers
+    node = _node(pod, tmp_path, [])
+    node.peers["db-2"] = ("198.19.77.9", 5432)
+    assert _isolated(node, pod)["unreachable"] == ["db-1", "the API"]
+    assert not _reaches(pod, THERE)
+
+
+def test_a_partition_is_removed_while_the_pod_has_no_process(pod: int, tmp_path: Path) -> None:
+    node = _node(pod, tmp_path, [])
+    (instance,) = node.instances()
+    node.isolate(instance)
+    shutil.rmtree(tmp_path / "proc" / str(pod))
+    assert not node.removed(instance)
+    assert node.dropped(instance) is not None
+    node.rejoin(instance)
+    assert _reaches(pod, THERE)

@@ -15,12 +15,18 @@ from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms.kubernetes.agent_client import PORT
 from chaosblink.platforms.kubernetes.api import of_this_pod
 
+THROTTLED_S = 4.0
+"""How long an agent waits for a throttled API; a longer wait would look like the run's silence."""
+
 
 async def run() -> None:
     """Serve until SIGTERM, then undo all open faults."""
     name, state = os.environ["NODE_NAME"], Path(os.environ.get("AGENT_STATE", "/var/lib/chaosblink-agent"))
-    node = Node(name, state, Cgroups(), Partition())
-    permission = Permission(of_this_pod(), name)
+    api = os.environ["KUBERNETES_SERVICE_HOST"], int(os.environ["KUBERNETES_SERVICE_PORT"])
+    node = Node(name, state, Cgroups(), Partition(), {"the API": api})
+    cluster = of_this_pod()
+    cluster.throttled_s = THROTTLED_S
+    permission = Permission(cluster, name)
     guardian, stop = Guardian(node.state, lambda: node), asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)

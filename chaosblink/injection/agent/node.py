@@ -5,20 +5,26 @@ from __future__ import annotations
 import re
 import threading
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field, fields
+from contextlib import suppress
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, Generic, Self, TypeVar
 
 import psutil
 
 from chaosblink.injection import journal
-from chaosblink.injection.agent.partition import Partition
+from chaosblink.injection.agent.hold import POD_LOGS, Hold
+from chaosblink.injection.agent.partition import Network, Partition, Places
 from chaosblink.observer.processes import Process, ProcessTable
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 
 UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 CONTAINER = re.compile(r"[0-9a-f]{64}")
 IN_POD = re.compile(r"pod([0-9a-f_-]{36}).*?([0-9a-f]{64})")
+MONITORS, OF_MONITORS = ("conmon", "conmonrs"), "crio-conmon-"
+"""The names of CRI-O's container monitors and of their cgroups, which are below the pod's but belong to the node."""
+PINS = Path("/proc/1/root/run/netns")
+"""Where a node's runtime keeps the network namespace of each pod, also while the pod has no process."""
 
 
 class Cgroups:
@@ -53,13 +59,14 @@ class Cgroups:
         return found
 
     def _owner(self, pid: int) -> tuple[str, str] | None:
-        if not (found := IN_POD.findall(self._read(pid, "cgroup"))):
+        text = self._read(pid, "cgroup")
+        if not (found := IN_POD.findall(text)) or self._is_monitor(pid, text):
             return None
         uid, container = found[-1]  # the node itself may run in a pod
         return uid.replace("_", "-"), "" if self._is_pause(pid) else container
 
     def anyone(self, uid: str) -> int | None:
-        """Return a process in the pod's network namespace, possibly its pause process; None if the pod is gone."""
+        """Return a process in the pod's network namespace, possibly its pause process; None if there is none."""
         return next((pid for _, pid, _ in self._members([uid])), None)
 
     def is_main(self, pid: int) -> bool:
@@ -79,7 +86,8 @@ class Cgroups:
         spelled = {spelling: uid for uid in uids for spelling in (uid, uid.replace("-", "_"))}
         for pid in self._pids():
             text = self._read(pid, "cgroup")
-            if match := next((uid for spelling, uid in spelled.items() if spelling in text), None):
+            match = next((uid for spelling, uid in spelled.items() if spelling in text), None)
+            if match and not self._is_monitor(pid, text):
                 yield match, pid, text
 
     def _pids(self) -> list[int]:
@@ -91,6 +99,9 @@ class Cgroups:
 
     def _is_pause(self, pid: int) -> bool:
         return self._read(pid, "comm").strip() == "pause"
+
+    def _is_monitor(self, pid: int, cgroups: str) -> bool:
+        return OF_MONITORS in cgroups or self._read(pid, "comm").strip() in MONITORS
 
     def _read(self, pid: int, name: str) -> str:
         try:
@@ -120,6 +131,12 @@ class Pod(Subject):
 
     namespace: str
     sidecars: list[str] = field(default_factory=list)
+    server: str = ""
+    """The name of the server's container; empty in the journals of earlier releases."""
+    restarts: int = 0
+    """How often the kubelet has restarted that container."""
+    pin: str = ""
+    """The name of the file that keeps its network namespace; empty if there is none."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -142,6 +159,8 @@ class Subjects(Generic[S]):
         self.name, self.state = name, state
         self.run_addresses: list[str] = []
         """The addresses of the current run's clients."""
+        self.peers: Places = {}
+        """The servers that the current fault's victims work with."""
         self._known: dict[str, S] = {}
         for place in journal.open_faults(self):
             for victim in journal.load(place).victims:
@@ -172,10 +191,27 @@ class Node(Subjects[Pod]):
 
     kind = "node"
 
-    def __init__(self, name: str, state: Path, cgroups: Cgroups, partition: Partition) -> None:
-        super().__init__(name, state, Pod)
+    def __init__(
+        self,
+        name: str,
+        state: Path,
+        cgroups: Cgroups,
+        partition: Partition,
+        api: Places | None = None,
+        logs: Path = POD_LOGS,
+        pins: Path = PINS,
+    ) -> None:
+        """`api` is the cluster's API as pods reach it."""
         self._cgroups, self._partition = cgroups, partition
+        self._api, self._logs, self._pins = api or {}, logs, pins
         self._table, self._sampling = ProcessTable(), threading.Lock()
+        super().__init__(name, state, Pod)
+
+    def know(self, subject: Pod) -> Instance:
+        """Register a pod with the pin of its network: with CRI-O, a pod has no process between two containers."""
+        earlier = self._known.get(subject.name)
+        pin = subject.pin or (earlier.pin if earlier and earlier.uid == subject.uid else "")
+        return super().know(replace(subject, pin=pin if self._is_pinned(pin) else self._pin_of(subject)))
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         """Return the server container's first process."""
@@ -196,26 +232,39 @@ class Node(Subjects[Pod]):
         """Drop the pod's packets, except those to and from its node and, unless `clients`, the run's clients."""
         if not clients and not self.run_addresses:
             raise PlatformError("the run did not say where its clients are: they would be cut off too")
-        self._partition.cut(self._anyone(instance), inbound, outbound, [] if clients else self.run_addresses)
+        self._partition.cut(self._entered(instance), inbound, outbound, [] if clients else self.run_addresses)
 
     def rejoin(self, instance: Instance) -> None:
         """Undo `isolate`; no error when the pod, and its network with it, is gone."""
-        if (pid := self._cgroups.anyone(self.subject(instance).uid)) is not None:
-            self._partition.mend(pid)
+        if (network := self._network(instance)) is not None:
+            self._partition.mend(network)
 
     def dropped(self, instance: Instance) -> int | None:
-        pid = self._cgroups.anyone(self.subject(instance).uid)
-        return None if pid is None else self._partition.dropped(pid)
+        network = self._network(instance)
+        return None if network is None else self._partition.dropped(network)
+
+    def reached_by(self, instance: Instance) -> list[str]:
+        """Return the peers that answer the pod, and the API if it does."""
+        return self._partition.reached(self._entered(instance), self.peers | self._api)
 
     def stop(self, instance: Instance) -> None:
-        """Keep a killed pod down: a kubelet restarts it, but it refuses all connections until `start`."""
-        self._partition.refuse(self._anyone(instance))
+        """Keep the kubelet from restarting the server until `start`; this does not end the server."""
+        self._hold(instance).begin()
 
-    start = rejoin
+    def start(self, instance: Instance) -> None:
+        """Let the kubelet restart the server."""
+        if self.subject(instance).server:
+            self._hold(instance).end()
+        else:  # earlier releases held a server down with a packet filter
+            self.rejoin(instance)
+
+    def is_held(self, instance: Instance) -> bool:
+        """Return whether anything of `stop` is left."""
+        return bool(self.subject(instance).server) and self._hold(instance).left
 
     def removed(self, instance: Instance) -> bool:
-        """Return whether the pod has left this node; between two containers, its pause process is still there."""
-        return self._cgroups.anyone(self.subject(instance).uid) is None
+        """Return whether the pod has left this node; between two containers, its network is still there."""
+        return self._network(instance) is None
 
     def usage(self, pods: list[Pod]) -> dict[str, tuple[float, int]]:
         """Return the CPU seconds and resident bytes of each pod's server processes, by the pod's name."""
@@ -247,8 +296,28 @@ class Node(Subjects[Pod]):
 
         return sorted(group, key=key)
 
-    def _anyone(self, instance: Instance) -> int:
-        pid = self._cgroups.anyone(self.subject(instance).uid)
-        if pid is None:
+    def _hold(self, instance: Instance) -> Hold:
+        pod = self.subject(instance)
+        if not pod.server:
+            raise PlatformError(f"the container of {pod.name} that runs the server is not known")
+        return Hold(self._logs / f"{pod.namespace}_{pod.name}_{pod.uid}" / pod.server)
+
+    def _network(self, instance: Instance) -> Network | None:
+        pod = self.subject(instance)
+        return self._pins / pod.pin if self._is_pinned(pod.pin) else self._cgroups.anyone(pod.uid)
+
+    def _entered(self, instance: Instance) -> Network:
+        if (network := self._network(instance)) is None:
             raise PlatformError(f"no process of {instance.name} is on {self.name}")
-        return pid
+        return network
+
+    def _is_pinned(self, pin: str) -> bool:
+        return bool(pin) and (self._pins / pin).exists()
+
+    def _pin_of(self, pod: Pod) -> str:
+        """Return the name of the file that keeps the pod's own network namespace; empty if there is none."""
+        own = Path(f"/proc/{self._cgroups.anyone(pod.uid)}/ns/net")
+        with suppress(OSError):  # the pod has no process, or the node has no pins
+            if not own.samefile("/proc/self/ns/net"):
+                return next((pin.name for pin in self._pins.iterdir() if pin.exists() and pin.samefile(own)), "")
+        return ""

@@ -1,9 +1,10 @@
-"""Isolates a pod or node, or makes it refuse connections, with an nftables table in its own network namespace."""
+"""Isolates a pod or node with an nftables table in its own network namespace."""
 
 from __future__ import annotations
 
 import json
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -12,6 +13,19 @@ import psutil
 from chaosblink.platforms import PlatformError
 
 TABLE = "inet chaosblink"
+KNOCKS = "inet chaosblink_knocks"
+"""The table that exists while `reached` tries connections."""
+KNOCK = Path(__file__).with_name("knock.py")
+MARK = 0x0C4A0000
+"""Marks the packets of those connections, inside the pod only."""
+KNOCK_S = 0.5
+"""A kernel answers a connection within milliseconds, even if its server is busy or frozen."""
+OF_SERVICES = ("kube-ipvs0", "kube-dummy-if")
+"""With IPVS, kube-proxy and kube-router give every node the addresses of all Services, on these interfaces."""
+Network = int | Path
+"""A network namespace: the pid of any process in it, or a file that keeps it."""
+Places = dict[str, tuple[str, int]]
+"""Addresses and ports by name."""
 
 
 def own_addresses() -> list[str]:
@@ -19,19 +33,17 @@ def own_addresses() -> list[str]:
 
     For an agent, these are its node's. The kubelet probes its pods from there, even on an isolated node.
     """
-    own = [
-        a.address.split("%")[0] for each in psutil.net_if_addrs().values() for a in each if a.family.name != "AF_PACKET"
-    ]
-    return sorted(set(own))
+    links = [each for name, each in psutil.net_if_addrs().items() if name not in OF_SERVICES]
+    return sorted({a.address.split("%")[0] for each in links for a in each if a.family.name != "AF_PACKET"})
 
 
 class Partition:
-    """Isolates pods of one node; a pod is identified by any of its processes. PlatformError if nft fails."""
+    """Isolates pods of one node. PlatformError if nft fails."""
 
     def __init__(self, spared: Callable[[], list[str]] = own_addresses) -> None:
         self._spared = spared
 
-    def cut(self, pid: int, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
+    def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
         """Drop and count every packet to or from the pod, except on its loopback, with its node and with `spared`."""
         spared = sorted({*self._spared(), *(also_spared or [])})
         lines = []
@@ -39,23 +51,34 @@ class Partition:
             lines += _chain("in", "input", "iif", _accepting("saddr", spared))
         if outbound:
             lines += _chain("out", "output", "oif", _accepting("daddr", spared))
-        _replace_table(pid, lines)
+        _replace_table(network, lines)
 
-    def refuse(self, pid: int) -> None:
-        """Refuse every connection to the pod, including probes, and drop what it sends, as if no server ran there."""
-        refusing = _chain("in", "input", "iif", ["meta l4proto tcp counter reject with tcp reset"])
-        _replace_table(
-            pid, refusing + _chain("out", "output", "oif", ["tcp flags & rst == rst accept"])
-        )  # the refusals themselves must get out
+    def reached(self, network: Network, places: Places) -> list[str]:
+        """Return the names of the places that answer a TCP connection from the pod.
 
-    def mend(self, pid: int) -> None:
-        """Remove all rules; no error if there are none."""
-        if self.dropped(pid) is not None:
-            _nft(pid, ["delete", "table", *TABLE.split()])
-
-    def dropped(self, pid: int) -> int | None:
+        The packets are not tracked, because a mesh would redirect them to its sidecar, which accepts every connection.
+        """
+        if not places:
+            return []
+        chain = f"add chain {KNOCKS} out {{ type filter hook output priority -301; policy accept; }}"
+        _replace_table(network, [chain, f"add rule {KNOCKS} out meta mark {MARK} notrack"], KNOCKS)
         try:
-            said = json.loads(_nft(pid, ["-j", "list", "table", *TABLE.split()]))["nftables"]
+            knock = [sys.executable, "-I", "-S", str(KNOCK), str(MARK), str(KNOCK_S)]
+            done = _inside(network, knock, json.dumps(places))
+        finally:
+            _remove_tables(network, KNOCKS)
+        if done.returncode:
+            raise PlatformError(f"no connection could be tried from the pod: {' '.join(done.stderr.split())[-300:]}")
+        return list(json.loads(done.stdout))
+
+    def mend(self, network: Network) -> None:
+        """Remove all rules; no error if there are none."""
+        if not _is_own(network):
+            _remove_tables(network, TABLE, KNOCKS)
+
+    def dropped(self, network: Network) -> int | None:
+        try:
+            said = json.loads(_nft(network, ["-j", "list", "table", *TABLE.split()]))["nftables"]
         except _NoTable:
             return None
         rules = [each["rule"] for each in said if "rule" in each]
@@ -69,7 +92,7 @@ class Uplink(Partition):
     INTERFACE = "eth0"
     """The only external interface of a kind node."""
 
-    def cut(self, pid: int, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
+    def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
         """Drop and count every packet that enters or leaves the node; its pods can still reach each other."""
         if also_spared:
             raise PlatformError("the isolation of a node cannot spare any address")
@@ -78,19 +101,36 @@ class Uplink(Partition):
             if chosen:
                 lines.append(f"add chain {TABLE} {hook} {{ type filter hook {hook} priority -300; policy accept; }}")
                 lines.append(f'add rule {TABLE} {hook} {way} "{self.INTERFACE}" counter drop')
-        _replace_table(pid, lines)
+        _replace_table(network, lines)
 
 
 class _NoTable(PlatformError):
     """Not supported for nodes."""
 
 
-def _replace_table(pid: int, lines: list[str]) -> None:
+def _file(network: Network) -> Path:
+    return network if isinstance(network, Path) else Path(f"/proc/{network}/ns/net")
+
+
+def _is_own(network: Network) -> bool:
+    return _file(network).exists() and _file(network).samefile("/proc/self/ns/net")
+
+
+def _replace_table(network: Network, lines: list[str], table: str = TABLE) -> None:
     """Replace the table's contents with these chains and rules in one step."""
-    if Path(f"/proc/{pid}/ns/net").exists() and Path(f"/proc/{pid}/ns/net").samefile("/proc/self/ns/net"):
+    if _is_own(network):
         raise PlatformError("the victim uses its node's network, so the whole node would be cut off")
-    reset = [f"add table {TABLE}", f"delete table {TABLE}", f"add table {TABLE}"]
-    _nft(pid, ["-f", "-"], "\n".join([*reset, *lines]))
+    reset = [f"add table {table}", f"delete table {table}", f"add table {table}"]
+    _nft(network, ["-f", "-"], "\n".join([*reset, *lines]))
+
+
+def _remove_tables(network: Network, *tables: str) -> None:
+    """Remove the tables; no error if they, or the whole namespace, are gone."""
+    try:
+        _nft(network, ["-f", "-"], "\n".join(f"{verb} table {table}" for table in tables for verb in ("add", "delete")))
+    except PlatformError:
+        if _file(network).exists():
+            raise
 
 
 def _chain(name: str, hook: str, interface: str, exceptions: list[str]) -> list[str]:
@@ -107,12 +147,16 @@ def _accepting(address: str, spared: list[str]) -> list[str]:
     return [f"{family} {address} {{ {', '.join(own)} }} accept" for family, own in families.items() if own]
 
 
-def _nft(pid: int, arguments: list[str], script: str = "") -> str:
-    command = ["nsenter", f"--net=/proc/{pid}/ns/net", "nft", *arguments]
+def _inside(network: Network, command: list[str], given: str) -> subprocess.CompletedProcess[str]:
+    entered = ["nsenter", f"--net={_file(network)}", *command]
     try:
-        done = subprocess.run(command, input=script, capture_output=True, text=True, check=False)
+        return subprocess.run(entered, input=given, capture_output=True, text=True, check=False)
     except FileNotFoundError as error:
         raise PlatformError(f"{error.filename} is not installed here") from None
+
+
+def _nft(network: Network, arguments: list[str], script: str = "") -> str:
+    done = _inside(network, ["nft", *arguments], script)
     if "list" in arguments and "No such file or directory" in done.stderr:
         raise _NoTable("there is no table")
     if done.returncode:

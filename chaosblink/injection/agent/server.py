@@ -8,6 +8,7 @@ import json
 import ssl
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -80,7 +81,9 @@ class Permission(RunsToken):
             for box in boxes
             if box["name"] != container and box.get("containerID")
         ]
-        return Pod(name=name, uid=uid, component=layout.component, namespace=namespace, sidecars=sidecars)
+        pod = Pod(name=name, uid=uid, component=layout.component, namespace=namespace, sidecars=sidecars)
+        server = next((box for box in boxes if box["name"] == container), {})
+        return replace(pod, server=server.get("name", ""), restarts=server.get("restartCount", 0))
 
 
 GUARD_EVERY_S = 0.5

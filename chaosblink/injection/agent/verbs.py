@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from dataclasses import asdict
+from contextlib import suppress
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, cast
@@ -13,6 +14,7 @@ from chaosblink.faults import OF_AGENTS
 from chaosblink.faults.effect import FaultError, Victim, snapshot
 from chaosblink.injection import driver, journal
 from chaosblink.injection.agent.node import Node, Pod, Subject
+from chaosblink.injection.agent.partition import Places
 from chaosblink.injection.driver import undo
 from chaosblink.injection.injection import carry_out
 from chaosblink.platforms import Instance, processes
@@ -26,9 +28,13 @@ class Instances(Breakable, Protocol):
     """The instances of an agent: `Subjects` with processes and packets."""
 
     run_addresses: list[str]
+    peers: Places
 
     def know(self, subject: Any, /) -> Instance:
         """Register a subject."""
+
+    def subject(self, instance: Instance) -> Subject:
+        """Return a registered subject."""
 
 
 Verify = Callable[[Body], Subject]
@@ -84,10 +90,7 @@ class Verbs:
 
     def inject(self, fault: str, body: Body) -> Body:
         """Verify the named victims and inject a fault into them."""
-        victims = victims_of(body)
-        for victim in victims:
-            self._make_sure(victim)
-        return self._carry_out(fault, body, victims)
+        return self._carry_out(fault, body, [self._verified(victim) for victim in victims_of(body)])
 
     def _carry_out(self, fault: str, body: Body, victims: list[Victim]) -> Body:
         ttl = float(body["ttl"])
@@ -95,16 +98,18 @@ class Verbs:
             raise FaultError(f"{fault}: the time to live must be between 0 and {LONGEST_TTL_S:g} s")
         with self._lock:
             self._node.run_addresses = [str(address) for address in body.get("run_addresses", [])]
+            self._node.peers = {name: (str(at), int(port)) for name, (at, port) in dict(body.get("peers", {})).items()}
             entry = journal.plan(self._node, fault, body["arguments"], body.get("selector", ""), victims, ttl)
             effect = carry_out(self._node, entry, arm=self._arm)
         return {"t0": effect.t0, "proof": effect.proof}
 
-    def _make_sure(self, victim: Victim) -> None:
-        """Raise FaultError unless the subject may be a victim and the named processes are its server's."""
+    def _verified(self, victim: Victim) -> Victim:
+        """Return the victim with its verified place; FaultError unless it may be one and its processes are its own."""
         instance = self._node.know(self._verify(victim.place))
         own, named = self._node.processes(instance), victim.processes.items()
         if strangers := [pid for pid, tick in named if pid not in own and processes.started(pid) == tick]:
             raise FaultError(f"processes {strangers} are not those of {victim.instance}")
+        return replace(victim, place=victim.place | asdict(self._node.subject(instance)))
 
     def _known(self, asked: Body) -> Subject:
         """Return a subject that was verified now or earlier in this life."""
@@ -128,4 +133,20 @@ class PodVerbs(Verbs):
 
     def __init__(self, node: Node, verify: Verify) -> None:
         super().__init__(node, verify)
+        self._pods = node
         self.known["cpu"] = lambda body: node.usage([cast(Pod, self._known(asked)) for asked in body["pods"]])
+        self.known["end-hold"] = self.end_hold
+
+    def end_hold(self, body: Body) -> list[str]:
+        """Let the kubelet restart victims that are held down; return those that it restarted in spite of that."""
+        escaped = []
+        with self._lock:
+            for victim in victims_of(body):
+                with suppress(FaultError):  # the pod is gone, or the API is
+                    self._seen[victim.place["uid"]] = self._verify(victim.place)
+                instance = self._pods.know(cast(Pod, self._known(victim.place)))
+                if self._pods.is_held(instance):
+                    if self._pods.subject(instance).restarts > victim.place["restarts"]:
+                        escaped.append(victim.instance)
+                    self._pods.start(instance)
+        return escaped

@@ -112,9 +112,7 @@ class DescribedTarget(KubernetesTarget):
         return super().agent(node)
 
     def pod_reference(self, instance: Instance) -> dict[str, str]:
-        member = self.member(instance)
-        shared = {"network": "host"} if member.pod and member.pod["spec"].get("hostNetwork") else {}
-        return super().pod_reference(instance) | {"container": member.box} | shared
+        return super().pod_reference(instance) | {"container": self.member(instance).box}
 
     @cached_property
     def _first_seen(self) -> dict[str, Any]:

@@ -1,0 +1,63 @@
+"""Keeps a kubelet from starting one container of a pod, by putting a file in the place of its log folder.
+
+A kubelet makes that folder before it asks the runtime for a container, and gives up if it cannot. So no process starts,
+whatever the runtime and the version of cgroups, and the pod's other containers and its network are not touched.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+from chaosblink.platforms import PlatformError
+
+POD_LOGS = Path("/var/log/pods")
+NOTE = "BlinkChaos holds this container down. To end that by hand, remove this file and rename {} to its name.\n"
+
+
+class Hold:
+    """The hold on the container that logs to `folder`. PlatformError if the node's disk refuses a change."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._aside = folder, folder.with_name(f".{folder.name}.held")
+
+    @property
+    def holds(self) -> bool:
+        """Whether the container cannot start."""
+        return self._folder.is_file()
+
+    @property
+    def left(self) -> bool:
+        """Whether anything of the hold is left, even if it was interrupted halfway."""
+        return self.holds or self._aside.exists()
+
+    def begin(self) -> None:
+        """Keep the next container from starting; the present one runs on, and its log stays open."""
+        if not self._folder.is_dir():
+            raise PlatformError(
+                f"the server cannot be held down, because its kubelet keeps no logs in {self._folder}; "
+                "a kill without stays_down works"
+            )
+        try:
+            self._folder.rename(self._aside)
+            self._folder.write_text(NOTE.format(self._aside.name))
+        except OSError as error:
+            raise PlatformError(f"the server cannot be held down: {error}") from None
+
+    def end(self) -> None:
+        """Put the logs back; no error if there is no hold, or the pod is gone."""
+        try:
+            with suppress(FileNotFoundError):
+                if self.holds:
+                    self._folder.unlink()
+                self._put_back()
+        except OSError as error:
+            raise PlatformError(f"the server is still held down: {error}") from None
+
+    def _put_back(self) -> None:
+        try:
+            self._aside.rename(self._folder)
+        except OSError:  # the kubelet was faster, and has a new folder
+            for log in self._aside.iterdir():
+                log.rename(self._folder / log.name)
+            self._aside.rmdir()
