@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from chaosblink.platforms import vault_program
+from chaosblink.platforms import vault_program, zitadel_program
 from chaosblink.platforms.chart_values import complete, overridden
 from chaosblink.platforms.kubernetes.release import values as chosen
 
 
 def variables(context: str, overrides: tuple[str, ...]) -> dict[str, str]:
     """Return the environment of the scripts that build them."""
-    vault = vault_program.chosen(complete(overridden({}, overrides)))
-    return {"LEFT_OUT": " ".join(unused(context, overrides)), "HASHICORP_VAULT": str(vault or "")}
+    values = complete(overridden({}, overrides))
+    programs = {"HASHICORP_VAULT": vault_program.chosen(values), "ZITADEL": zitadel_program.chosen(values)}
+    return {"LEFT_OUT": " ".join(unused(context, overrides))} | {name: str(one or "") for name, one in programs.items()}
 
 
 def unused(context: str, overrides: tuple[str, ...]) -> list[str]:
