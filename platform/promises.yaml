@@ -1,5 +1,5 @@
 # What BlinkChamber promises while parts of it fail: the release gates. Promises and their bounds are defined only here.
-# A bound applies to every round (measuring rule 8): the largest value counts, never an average.
+# A bound applies to every round: the largest value counts, never an average.
 #
 #   id           name in verdicts, tests and the report
 #   sentence     the promise in plain English, for readers who do not know the platform's parts; {bound} stands for the
@@ -232,7 +232,7 @@ promises:
       up to 1 s between retries, which the bound includes.
     source: "Redis: 3 masters + 3 replicas + 3 Sentinels, failover automatic"
 
-  # The formula behind the bound (measuring rule 7)
+  # The formula behind the bound
   - id: vault-configured-bound
     sentence: Vault's current settings allow no outage longer than {bound}
     case_name: Vault's live configuration allows no outage above 8 s
@@ -242,7 +242,7 @@ promises:
     bound: 8000
     unit: ms
     reason: If the timeouts allow a longer outage than promised, the promise is kept only by luck.
-    source: docs/measuring.md rule 7
+    source: docs/measuring.md, bounds
 
   - id: postgresql-configured-bound
     sentence: The current settings of PostgreSQL, repmgr and PgPool allow no outage longer than {bound}
@@ -253,7 +253,7 @@ promises:
     bound: 12000
     unit: ms
     reason: If the timeouts allow a longer outage than promised, the promise is kept only by luck.
-    source: docs/measuring.md rule 7
+    source: docs/measuring.md, bounds
 
   - id: redis-configured-bound
     sentence: The current settings of Redis and Sentinel allow no outage longer than {bound}
@@ -264,7 +264,7 @@ promises:
     bound: 6000
     unit: ms
     reason: If the timeouts allow a longer outage than promised, the promise is kept only by luck.
-    source: docs/measuring.md rule 7
+    source: docs/measuring.md, bounds
 
   - id: below-configured-bound
     sentence: No outage lasts longer than the current settings allow
@@ -276,7 +276,7 @@ promises:
     bound: null
     unit: ms
     reason: A longer outage means that the formula misses a cause, and the next outage may break the promise.
-    source: docs/measuring.md rule 7
+    source: docs/measuring.md, bounds
 
   # No acknowledged write is lost, and only one leader accepts writes
   - id: nothing-acknowledged-is-lost
@@ -418,7 +418,7 @@ promises:
     reason: >-
       A promotion lasts a few hundred milliseconds, so a later fault would test another stage than it says. In a cluster
       the stage is the new leader's first answer, and the figure includes the agent's checks and its proof.
-    source: docs/measuring.md rule 18
+    source: docs/measuring.md, silence proves nothing
 
   - id: vault-writes-back-after-a-second-kill
     sentence: Vault accepts writes again within {bound} if a second server dies during a failover
@@ -815,6 +815,20 @@ promises:
     reason: >-
       PostgreSQL, Vault and the Redis sets accept writes without each other, and no client reaches them through the
       server that dies. The deadline of 2 s is long enough that load alone fails no write.
+    source: "Vault, PostgreSQL, Redis: each with its own failover"
+
+  - id: bystander-applications-go-on
+    sentence: Applications that use the other stores wait for at most {bound} in all
+    component: bystanders
+    applies_to: {tags: [one-component]}
+    anywhere: {tags: [with-bystanders], except: [own-file]}
+    checker: applications
+    arguments: {stores: bystanders}
+    bound: 3000
+    unit: ms
+    reason: >-
+      A stock client's write is bad after 1 s, which a failover's own load can cause on shared cores. The bound allows
+      one such moment, but no client that hangs or keeps failing.
     source: "Vault, PostgreSQL, Redis: each with its own failover"
 
   # Redundancy
@@ -1639,7 +1653,7 @@ promises:
     bound: 8000
     unit: ms
     reason: If the timeouts allow a longer outage than promised, the promise is kept only by luck.
-    source: docs/measuring.md rule 7
+    source: docs/measuring.md, bounds
 
   - id: events-below-configured-bound
     sentence: No event takes longer than the event relay's current settings allow
@@ -1650,7 +1664,7 @@ promises:
     bound: null
     unit: ms
     reason: A later event means that the formula misses a cause, and the next event may break the promise.
-    source: docs/measuring.md rule 7
+    source: docs/measuring.md, bounds
 
   - id: every-event-is-delivered
     sentence: Every event that ZITADEL writes is delivered through the right queue, and no other event is
@@ -2046,9 +2060,22 @@ promises:
     bound: 20
     unit: "% of due operations not issued"
     reason: >-
-      At least 80 % of the due operations must have been issued, and at least 100 must have succeeded both before the
-      fault and after recovery; with fewer, an outage can hide between two probes.
-    source: docs/measuring.md rule 10
+      At least 80 % of the due operations must have been issued, and a whole window must have succeeded after the
+      recovery; with fewer, an outage can hide between two probes.
+    source: docs/measuring.md, silence proves nothing
+
+  - id: normal-service
+    sentence: Every client is served as well after the fault as before it
+    component: clients
+    applies_to: every
+    anywhere: every
+    checker: normal_service
+    bound: 0
+    unit: clients that are worse off
+    reason: >-
+      A platform that stays slow, or keeps failing now and then, has not recovered. Each client is compared with itself
+      on the same machine, so the bound holds on any hardware.
+    source: docs/measuring.md, normal service
 
   # Only for the platform of a platform file. `$event` is what happens, and `$suffix` is empty for the default kills.
   # chaosblink/runs/subjects.py has the other words, and the tags for what the file contains.

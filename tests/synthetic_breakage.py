@@ -253,7 +253,7 @@ BREAKAGES: dict[str, Breakage] = {
     "no-roles": Breakage(_drop("role"), "one-failover", "no leader was recorded"),
     "no-bite": Breakage(_drop("fault", "bitten"), "fault-bites", "the fault hit"),
     "no-proof": Breakage(_no_proof, "fault-bites", "proof"),
-    "stuck-application": Breakage(_stuck, "postgresql-applications-back", "did not recover by itself"),
+    "stuck-application": Breakage(_stuck, "postgresql-applications-back", "did not recover"),
     "logged-out": Breakage(_logged_out, "sessions-last", "a session, userinfo (userinfo:401)"),
     "slow-logins": Breakage(_slow_logins, "logins-recover-with-postgresql", "allowed"),
     "bystander-failed": Breakage(_bystander, "bystanders-keep-writing", "failed"),

@@ -147,13 +147,15 @@ def _operations(
 
 
 def _applications(recording: Recording, span: tuple[int, int]) -> list[Operation]:
-    """A stock client of the store under fault, four writes a second, down as long as the probers are."""
-    path, back = f"{store_under_fault(recording.scenario)}/client", recording.t0 + recording.outage
+    """Four writes a second to the store under fault, down as long as the probers are, and to another store."""
+    hit, back = store_under_fault(recording.scenario), recording.t0 + recording.outage
     operations = []
-    for start in range(span[0], span[1], SECOND // 4):
-        away = recording.t0 < start < back
-        outcome, reason = ("fail", "OperationalError") if away else ("ok", "")
-        operations.append(Operation(path, "write", f"{path}-{start}", start, start, start + 3 * MS, outcome, reason))
+    for store in (hit, next(name for name in STORES if name != hit)):
+        for start in range(span[0], span[1], SECOND // 4):
+            away, path = store == hit and recording.t0 < start < back, f"{store}/client"
+            outcome, reason = ("fail", "OperationalError") if away else ("ok", "")
+            written = Operation(path, "write", f"{path}-{start}", start, start, start + 3 * MS, outcome, reason)
+            operations.append(written)
     return operations
 
 

@@ -12,7 +12,7 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.promises import PromiseError, keep, load, of_run
 
 RELEASED = yaml.safe_load(Path(__file__).with_name("released_promises.yaml").read_text())
-EVERY = set(RELEASED["every"])
+EVERY = {*RELEASED["every"], "normal-service"}
 
 
 @pytest.fixture
@@ -35,7 +35,8 @@ def one_promise(tmp_path, written):
 
 
 def test_released_experiments_have_exactly_their_released_promises():
-    released = {(promise, name) for name, own in RELEASED["experiments"].items() for promise in (*own, *EVERY)}
+    every = RELEASED["every"]
+    released = {(promise, name) for name, own in RELEASED["experiments"].items() for promise in (*own, *every)}
     ids = {promise for promise, _ in released}
     today = {(promise.id, name) for promise in load() if promise.id in ids for name in promise.experiments}
     assert {pair for pair in today if pair[1] in RELEASED["experiments"]} == released
@@ -55,7 +56,7 @@ def test_a_new_experiment_gets_the_general_promises_from_its_tags(folder):
 
 def test_only_the_first_tag_is_the_component_under_fault(folder):
     (folder / "new.json").write_text('{\n\t"tags": ["edge", "vault", "one-component"]\n}')
-    assert of("new") == EVERY | {"bystanders-lose-nothing", "bystanders-keep-writing"}
+    assert of("new") == EVERY | {"bystanders-lose-nothing", "bystanders-keep-writing", "bystander-applications-go-on"}
 
 
 @pytest.mark.parametrize("text", ["tags: [vault, raft, kill, default]", "", "- a list", "tags: 3", "tags: [a"])

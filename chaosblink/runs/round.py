@@ -9,6 +9,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextlib import nullcontext, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
@@ -17,7 +18,7 @@ import aiohttp
 import psutil
 
 from chaosblink import components
-from chaosblink._moved import present_name
+from chaosblink._moved import moved_names, present_name
 from chaosblink.clients import routes, sessions, spec, stores
 from chaosblink.clients.companion import Companion, what_went_wrong
 from chaosblink.clients.final_reads import read_all
@@ -27,18 +28,18 @@ from chaosblink.history import METRICS, OWN_LOAD, PATIENT, SESSIONS, Event, read
 from chaosblink.injection.journal import GO, awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.durability import durability
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.runs import false_start, scratch, specs, storm_plan
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.given import for_commands
 from chaosblink.runs.monitored import monitored
 from chaosblink.runs.plan import PlannedRound
-from chaosblink.runs.streams import CALM_S as CALM_S
-from chaosblink.runs.streams import FEW, NEEDED, STAYS_UP, Calm, Streams, own_locustfile
+from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
+from chaosblink.runs.watch import Unwell
 from chaosblink.waiting import Timeout, until
 
-SETTLES_WITHIN = 60.0
-"""Seconds for the writers to reach their successes on a healthy platform; twice what their own pace takes if longer."""
 GO_FILE = "go"
 """Created in a round's folder to release its fault."""
 EXPERIMENT_WITHIN = 600.0
@@ -56,23 +57,25 @@ def run_rounds(
     planned: list[PlannedRound],
     weakened: bool,
     progress: Callable[[str], None],
+    interlude: Interlude | None = None,
 ) -> None:
     """Run an experiment's rounds one after another under load, so that the folders of finished rounds can be judged.
 
-    `weakened`: inject the fault although the platform is, on purpose, not in its steady state. Timeout if the platform
-    is not steady enough to begin (FalseStart on a saturated machine), PlatformError if nothing could be injected;
+    `weakened`: inject the fault although the platform is, on purpose, not in its steady state. Unwell or Timeout
+    if the platform is not fit to begin (FalseStart on a saturated machine), PlatformError if nothing could be injected;
     errors after a fault are recorded for the checkers.
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
-    _move_victims(target, run, experiment)
-    streams = Streams(target, run, experiment)
+    if _move_victims(target, run, experiment) and interlude:
+        interlude.end()  # a move may interrupt logins on purpose
+    streams = Streams(target, run, experiment, interlude)
     with scratch.removed(target, streams, progress) as written, streams:
         for this in planned:
             which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
             progress(f"{this.experiment}: round {which}")
-            if this is not planned[0]:
-                _move_victims(target, run, experiment)
+            if this is not planned[0] and _move_victims(target, run, experiment):
+                streams.count_from_here()
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
             with false_start.noticed(run / this.folder / GO_FILE):
@@ -82,8 +85,9 @@ def run_rounds(
         streams.until_recovered()
 
 
-def _move_victims(target: Target, run: Path, experiment: Experiment) -> None:
-    """Do the moves that the experiment's controls ask for, before the writers start; PlatformError if one fails."""
+def _move_victims(target: Target, run: Path, experiment: Experiment) -> bool:
+    """Do the moves that the experiment's controls ask for, and return whether it has any; PlatformError on failure."""
+    moves = False
     for provider in (control.get("provider", {}) for control in experiment.content.get("controls", ())):
         module = provider.get("module", "")
         if MOVER in (module, present_name(module)):
@@ -94,6 +98,8 @@ def _move_victims(target: Target, run: Path, experiment: Experiment) -> None:
                 until(lambda: move.ended, EXPERIMENT_WITHIN, "the victims are on workers", every=0.2)
                 if move.wait(ENDED_WITHIN):
                     move.check()
+            moves = True
+    return moves
 
 
 class RoundUnderWay:
@@ -122,15 +128,12 @@ class RoundUnderWay:
             for paths in (focus, others, spec.patient_paths(focus, experiment.redis_wait))
         )
         self._paths = self._focus + bystanders + own
-        self._needed = {path.path: NEEDED if path in self._focus else FEW for path in self._paths}
-        self._calm_needs = self._needed | {path.path: STAYS_UP for path in own}
-        paces = [path.interval_ms / 1000 * self._needed[path.path] for path in self._paths]
-        self._settles_within = max(SETTLES_WITHIN, 2 * max(paces, default=0), experiment.back_within_s)
+        self._settles_within = max(streams.settles_within(self._paths), experiment.back_within_s)
         self.told = replace(told, paths=self._paths + self._patient)
         self._sessions = sessions.of(told)
 
     def run(self, weakened: bool) -> None:
-        """Start the writers, let the toolkit inject, wait for recovery and calm, then read every store and log."""
+        """Start the writers, let the toolkit inject, wait for normal service, then read every store and log."""
         self._logs.mkdir(parents=True)
         began, since = time.monotonic_ns(), time.time()
         wall = datetime.datetime.now(datetime.UTC).isoformat()
@@ -138,9 +141,9 @@ class RoundUnderWay:
         bounds = self._bounds()
         told = replace(self.told, instances=[*self.told.instances, *self._aliases()])
         command = [sys.executable, "-m", "chaosblink.clients", str(told.write(self._folder / "workload.json"))]
+        self._streams.watch.expect(self._paths_told(), self._folder / "history.jsonl")
         with Companion("writers", command, self._logs / "writers.log") as writers:
-            calm = Calm(writers, self._calm_needs)
-            self._until_succeeded(writers, dict.fromkeys(self._needed, FEW), "at the start")
+            self._until_succeeded(writers, self._paths)
             try:
                 self._sessions.begin()
             except (LoginFailed, aiohttp.ClientError, OSError, TimeoutError) as error:  # then there is no session
@@ -149,27 +152,16 @@ class RoundUnderWay:
                 steady = "the Chaos Toolkit finds the steady state"
                 until(lambda: toolkit.ended or awaited(self._go).exists(), SETTLES_WITHIN, steady, every=0.1)
                 toolkit.check()
-                self._streams.round_begins()
-                # The recording needs this many in all, and a few after the load of the toolkit's start.
-                more = {path: max(FEW, number - writers.succeeded(path)) for path, number in self._needed.items()}
-                more |= {path.path: max(0, FEW - writers.succeeded(path.path)) for path in self._patient}
-                self._until_succeeded(writers, more, "before the fault")
-                self._streams.until_ready()
+                self._until_succeeded(writers, self._patient)
+                with suppress(Unwell) if weakened else nullcontext():
+                    self._streams.until_ready(writers, self._settles_within)
                 toolkit.check()
                 self._mark("baseline", event="reached")
                 threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
                 self._go.touch()
-                self._until_over(toolkit, writers, calm)
-            if timed_from_its_end(self._run, self._experiment.name):
-                calm = Calm(writers, self._calm_needs)
-                self._streams.hit()
+                self._until_over(toolkit)
             fault = self._fault()
-            self._streams.recovered(self._folder, fault["injecting"])
-            try:
-                until(calm, self._settles_within, "all clients succeed again after the recovery", every=0.2)
-            except Timeout as timeout:
-                self._mark("mark", text=str(timeout))
-                self._progress(f"  {timeout}")
+            self._until_normal(fault)
         self._progress("  reading every store on every server")
         self._final_reads(since)
         for instance in self._target.instances():  # keep the whole log of a new instance
@@ -207,49 +199,41 @@ class RoundUnderWay:
         command += ["--hypothesis-strategy", "after-method-only"] if weakened else []
         return Companion("chaos toolkit", [*command, str(file)], self._logs / "chaos.log", environment)
 
-    def _until_over(self, toolkit: Companion, writers: Companion, calm: Calm) -> None:
-        """Wait for the toolkit's end, and watch from the fault on when the clients recover.
-
-        An experiment that lasts too long is ended, and then undoes its faults.
-        """
+    def _until_over(self, toolkit: Companion) -> None:
+        """Wait for the toolkit's end. An experiment that lasts too long is ended, and then undoes its faults."""
         within = max(EXPERIMENT_WITHIN, 2.0 * self._experiment.seconds)
-        told_before: list[object] = []
-
-        def over() -> bool:
-            if not told_before and b'"bitten"' in (self._folder / "timeline.jsonl").read_bytes():
-                told_before.append(writers.status)
-                self._streams.hit()
-            if told_before and writers.status is not told_before[0]:  # a newer status covers the time since the fault
-                calm()
-                self._streams.watch()
-            return toolkit.ended
-
         try:
-            until(over, within, "the experiment is over", every=0.2)
+            until(lambda: toolkit.ended, within, "the experiment is over", every=0.2)
         except Timeout:
             self._mark("mark", text=f"the experiment was not over within {within:g} s and was ended")
             toolkit.stop(ENDED_WITHIN)
 
-    def _until_succeeded(self, writers: Companion, needed: dict[str, int], when: str) -> None:
-        had = {path: writers.succeeded(path) for path in needed}
+    def _until_normal(self, fault: dict[str, int]) -> None:
+        """Wait until every client is served as before the fault; the checkers deal with one that is not."""
+        watch, held = self._streams.watch, timed_from_its_end(self._run, self._experiment.name)
+        watch.hit(fault["injecting"], time.monotonic_ns() if held else fault["bitten"])
+        if left := waited_in_vain(watch.troubles, self._settles_within):
+            told = f"service was not normal again within {self._settles_within:g} s: {names(left)}"
+            self._mark("mark", text=told)
+            self._progress(f"  {told}")
+        watch.forget([path.path for path in self._paths])
+        self._streams.recovered(self._folder, fault["injecting"], normal=not left)
 
-        def enough() -> bool:
-            return all(writers.succeeded(path) - had[path] >= number for path, number in needed.items())
+    def _until_succeeded(self, writers: Companion, paths: list[spec.PathSpec]) -> None:
+        """Wait for the first successes on these paths; Unwell if they do not come."""
+
+        def lacking() -> list[str]:
+            counts = {path.path: writers.succeeded(path.path) for path in paths}
+            return [f"{path} {count} of {FEWEST}" for path, count in counts.items() if count < FEWEST]
 
         psutil.cpu_percent()  # the next call returns how busy the machine was since this one
         try:
-            until(
-                enough,
-                self._settles_within,
-                f"{max(needed.values(), default=0)} successes on every path {when}",
-                every=0.2,
-            )
+            until(lambda: not lacking(), self._settles_within, f"{FEWEST} successes on every path at the start", 0.2)
         except Timeout as timeout:
-            late = [f"{path} {writers.succeeded(path) - had[path]} of {number}" for path, number in needed.items()]
             busy = f"the machine was {psutil.cpu_percent():.0f}% busy"
             errors = [op.reason for op in read_operations(self._folder / "history.jsonl") if op.reason]
             busy += f"; the last error was {errors[-1]}" if errors else ""
-            raise PlatformError(f"{timeout}; successes so far: {', '.join(late)}; {busy}") from None
+            raise Unwell(f"{timeout}; successes so far: {', '.join(lacking())}; {busy}") from None
 
     def _fault(self) -> dict[str, int]:
         """Return when each event of the fault first happened; PlatformError if it had no effect."""
@@ -292,6 +276,7 @@ class RoundUnderWay:
             path.path: {
                 "interval_ms": path.interval_ms,
                 "deadline_ms": path.deadline_ms,
+                "limit_ms": path.limit_ms or path.deadline_ms,
                 "focus": path.path in in_focus,
             }
             for path in (*self._paths, *logins, *own_load)
@@ -326,3 +311,7 @@ def write_round(run: Path, planned: PlannedRound, experiment: Experiment, **abou
     """Write round.json: what was planned, and the result."""
     told = {**asdict(planned), "component": experiment.component, **about}
     (run / planned.folder / "round.json").write_text(json.dumps(told, indent=1))
+
+
+_RETIRED = ("Calm", "CALM_S", "FEW", "NEEDED", "STAYS_UP")
+__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -30,6 +30,8 @@ from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.platform_life import at_hand
 from chaosblink.runs.round import run_rounds, write_round
+from chaosblink.runs.streams import Interlude
+from chaosblink.runs.watch import Unwell
 from chaosblink.waiting import Timeout
 
 Progress = Callable[[str], None]
@@ -177,7 +179,8 @@ def opened(
         for undone in rollback(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         try:
-            yield Session(target, chosen, options, progress, folder, terms)
+            with closing(Session(target, chosen, options, progress, folder, terms)) as session:
+                yield session
         finally:
             for undone in rollback(target):
                 progress(f"undone: {undone}")
@@ -206,6 +209,9 @@ class Session:
         possible = [each for each in chosen if each.name not in self._not_run]
         self._plan = plan.make(possible, options, target.options)
         self._recordings: dict[str, Recording] = {}
+        self._interlude = Interlude()
+        self._unwell_in = ""
+        """The experiment before whose fault the platform was unwell. It gets no more load after that."""
         facts = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
         facts |= {name: True for name in ("confirm", "slow_machine") if getattr(options, name)}
         if folder and folder.name.endswith(reruns.AGAIN):
@@ -222,6 +228,10 @@ class Session:
             promises.keep(self.folder)
         progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
+    def close(self) -> None:
+        """Stop the logins that go on between experiments."""
+        self._interlude.end()
+
     @property
     def experiments(self) -> list[str]:
         """Return the experiments' names in the order in which they run; those that cannot run here come last."""
@@ -232,6 +242,9 @@ class Session:
         if name not in self._recordings:
             if why := self._not_run.get(name):
                 self._progress(f"{name} is not run: {why}")
+            elif self._unwell_in:
+                first = next(each for each in self._plan if each.experiment == name)
+                self._ended_early(self._chosen[name], first, f"the platform was unwell before {self._unwell_in}")
             else:
                 self._run(self._chosen[name], [each for each in self._plan if each.experiment == name])
             recorded = read_run(self.folder, only=name)
@@ -240,7 +253,7 @@ class Session:
         return self._recordings[name]
 
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
-        """Run the rounds, then repeat at most twice those with late clients or other load, whatever they found."""
+        """Run the rounds, then repeat at most twice those with late clients, whatever they found."""
         due, done = planned, 0
         for _ in range(1 + self._repeats):
             try:
@@ -259,7 +272,7 @@ class Session:
     def _finish(self, chosen: Experiment, due: list[PlannedRound]) -> bool:
         """Run the rounds and return whether all ended; a round gets two more tries after a false start."""
         try:
-            run_rounds(self._target, self.folder, chosen, due, self._weakened, self._progress)
+            run_rounds(self._target, self.folder, chosen, due, self._weakened, self._progress, self._interlude)
         except (Timeout, PlatformError) as error:
             left = [each for each in due if not (self.folder / each.folder / "round.json").exists()]
             if not left:
@@ -269,6 +282,8 @@ class Session:
                 return self._finish(chosen, [false_start.set_aside(self.folder, left[0], error), *left[1:]])
             else:
                 self._ended_early(chosen, left[0], str(error))
+                if isinstance(error, Unwell) and not left[0].repeats:
+                    self._unwell_in = chosen.name
             return False
         return True
 

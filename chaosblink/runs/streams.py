@@ -1,7 +1,7 @@
 """Runs the clients that last for a whole experiment (login prober, observer, Locust), and splits their data by round.
 
-Writers live for one round and have their own keys. Logins span rounds, because at five a second, waiting
-for the successes that a recording needs before and after a fault would cost each round up to 40 s.
+Writers live for one round and have their own keys. The other clients span rounds, so that the time between two rounds
+is watched too. Between two experiments, the login prober stays until the next one has started.
 """
 
 from __future__ import annotations
@@ -10,33 +10,33 @@ import json
 import os
 import sys
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack
+from bisect import bisect_left
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
+from chaosblink._moved import moved_names
 from chaosblink.clients import spec, stores
 from chaosblink.clients.companion import Companion
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, BEHIND
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.load import measure
 from chaosblink.platforms import Target
 from chaosblink.runs import rates, specs
 from chaosblink.runs.experiment import Experiment
-from chaosblink.waiting import until
+from chaosblink.runs.watch import Unwell, Watch
+from chaosblink.waiting import Timeout, until
 
-NEEDED = 100
-"""Successes a recording needs on each path in focus before t0 and after recovery (docs/measuring.md rule 10)."""
-FEW = 10
-"""Successes of a bystander, ten times slower (`BYSTANDER_SUCCESSES` of the checkers)."""
-STAYS_UP = 50
-"""Successes after which a path counts as back (docs/measuring.md rule 5), logins even if they are not in focus."""
-CALM_S = 4.0
 STARTS_WITHIN = 60.0
 """Seconds for a client's first operation: six times what the slowest needs on a kind cluster."""
-OPEN = 10
-"""Logins in flight at either end of the calm between two faults, which count for neither round."""
+SETTLES_WITHIN = 60.0
+"""Seconds for all clients to reach normal service; three windows of the slowest prober if that is longer."""
+LOOK_EVERY_S = 0.5
 LOCUSTFILE, OWN_REQUESTS = "own_locustfile.py", "own-requests.jsonl"
 """The user's locustfile in a run's pod, and its requests, which become part of each round's history."""
 SOURCES = {
@@ -59,30 +59,24 @@ class Span:
     injecting: int
 
 
-class Calm:
-    """Tells whether every path has had the successes it needs (by its name) and no failure for 4 s.
+class Interlude:
+    """The login prober of the last experiment, which goes on until the next experiment's has started."""
 
-    It notices failures only when it is called: call it from the fault on. Operations that were in flight at the first
-    call or at a failure do not count, because they may end before the recovery.
+    def __init__(self) -> None:
+        self._prober: Companion | None = None
+        self._history, self._since = Path(), 0
 
-    An outage ends if a path then stays up for 3 s and 50 successes, or for 10 s (rule 5); no round may end before.
-    """
+    def begin(self, prober: Companion, history: Path, since: int) -> None:
+        """Take over a prober whose logins belong to no round from `since` on (ns)."""
+        self._prober, self._history, self._since = prober, history, since
 
-    def __init__(self, writers: Companion, needed: dict[str, int]) -> None:
-        self._writers, self._needed = writers, needed
-        self._failed: dict[str, int] = {}
-        self._since: dict[str, tuple[float, int]] = {}
-
-    def __call__(self) -> bool:
-        calm = [self._calm(path) for path in self._needed]  # check every path each time
-        return all(calm)
-
-    def _calm(self, path: str) -> bool:
-        now, succeeded, failed = time.monotonic(), self._writers.succeeded(path), self._writers.failed(path)
-        if self._failed.get(path) != failed:
-            self._failed[path], self._since[path] = failed, (now, succeeded + self._writers.in_flight(path))
-        began, had = self._since[path]
-        return now - began >= CALM_S and succeeded - had >= self._needed[path]
+    def end(self) -> list[dict[str, Any]]:
+        """Stop the prober, and return the logins that no round has yet."""
+        prober, self._prober = self._prober, None
+        if prober is None:
+            return []
+        prober.stop()
+        return [line for line in _lines(self._history) if line["end"] >= self._since]
 
 
 class Streams:
@@ -92,20 +86,21 @@ class Streams:
     """
 
     told: spec.Spec | None = None
+    watch: Watch
+    """The clients since the last round ended."""
 
-    def __init__(self, target: Target, run: Path, experiment: Experiment) -> None:
+    def __init__(self, target: Target, run: Path, experiment: Experiment, interlude: Interlude | None = None) -> None:
         self._target, self._run, self._component = target, run, experiment.component
-        in_focus = not spec.focus_paths(experiment.component, 1)
-        self._needed_before = OPEN + (NEEDED if in_focus else FEW)
-        self._needed_after = OPEN + (NEEDED if in_focus else STAYS_UP)
+        self._interlude = interlude
         earlier = len(list((run / experiment.name).glob("streams-*")))
         self._folder = run / experiment.name / f"streams-{earlier + 1}"
         self._clients: list[Companion] = []
         self._spans: dict[Path, Span] = {}
-        self._calm_since = self._logins_had = 0
-        self._logins_back: int | None = None
-        """Successful logins until the last failure during the last experiment; None before the first fault."""
-        self._logins_failed = 0
+        self._calm_since = 0
+        self._recovered: Watch | None = None
+        """The clients since before the last fault, if they came back to normal after it."""
+        self._between: list[dict[str, Any]] = []
+        """The logins between the last experiment and the start of this one's last client."""
         self._logins: Companion | None = None
         self.rates = rates.of_run(run)
         self.with_logins = "identity" in target.services()
@@ -118,67 +113,73 @@ class Streams:
             self.told = specs.clients(self._target, f"{self._run.name}-logins", self._folder, login, self.book)
             self._start_clients(started)
             self._running = started.pop_all()
+        self.count_from_here()
+        if self._between:
+            self._between += [line for line in _lines(self._folder / "history.jsonl") if line["due"] < self._calm_since]
         return self
 
-    def __exit__(self, *_error: object) -> None:
+    def __exit__(self, error: object, *_details: object) -> None:
         ended = time.monotonic_ns()
+        if self._logins and self._interlude and not error:
+            self._interlude.begin(self._logins, self._folder / "history.jsonl", ended)
+            self._logins = None
         self._running.close()
         share_out(self._folder, self._spans, ended)
+        if self._spans and self._between:
+            _merge(next(iter(self._spans)) / "history.jsonl", self._between, "due")
 
-    def round_begins(self) -> None:
-        """Count the first round from here, when its last client has started; later ones from the recovery before."""
-        if not self._calm_since:
-            self._count_from_here()
+    def settles_within(self, paths: list[spec.PathSpec]) -> float:
+        """Return the seconds in which the logins and these paths must reach normal service."""
+        assert self.told is not None
+        slowest = max((path.interval_ms / 1000 for path in (*self.told.paths, *paths)), default=0)
+        return max(SETTLES_WITHIN, 3 * FEWEST * slowest)
 
-    def until_ready(self) -> None:
-        """Wait for the logins that the next round needs before its fault, and those that the last one needs after it.
+    def until_ready(self, writers: Companion, within: float) -> None:
+        """Wait until every client is in normal service, and those of the last round are as quick as before its fault.
 
-        PlatformError if a client has died, since its data would be missing.
+        Unwell if a client is not served well in time; PlatformError if one has died.
         """
-        self._until_logins(self._needed_before, self._logins_had, "before the fault")
-        self.until_recovered()
+        clients = [writers, *self._clients]
+
+        def troubles() -> list[str]:
+            return [] if any(each.ended for each in clients) else self.watch.troubles() or self._after_effects()
+
+        left = waited_in_vain(troubles, within)
+        for client in clients:
+            client.check()
+        if left and (unwell := self.watch.troubles()):
+            raise Unwell(f"no fault was injected, because service was not normal for {within:g} s: {names(unwell)}")
 
     def until_recovered(self) -> None:
-        """Wait for the logins that the last round needs after its recovery, if there was one."""
-        if self._logins_back is not None:
-            self._until_logins(self._needed_after, self._logins_back, "after the recovery")
+        """Wait until the clients are in normal service, so that the last round's recording does not end in a hiccup."""
+        waited_in_vain(self._after_effects, self.settles_within([]))
 
-    def _until_logins(self, needed: int, had: int, when: str) -> None:
-        def enough() -> bool:
-            return not self._logins or self._logins_so_far()[1] - had >= needed
+    def _after_effects(self) -> list[str]:
+        return self._recovered.troubles() if self._recovered else []
 
-        for client in self._clients:
-            client.check()
-        [login] = self.rates.applied([spec.login_path()])
-        within = max(90, 2 * needed * login.interval_ms / 1000)
-        until(enough, within, what=f"{needed} successful logins {when}", every=0.2)
-
-    def hit(self) -> None:
-        """Count the successes after a fault from now on."""
-        self._logins_failed, self._logins_back = self._logins_so_far()
-
-    def watch(self) -> None:
-        """Check whether logins still fail; call this repeatedly until the experiment is over."""
-        if self._logins_back is not None and self._logins_so_far()[0] != self._logins_failed:
-            self.hit()
-
-    def recovered(self, folder: Path, injecting: int) -> None:
-        """Note that this folder's round has recovered; the next one counts from here."""
+    def recovered(self, folder: Path, injecting: int, normal: bool = True) -> None:
+        """Note that this folder's round has ended, in normal service or not; the next one counts from here."""
         self._spans[folder] = Span(self._calm_since, injecting)
-        self._count_from_here()
+        self._recovered = self.watch if normal else None
+        self.count_from_here()
 
-    def _count_from_here(self) -> None:
-        self._calm_since, self._logins_had = time.monotonic_ns(), self._logins_so_far()[1]
+    def count_from_here(self) -> None:
+        """Begin the next round's recording."""
+        probes = [self._folder / name for name in ("history.jsonl", OWN_REQUESTS)]
+        self._calm_since = time.monotonic_ns()
+        self.watch = Watch(probes, self._folder / APPLICATIONS, self._folder / "logins.jsonl")
 
-    def _logins_so_far(self) -> tuple[int, int]:
-        """Return how many logins have failed, and how many have succeeded."""
-        return (self._logins.failed("login"), self._logins.succeeded("login")) if self._logins else (0, 0)
+    def _stop_logins(self) -> None:
+        if self._logins:
+            self._logins.stop()
 
     def _start_clients(self, started: ExitStack) -> None:
         """Start one client after another, because the load of a joint start would cause an outage of the platform."""
 
-        def start(name: str, command: list[str], output: str, env: dict[str, str] | None = None) -> Companion:
-            client = started.enter_context(Companion(name, command, self._folder / f"{name}.log", env))
+        def start(name: str, command: list[str], output: str, env: dict[str, str] | None = None) -> None:
+            first_line(started.enter_context(Companion(name, command, self._folder / f"{name}.log", env)), output)
+
+        def first_line(client: Companion, output: str) -> None:
             self._clients.append(client)
             file = self._folder / output
 
@@ -186,8 +187,7 @@ class Streams:
                 client.check()
                 return file.exists() and file.stat().st_size > 0
 
-            until(writes, STARTS_WITHIN, f"{name} writes its first line", every=0.1)
-            return client
+            until(writes, STARTS_WITHIN, f"{client.name} writes its first line", every=0.1)
 
         watched = [self._component, BEHIND.get(self._component, self._component)]
         observer = specs.observer(self._target, self._folder, watched, self.book, self.rates.pace)
@@ -195,7 +195,10 @@ class Streams:
         assert self.told is not None
         told = str(self.told.write(self._folder / "logins.json"))
         if self.with_logins:
-            self._logins = start("logins", [*python, "chaosblink.clients", told], "history.jsonl")
+            self._logins = Companion("logins", [*python, "chaosblink.clients", told], self._folder / "logins.log")
+            started.callback(self._stop_logins)
+            first_line(self._logins, "history.jsonl")
+            self._between = self._interlude.end() if self._interlude else []
         if stores.SHIPPED.keys() & self.told.services.keys():
             start("applications", [*python, "chaosblink.clients.applications", told], APPLICATIONS)
         told = str(observer.write(self._folder / "observer.json"))
@@ -210,6 +213,14 @@ class Streams:
             start("your locustfile", command, OWN_REQUESTS, env)
 
 
+def waited_in_vain(troubles: Callable[[], list[str]], within: float) -> list[str]:
+    """Wait until there are no troubles; return those that remain after `within` seconds."""
+    with suppress(Timeout):
+        until(lambda: not troubles(), within, "service is normal", every=LOOK_EVERY_S)
+        return []
+    return troubles()
+
+
 def own_locustfile() -> Path | None:
     """Return the locustfile that came with a platform file; None if there is none."""
     file = Path(os.environ[DESCRIPTION]).with_name(LOCUSTFILE) if DESCRIPTION in os.environ else None
@@ -222,12 +233,14 @@ def share_out(streams: Path, spans: dict[Path, Span], ended: int) -> None:
     The calm between two faults belongs to both rounds: it shows that one recovered and that the other began healthy.
     """
     faults = [span.injecting for span in spans.values()]
-    for (folder, span), next_fault in zip(spans.items(), [*faults[1:], ended], strict=False):
-        for name, (begins, ends) in SOURCES.items():
-            lines = _lines(streams / name)
-            chosen = [line for line in lines if span.recovered_before <= line[begins] and line[ends] < next_fault]
-            if (streams / name).exists():
-                _merge(folder / ("history.jsonl" if name == OWN_REQUESTS else name), chosen, begins)
+    for name, (begins, ends) in SOURCES.items():
+        if not (streams / name).exists():
+            continue
+        lines = sorted(_lines(streams / name), key=itemgetter(begins))
+        for (folder, span), next_fault in zip(spans.items(), [*faults[1:], ended], strict=False):
+            first, last = (bisect_left(lines, at, key=itemgetter(begins)) for at in (span.recovered_before, next_fault))
+            chosen = [line for line in lines[first:last] if line[ends] < next_fault]
+            _merge(folder / ("history.jsonl" if name == OWN_REQUESTS else name), chosen, begins)
 
 
 def _merge(path: Path, added: list[dict[str, Any]], field: str) -> None:
@@ -242,3 +255,7 @@ def _lines(path: Path) -> Iterator[dict[str, Any]]:
         for line in lines:
             if line.endswith("\n"):
                 yield json.loads(line)
+
+
+_RETIRED = ("Calm", "CALM_S", "FEW", "NEEDED", "OPEN", "STAYS_UP")
+__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))

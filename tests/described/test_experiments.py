@@ -16,7 +16,7 @@ from tests.described.guide import ROOT, blocks
 from tests.described.test_file import SHOP, written
 
 IDENTITY = "\nidentity: {namespace: shop, selector: a, service: 'a:80', secret: user, issuer: 'http://id.test'}"
-EVERY = {"fault-bites", "fault-is-gone", "recording-counts"}
+EVERY = {"fault-bites", "fault-is-gone", "recording-counts", "normal-service"}
 
 
 def promised(folder, text, *names, copies=5, **options):

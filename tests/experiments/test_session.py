@@ -214,3 +214,18 @@ def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatc
     heavy = replace(CHOSEN[0], kind_cores=3)
     made = run.Session(session._target, [heavy], Options(seed=5, **options), print, tmp_path / "heavy")
     assert made._not_run == ({heavy.name: "needs 3 cores on kind"} if left_out else {})
+
+
+def test_a_platform_that_is_unwell_gets_no_more_load(session: run.Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    started = []
+
+    def unwell(_target: Any, _folder: Path, chosen: Any, *_: Any) -> None:
+        started.append(chosen.name)
+        raise run.Unwell("logins time out")
+
+    monkeypatch.setattr(run, "run_rounds", unwell)
+    first, second = (session.recording(name).verdicts for name in session.experiments[:2])
+    assert started == session.experiments[:1]
+    assert {each.verdict for each in first + second} == {"unknown"}
+    assert "logins time out" in first[0].why
+    assert f"the platform was unwell before {started[0]}" in second[0].why

@@ -16,8 +16,10 @@ def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystand
     """No stock client of these stores is without service for longer than `bound` ms in all. None is ever restarted."""
     paths = dict.fromkeys(op.path for op in recorded.applications)
     chosen = [path for path in paths if (store_of(path) == recorded.store) == (stores == "under-fault")]
+    if not chosen and stores == "bystanders":
+        return Finding("not run", None, "no other store has a stock client")
     if not chosen:
-        return unknown(f"no stock client wrote to {recorded.store if stores == 'under-fault' else 'another store'}")
+        return unknown(f"no stock client wrote to {recorded.store}")
     return worst([judged(recorded, recorded.clients[path], bound) for path in chosen])
 
 

@@ -1,0 +1,111 @@
+"""Reads a round's recordings while they are written, and tells when its clients are in normal service."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from itertools import takewhile
+from pathlib import Path
+from typing import Any
+
+from chaosblink.history import Operation
+from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers import service
+from chaosblink.judgement.checkers.clients import Client, gathered
+from chaosblink.judgement.checkers.outage import commonest_errors, described
+from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_NS, fills_a_window
+
+MARGIN = 0.5
+"""The run waits until latencies are within half the tolerance, because the recording goes on for a moment longer."""
+LAG_MS = 3000.0
+"""A prober's newest operation reaches its file within this time plus two intervals, unless operations hang."""
+KEPT_NS = 12 * LONGEST_NS
+"""Operations after the fault are forgotten at this age, so that a long storm does not slow down the watch."""
+
+
+class Unwell(PlatformError):
+    """The platform was not in normal service before a fault, so none was injected."""
+
+
+class Tail:
+    """The lines that are appended to a file from now on."""
+
+    def __init__(self, path: Path) -> None:
+        self._path, self._offset = path, path.stat().st_size if path.exists() else 0
+
+    def new_lines(self) -> Iterator[dict[str, Any]]:
+        """Yield the complete lines since the last call."""
+        if not self._path.exists():
+            return
+        with self._path.open("rb") as file:
+            file.seek(self._offset)
+            for line in takewhile(lambda line: line.endswith(b"\n"), file):
+                self._offset += len(line)
+                yield json.loads(line)
+
+
+class Watch:
+    """One round's clients, judged by the same rules as their recording will be."""
+
+    def __init__(self, probes: list[Path], stock: Path, load: Path) -> None:
+        self._probe_files, self._stock_file, self._load_file = [*map(Tail, probes)], Tail(stock), Tail(load)
+        self._paths: dict[str, Mapping[str, Any]] = {}
+        self._probes: list[Operation] = []
+        self._stock: list[Operation] = []
+        self._load: list[dict[str, Any]] = []
+        self._begun, self._since = 0, time.monotonic_ns()
+
+    def expect(self, paths: Mapping[str, Mapping[str, Any]], history: Path) -> None:
+        """Watch these paths of round.json; the round's writers are about to append to `history`."""
+        self._paths = dict(paths)
+        self._probe_files.append(Tail(history))
+
+    def forget(self, paths: list[str]) -> None:
+        """Stop watching the writers, which have these paths."""
+        self._read()
+        self._paths = {path: stated for path, stated in self._paths.items() if path not in paths}
+        self._probes = [op for op in self._probes if op.path not in paths]
+        self._probe_files.pop()
+
+    def hit(self, begun: int, since: int) -> None:
+        """Note that a fault was asked for at `begun`, and that a recovery counts from `since` (ns)."""
+        self._begun, self._since = begun, since
+
+    def troubles(self) -> list[str]:
+        """Return what keeps each client from being in normal service; after a fault, that includes its latency."""
+        clients, now = self._read(), time.monotonic_ns()
+        found = [why for client in clients if (why := _not_clean(client, self._since, now))]
+        if found or not self._begun:
+            return found
+        calm = service.calm_since(clients, self._since)
+        return [why for client in clients if (why := service.abnormal(client, self._begun, calm, MARGIN))]
+
+    def _read(self) -> list[Client]:
+        self._probes += [Operation(**line) for file in self._probe_files for line in file.new_lines()]
+        self._stock += [Operation(**line) for line in self._stock_file.new_lines()]
+        self._load += self._load_file.new_lines()
+        if self._begun:
+            old = time.monotonic_ns() - KEPT_NS
+            self._probes = [op for op in self._probes if op.request or not self._begun < op.end < old]
+        return list(gathered(self._paths, self._probes, self._stock, self._load).values())
+
+
+def _not_clean(client: Client, since: int, now: int) -> str:
+    """Return why a client has no whole window without a bad operation after `since`, `` if it has."""
+    operations = [op for op in client.operations if op.start > since]
+    quiet_ms = client.pause_ms or LAG_MS + 2 * client.interval_ms
+    if not operations or now - max(op.end for op in operations) > quiet_ms * 1e6:
+        return f"{client.title} gets no answer"
+    if why := service.unwell(replace(client, operations=operations), strays=0):
+        return why
+    for request, alike in client.by_request().items():
+        if alike[-1].outcome != "ok":
+            return f"{described(client, request)} has not succeeded since it failed{commonest_errors(alike[-1:])}"
+    good = list(takewhile(lambda op: op.outcome == "ok", reversed(operations)))
+    if good[0].end - since < SHORTEST_NS:
+        return f"{client.title} has not been active for long enough"
+    if client.is_prober and not (len(good) >= FEWEST and fills_a_window(len(good), good[0].start - good[-1].start)):
+        return f"{client.title} has had only {len(good)} good operations in a row"
+    return ""
