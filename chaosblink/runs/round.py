@@ -31,7 +31,7 @@ from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Instance, PlatformError, Target
-from chaosblink.runs import false_start, scratch, specs, storm_plan
+from chaosblink.runs import false_start, ledger, scratch, specs, storm_plan
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.given import for_commands
 from chaosblink.runs.monitored import monitored
@@ -80,6 +80,7 @@ def run_rounds(
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
             with false_start.noticed(run / this.folder / GO_FILE):
                 under_way = RoundUnderWay(target, run, experiment, this, streams, progress)
+                ledger.add(target, under_way.told)
                 written.append(under_way.told)
                 under_way.run(weakened)
         streams.until_recovered()

@@ -27,7 +27,7 @@ from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.load import measure
 from chaosblink.platforms import Target
-from chaosblink.runs import rates, specs
+from chaosblink.runs import ledger, rates, specs
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.watch import Unwell, Watch
 from chaosblink.waiting import Timeout, until
@@ -111,6 +111,7 @@ class Streams:
             self.book = started.enter_context(specs.address_book(self._target, self._folder))
             login = self.rates.applied([spec.login_path()] * self.with_logins)
             self.told = specs.clients(self._target, f"{self._run.name}-logins", self._folder, login, self.book)
+            ledger.add(self._target, self.told)
             self._start_clients(started)
             self._running = started.pop_all()
         self.count_from_here()
