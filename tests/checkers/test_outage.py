@@ -154,6 +154,16 @@ def test_an_operation_that_exceeds_its_limit_is_part_of_the_outage() -> None:
     assert found.why.endswith("400 x too slow")
 
 
+@pytest.mark.parametrize(
+    ("away_s", "bound", "verdict"),
+    [(0, 3000, "not timed"), (0, 4000, "pass"), (6.4, 7000, "pass"), (6.4, 6000, "not timed"), (6.4, 3000, "fail")],
+)
+def test_a_sparse_prober_times_nothing_within_its_interval(away_s: float, bound: int, verdict: str) -> None:
+    operations = around([("fail", away_s), ("ok", 40)], interval_ms=3200)
+    recorded = a_round(operations, paths={PATH: {"interval_ms": 3200}})
+    assert checker.check(recorded, bound, paths=[PATH]).verdict == verdict
+
+
 def test_the_figure_is_the_whole_time_even_if_the_outage_begins_late() -> None:
     """A primary that was cut off from its peers served new connections for a few more seconds."""
     late = around([("ok", 5), ("fail", 18), ("ok", 5)])

@@ -13,6 +13,8 @@ STOCK_LIMIT_MS = 1000.0
 """A stock client's write is bad if it takes longer, even if the client's own retries succeed in the end."""
 REQUEST_LIMIT_MS = 5000.0
 """A request of Locust is bad if it takes longer, as a login is."""
+SPARSE_MS = 1000.0
+"""Bounds leave room for a prober's interval up to this length."""
 TOO_SLOW = "too slow"
 """The reason of an operation that succeeded, but only after its limit."""
 
@@ -39,6 +41,11 @@ class Client:
     def is_prober(self) -> bool:
         """Whether it starts operations at a fixed rate, whatever happens to earlier ones."""
         return not self.pause_ms
+
+    @property
+    def blind_ms(self) -> float:
+        """The time between two operations, if a lowered rate makes it too long to neglect; otherwise 0."""
+        return self.interval_ms if self.interval_ms > SPARSE_MS else 0.0
 
     @property
     def title(self) -> str:

@@ -48,6 +48,8 @@ def _served(recorded: Round, client: Client, bound: float) -> Finding:
     if thin := too_thin(recorded, client.path, recorded.hit_at):
         return unknown(thin)
     why = f"{found.attempted} {what}, {len(found.in_flight)} failed in flight, availability {found.availability:.3%}"
+    if client.blind_ms:
+        return Finding("not timed", len(found.failed), f"{why}; they were {client.blind_ms:g} ms apart")
     return Finding("pass", len(found.failed), why)
 
 

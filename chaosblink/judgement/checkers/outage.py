@@ -68,7 +68,7 @@ def _clients(recorded: Round, paths: Sequence[str]) -> list[Client]:
 
 def worst(findings: Sequence[Finding]) -> Finding:
     """Return one finding for several paths: the worst verdict, the largest value, every reason."""
-    order: tuple[Judgement, ...] = ("fail", "unknown", "pass")
+    order: tuple[Judgement, ...] = ("fail", "unknown", "not timed", "pass")
     verdict: Judgement = min((finding.verdict for finding in findings), key=order.index, default="unknown")
     measured = [finding.measured for finding in findings]
     known = [value for value in measured if value is not None]
@@ -183,9 +183,17 @@ def judged(recorded: Round, client: Client, bound: float, healed: int | None = N
         told += f" but failed again: unavailable for {whole:g} ms in total"
     elif whole > bound and healed is None:
         told = f"was unavailable for {whole:g} ms"
-    if whole > bound:
-        return Finding("fail", whole, f"{client.title} {told} (allowed: {bound:g} ms){errors}")
-    return Finding("pass", whole, f"{client.title} {told}")
+    allowed = f" (allowed: {bound:g} ms){errors}" if whole > bound else ""
+    return within(client, whole, bound, f"{client.title} {told}{allowed}")
+
+
+def within(client: Client, ms: float, bound: float, told: str) -> Finding:
+    """Compare a time without service with its bound; not timed if the prober's interval could hide the difference."""
+    if ms - client.blind_ms > bound:
+        return Finding("fail", ms, told)
+    if max(ms, client.blind_ms) > bound:
+        return Finding("not timed", ms, f"{told}; its operations were {client.blind_ms:g} ms apart")
+    return Finding("pass", ms, told)
 
 
 def commonest_errors(operations: Iterable[Operation]) -> str:
@@ -259,7 +267,8 @@ def _each(recorded: Round, client: Client, bound: float) -> Finding:
     found, path = outage_of(client, recorded.hit_at), client.title
     longest = found.longest_downtime_ms
     if longest > bound:
-        return Finding("fail", longest, f"{path} was unavailable for {longest:g} ms at a time (allowed: {bound:g} ms)")
+        told = f"{path} was unavailable for {longest:g} ms at a time (allowed: {bound:g} ms)"
+        return within(client, longest, bound, told)
     if found.ms is None:
         return unknown(found.why)
     if found.down_at_end:
@@ -267,7 +276,7 @@ def _each(recorded: Round, client: Client, bound: float) -> Finding:
     if thin := too_thin(recorded, found.path, found.recovered_at):
         return unknown(thin)
     times = f"{found.interruptions} times, for up to {longest:g} ms" if found.interruptions else "at no time"
-    return Finding("pass", longest, f"{path} was unavailable {times}")
+    return within(client, longest, bound, f"{path} was unavailable {times}")
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)
