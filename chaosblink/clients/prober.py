@@ -51,7 +51,7 @@ class Recorder:
 
 
 TICK_MS = 10
-"""Period of the watchdog, ms (docs/measuring.md rule 11)."""
+"""Period of the watchdog, ms."""
 LATE_TICK_MS = 50
 """A tick later than this is an event of the timeline."""
 HELD_BACK = "not-sent-while-hanging"

@@ -77,7 +77,7 @@ def whole_number(what: str, value: Any, least: int, most: int) -> int:
 
 
 UNCERTAIN_MS = 20.0
-"""A wider bracket is shown as uncertainty: docs/measuring.md rule 1."""
+"""A wider bracket is shown as uncertainty."""
 
 
 def bracket(earliest: int, latest: int) -> dict[str, Any]:

@@ -83,7 +83,7 @@ def test_no_sentinel_means_never_sent(spec: Spec, sentinel: object) -> None:
 
 @pytest.mark.measures_time
 def test_a_pause_of_about_a_second_is_measured_within_two_intervals(spec: Spec, redis_server: object) -> None:
-    """Calibration (docs/measuring.md rule 9): median of five pauses whose true length is recorded beside them."""
+    """Calibration: median of five pauses whose true length is recorded beside them."""
     pauses: list[tuple[int, int]] = []
 
     async def pause_five_times() -> None:

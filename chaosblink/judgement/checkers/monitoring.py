@@ -14,7 +14,8 @@ from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding:
     """The alert that `expected` names for the component under fault fires within `bound` ms, once, and is resolved.
 
-    No other alert reaches the receiver meanwhile: one cause sends one alert.
+    No other alert reaches the receiver meanwhile: one cause sends one alert. It counts when it arrives, which takes up
+    to scrape (5 s) + evaluation (5 s) + `for` + `group_wait` (1 s) + `peer-timeout` (3 s).
     """
     if missing := _missing(recorded):
         return missing

@@ -9,7 +9,11 @@ from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 @checks(TIMELINE, T0, timing=True)
 def stage_hit(recorded: Round, bound: float) -> Finding:
-    """The first fault ended, or the second one hit, at most `bound` ms after the stage."""
+    """The first fault ended, or the second one hit, at most `bound` ms after the stage.
+
+    The timeline has the log line that shows the stage. The time in that line counts, or that of its reading if it has
+    no milliseconds. A stage that is not reached within 60 s is unknown.
+    """
     found = [event for event in recorded.events if event.kind == STAGE]
     if not found:
         return unknown("the failover was not seen to reach its stage")

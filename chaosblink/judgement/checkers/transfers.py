@@ -13,7 +13,12 @@ from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, s
 
 @checks(HISTORY, TIMELINE, TRANSFERS, T0)
 def check(recorded: Round, bound: float) -> Finding:
-    """At most `bound` acknowledged transfers violate atomicity or serializability."""
+    """At most `bound` acknowledged transfers violate atomicity or serializability.
+
+    Once a second, a write to PostgreSQL also moves 1 between two accounts and records the balances. An unacknowledged
+    one may take effect later, or never. Reads without a write are not judged: a replaced primary may answer them until
+    it is fenced.
+    """
     done = acknowledged(recorded)
     if len(done) > MOST:
         return unknown(f"there are more than {MOST} transfers")
