@@ -126,7 +126,9 @@ def _by_target(results: Results, old_cells: dict[str, list[str]], earlier: list[
     for each in sorted(map(experiment.read, EXPERIMENTS.rglob("*.yaml")), key=lambda each: each.name):
         supported = (not each.needs_cluster, not each.needs_local)
         cells = [
-            (new[each.name] + _before(earlier, each.name, target) if each.name in new else old) if runs else UNSUPPORTED
+            (new[each.name] + _besides(earlier, each.name, target) if each.name in new else old)
+            if runs
+            else UNSUPPORTED
             for target, new, old, runs in zip(
                 TARGETS, columns, old_cells.get(each.name, NO_RUNS), supported, strict=True
             )
@@ -135,10 +137,10 @@ def _by_target(results: Results, old_cells: dict[str, list[str]], earlier: list[
     return lines
 
 
-def _before(earlier: list[Red], name: str, target: str) -> str:
+def _besides(earlier: list[Red], name: str, target: str) -> str:
     """Return what follows an experiment's result if other runs of it were red."""
     outcomes = [each.outcome for each in earlier if (each.experiment, each.target) == (name, target)]
-    return f"; before: {_tally(outcomes)}" if outcomes else ""
+    return f"; besides: {_tally(outcomes)}" if outcomes else ""
 
 
 def _name(result: Result) -> str:
@@ -209,7 +211,7 @@ def _tally(outcomes: Iterable[str], counted: bool = True) -> str:
 
 
 def _runs(results: Results, earlier: list[Red]) -> str:
-    return _tally(each.outcome for each in results) + _before(earlier, _name(results[0]), results[0].target)
+    return _tally(each.outcome for each in results) + _besides(earlier, _name(results[0]), results[0].target)
 
 
 def _commits(results: Results) -> str:

@@ -8,12 +8,13 @@ from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import Any
 
-from chaosblink.history import OWN_PATH
+from chaosblink.history import LOCUST, OWN_PATH
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
 from chaosblink.report.figures import RoundFigures
+from chaosblink.report.served import SLOW
 from chaosblink.report.staged import in_rounds
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, word_of
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, amount, word_of
 
 Measured = Sequence[RoundFigures]
 Numbers = dict[str, float | None]
@@ -24,6 +25,17 @@ STEADY = ("steady", "bystanders")
 """Checkers that count failures where users should notice nothing."""
 LOGINS = ("logins", "storm_logins")
 LOSSES = ("durability", "bounded_loss", "events_delivered")
+NORMAL = "normal_service"
+WRONG_DATA = {
+    **dict.fromkeys(("transfers", "reads_in_order"), "wrong reads"),
+    **dict.fromkeys(("single_leader", "storm_leaders"), "two leaders"),
+    **dict.fromkeys(("refused", "no_majority"), "writes that had to be refused"),
+    "events_once": "events twice",
+    "events_in_order": "events out of order",
+    "restored": "a wrong restore",
+    "sessions": "broken sessions",
+}
+"""What went wrong with data if a promise of this checker broke, although no write need be lost."""
 REDIS_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 NOT_MEASURED, NOTHING, NO_FAILURE = "not measured", "nothing", "no write fails"
 STALL_MS = 1000
@@ -43,7 +55,44 @@ class Answer:
 
 
 def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
-    """Return the whole time without writes in the worst round, however often they failed again."""
+    """Return the whole time without writes in the worst round, and what else went wrong with writes."""
+    answer = _writes(judged, rounds)
+    worse = {how for one in rounds for path, how in one.served.worse.items() if _is_writer(path)}
+    answer = _but(answer, [f"writes {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
+    for verdict, _ in _amiss(judged, "applications")[:1]:
+        ms = _figure(verdict, "max")
+        told = f"a stock client: {seconds(ms)}" if ms else "a stock client was not back"
+        answer = _but(answer, [told], word_of(verdict))
+    for verdict, _ in _amiss(judged, "cheaper_than")[:1]:
+        answer = _but(answer, [f"{amount(_figure(verdict, 'max'), '%')} of a crash"], word_of(verdict))
+    return answer
+
+
+def _is_writer(path: str) -> bool:
+    return path not in (LOGIN, LOCUST) and not path.endswith("/read")
+
+
+def _but(answer: Answer, wrong: list[str], verdict: str) -> Answer:
+    """Add what is wrong to an answer whose figure alone would look harmless."""
+    if not wrong:
+        return answer
+    worst = min(answer.verdict, verdict, key=ORDER.index)
+    joint = "," if ", but " in answer.measured else ", but"
+    return replace(answer, measured=f"{answer.measured}{joint} {', '.join(wrong)}", verdict=worst)
+
+
+def _amiss(judged: Sequence[Judged], *checkers: str) -> list[Judged]:
+    """Return the promises of these checkers that were broken or late, the worst first."""
+    mine = [pair for pair in judged if pair[1].checker in checkers and word_of(pair[0]) in (FAIL, NOT_TIMED)]
+    return sorted(mine, key=_importance)
+
+
+def _verdict_of(judged: Sequence[Judged], checker: str) -> str:
+    words = [word_of(verdict) for verdict, promise in judged if promise.checker == checker]
+    return min(words, key=ORDER.index, default=NOT_RUN)
+
+
+def _writes(judged: Sequence[Judged], rounds: Measured) -> Answer:
     first, *others = downtimes(judged, rounds)
     steady = [pair for pair in judged if pair[1].checker in STEADY and about_writes(pair[1])]
     steady = sorted((pair for pair in steady if word_of(pair[0]) != NOT_RUN), key=_importance)
@@ -115,8 +164,28 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
         if any(path.startswith(OWN_PATH) for path in promise.arguments.get("paths", []))
         for ms in [_figure(verdict, "max")]
     ]
-    answer = _logins(judged, rounds)
+    own += sorted({f"{path} {how}" for one in rounds for path, how in one.served.worse.items() if OWN_PATH in path})
+    answer = _with_locust(_logins(judged, rounds), rounds)
+    worse = {how for one in rounds for path, how in one.served.worse.items() if path in (LOGIN, LOCUST)}
+    if worse == {SLOW} and answer.measured == "none":
+        answer = replace(answer, measured=f"0 of {answer.figures['tried']:,}")
+    answer = _but(answer, [f"logins {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     return replace(answer, details=[*answer.details, *own])
+
+
+def _with_locust(answer: Answer, rounds: Measured) -> Answer:
+    """Add Locust's bad requests. They take the headline if their share is higher than that of the prober's logins."""
+    counted = [one.served.locust for one in rounds if one.served.locust]
+    tried, bad = sum(one.attempted for one in counted), sum(len(one.failed) + len(one.in_flight) for one in counted)
+    if not tried:
+        return answer
+    answer = replace(answer, figures=answer.figures | {"locust_tried": tried, "locust_failed": bad})
+    if not bad:
+        return answer
+    if bad / tried <= (answer.figures["failed"] or 0) / (answer.figures["tried"] or 1):
+        return replace(answer, details=[*answer.details, f"Locust: {bad:,} of {tried:,} requests"])
+    details = [f"prober: {answer.measured}", *answer.details]
+    return replace(answer, measured=f"{bad:,} of {tried:,} Locust requests", details=details)
 
 
 def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
@@ -133,13 +202,19 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
         details = [f"{under_way:,} began before the fault"] if under_way else []
         return Answer(said, "no new login fails", word_of(verdict), numbers, details)
     worst, bound, after = _figure(verdict, "max"), verdict.get("bound"), AFTER.get(promise.checker, "")
-    details = [f"down for {seconds(worst)}{after}"] if worst and (failed or not tried) else []
+    locust_failed = any(one.served.locust.failed for one in rounds if one.served.locust)
+    details = [f"down for {seconds(worst)}{after}"] if worst and (failed or locust_failed or not tried) else []
     numbers |= {"worst": worst, "promised": bound}
     return Answer(said, seconds(bound) + after, word_of(verdict), numbers, details)
 
 
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     """Return how many acknowledged writes (or events) are gone over all rounds, also those that no promise covers."""
+    broken = [promise.checker for verdict, promise in _amiss(judged, *WRONG_DATA) if word_of(verdict) == FAIL]
+    return _but(_data(judged, rounds), list(dict.fromkeys(WRONG_DATA[name] for name in broken)), FAIL)
+
+
+def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     about = [pair for pair in judged if pair[1].checker in LOSSES]
     stores = [store for one in rounds for store in one.stores]
     numbers: Numbers = {

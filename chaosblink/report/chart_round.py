@@ -11,6 +11,7 @@ from statistics import fmean, median
 from typing import Any, TypeVar
 
 from chaosblink.history import Event, Operation
+from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step, width_of
 
@@ -201,7 +202,7 @@ def latency(recorded: Round, view: Window, path: str) -> Figure:
 def logins(recorded: Round, view: Window) -> Figure | None:
     """Draw the share of logins that succeed in each second, the prober's and Locust's; None without logins."""
     probed = [(one.start, one.outcome == "ok") for one in recorded.on("login")]
-    load = [(one["start"], one.get("ok") is True) for one in recorded.load or [] if isinstance(one.get("start"), int)]
+    load = [(one["start"], _is_good(one)) for one in recorded.load or [] if isinstance(one.get("start"), int)]
     rows = [
         row | {"name": name}
         for name, outcomes in zip(_LOGINS, (probed, load), strict=True)
@@ -214,8 +215,13 @@ def logins(recorded: Round, view: Window) -> Figure | None:
         for who, outcomes in (("Prober", probed), ("Locust requests", load))
         if outcomes or not recorded.described
     )
-    note = f"Percent of each second. {summary}."
+    note = f"Percent of each second that succeeded within the limit. {summary}."
     return chart("Logins that succeed", summary, lambda canvas: _lines(canvas, view, rows, "rate", _LOGINS), note)
+
+
+def _is_good(request: Row) -> bool:
+    took = request["end"] - request["start"] if isinstance(request.get("end"), int) else 0
+    return request.get("ok") is True and took <= REQUEST_LIMIT_MS * 1e6
 
 
 def cpu(recorded: Round, view: Window) -> Figure | None:

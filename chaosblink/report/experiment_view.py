@@ -7,7 +7,7 @@ from typing import Any
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load
-from chaosblink.report import chart_round, chart_rounds
+from chaosblink.report import chart_round, chart_rounds, served
 from chaosblink.report.figures import ExperimentFigures, PathFigures, RoundFigures, since_first_success
 from chaosblink.report.recovery import STAGES, victims_of
 from chaosblink.report.verdict_view import Row, amount, anchor, counts
@@ -27,6 +27,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
     outages = {path: [_outage_ms(one, path) for one in rounds] for path in paths}
     mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
     charts = [chart_rounds.blame_bars(blames, hits), chart_rounds.outage_strip(outages, _bounds(rounds, mine))]
+    sees_others = all(one.machine.sees_others for one in rounds if one.machine)
     return {
         "anchor": anchor(experiment.name),
         "title": experiment.title,
@@ -40,7 +41,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
             *((stage.capitalize(), "") for stage in STAGES),
             ("All back", ""),
             "Failover",
-            ("Other programs", "% of the CPU"),
+            ("Other programs" if sees_others else "A hypervisor withheld", "% of the CPU"),
             ("Work took", "% of the reference"),
         ],
         "rounds": [_round(one, list(paths)) for one in rounds],
@@ -51,6 +52,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
             for path in one.paths
             if path.path == name
         ],
+        "service": served.rows((one.name, served.over_rounds([one.served])) for one in rounds),
         "stages": _stages(rounds),
         "stores": _stores(rounds),
         "folder": f"{experiment.name}/",
@@ -76,6 +78,7 @@ def _problems(one: RoundFigures) -> list[str]:
         "left behind by the fault: {}.": "; ".join(one.residue),
     }
     problems = [text.format(what) for text, what in told.items() if what]
+    problems += [f"{each.sentence}." for each in one.overlaps]
     if one.recorded.events and one.recorded.t0 is None:
         problems.append("the timeline does not say when the fault hit, so nothing is timed.")
     return problems

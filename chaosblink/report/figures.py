@@ -8,17 +8,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from chaosblink.history import Operation
+from chaosblink.history import LOCUST, Operation
+from chaosblink.judgement.checkers.clients import gathered
 from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.durability import LEADERS, durability
 from chaosblink.judgement.checkers.failover import only_restarted
+from chaosblink.judgement.checkers.leaders import two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
-from chaosblink.judgement.checkers.outage import Outage, outage
+from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
 from chaosblink.report.recovery import MEANINGS, NO_LEADER, STAGES, Blame, Stage, blame, has_leader, victims_of
 from chaosblink.report.redis_writes import Tally, only_confirmed_count, redis_writes
+from chaosblink.report.served import Served, served
 from chaosblink.report.staged import Hit, hits
 from chaosblink.report.verdict_view import title
 
@@ -53,6 +56,15 @@ class StoreFigures:
 
 
 @dataclass(frozen=True, slots=True)
+class Overlap:
+    """A time with two leaders at once; `only_claimed` if the old one merely said that it leads."""
+
+    ms: float
+    sentence: str
+    only_claimed: bool
+
+
+@dataclass(frozen=True, slots=True)
 class RoundFigures:
     """Everything the page shows of one round; `errors` are (path, outcome, reason, count), most frequent first.
 
@@ -77,6 +89,8 @@ class RoundFigures:
     redis_writes: dict[str, Tally] = field(default_factory=dict)
     only_confirmed: bool = False
     """Whether the promises cover only the Redis writes that WAIT confirmed."""
+    served: Served = field(default_factory=Served)
+    overlaps: list[Overlap] = field(default_factory=list)
 
     @property
     def name(self) -> str:
@@ -160,17 +174,23 @@ def figures(recorded: Round) -> RoundFigures:
     problems = dict(recorded.problems)
     if recorded.load is None and not recorded.described:
         problems[LOAD] = f"{LOAD} is missing"
+    try:
+        load = recorded.clients.get(LOCUST)
+    except (KeyError, TypeError) as error:
+        problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
+        recorded, load = replace(recorded, load=None), None
     before_the_toolkit = recorded.described and "under_load" not in recorded.settings
     journal = {} if before_the_toolkit else read_object(recorded.folder / "journal.json", problems)
     missing = list(problems.values())
     if not recorded.folder.is_dir():
         missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]
     shown, t0 = since_first_success(recorded), recorded.t0
-    paths = [_path(shown, path) for path in shown.recorded_paths]
+    paths = [_path(recorded, path, shown.on(path)) for path in shown.recorded_paths]
     paths.sort(key=lambda one: (not one.focus, one.path == "login", one.path))
     redundant = recorded.settings.get("redundant_ms")
     up = next((one.outage.recovered_at for one in paths if one.path == "login" and one.outage), None)
-    errors = Counter((one.path, one.outcome, one.reason) for one in shown.operations if one.outcome != "ok")
+    operations = [*shown.operations, *(load.operations if load else ())]
+    errors = Counter((one.path, one.outcome, one.reason) for one in operations if one.outcome != "ok")
     return RoundFigures(
         shown,
         journal,
@@ -188,20 +208,27 @@ def figures(recorded: Round) -> RoundFigures:
         hits(recorded),
         redis_writes(recorded),
         recorded.led == "redis" and only_confirmed_count(recorded),
+        served(recorded),
+        [Overlap(each.ms, str(each), each.only_claimed) for each in two_leaders(recorded)],
     )
 
 
 def since_first_success(recorded: Round) -> Round:
-    """Leave out what each client did before it had signed in or made its table: it says nothing about the platform."""
-    first: dict[str, int] = {}
-    for one in recorded.operations:
-        if one.outcome == "ok" and one.start < (recorded.t0 or 0):
-            first[one.path] = min(one.start, first.get(one.path, one.start))
-    return replace(recorded, operations=[one for one in recorded.operations if one.start >= first.get(one.path, 0)])
+    """Return the round with its operations as they are judged, so that one that was too slow is no success.
+
+    What a client did before it had signed in or made its table is left out: it says nothing about the platform.
+    """
+    clients = gathered(recorded.settings.get("paths", {}), recorded.operations, (), ())
+    shown: list[Operation] = []
+    for client in clients.values():
+        good = (one.start for one in client.operations if one.outcome == "ok" and one.start < (recorded.t0 or 0))
+        first = next(good, 0)
+        shown += [one for one in client.operations if one.start >= first]
+    return replace(recorded, operations=shown)
 
 
-def _path(recorded: Round, path: str) -> PathFigures:
-    operations, settings = recorded.on(path), recorded.settings.get("paths", {}).get(path, {})
+def _path(recorded: Round, path: str, operations: list[Operation]) -> PathFigures:
+    settings = recorded.settings.get("paths", {}).get(path, {})
     counts = Counter(operation.outcome for operation in operations)
     interval = settings.get("interval_ms")
     return PathFigures(
@@ -212,7 +239,7 @@ def _path(recorded: Round, path: str) -> PathFigures:
         counts["ok"],
         counts["fail"],
         counts["unknown"],
-        None if recorded.t0 is None else outage(operations, recorded.t0, path),
+        None if recorded.t0 is None else outage_of(recorded.clients[path], recorded.t0),
         any(operation.writes for operation in operations),
     )
 

@@ -55,8 +55,8 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
 
 
 def _worry(fault: Fault, worse: int) -> tuple[float, ...]:
-    """Order faults by verdict, regressions, lost data, an untested failover, and how close they came to the bound."""
-    return ORDER.index(fault.verdict), -worse, not _lost(fault), not fault.caveat, -_share(fault)
+    """Order faults by two leaders, verdict, regressions, lost data, an untested failover, and the bound's share."""
+    return not fault.two_leaders, ORDER.index(fault.verdict), -worse, not _lost(fault), not fault.caveat, -_share(fault)
 
 
 def _lost(fault: Fault) -> bool:
@@ -73,6 +73,7 @@ def _about(others: list[Fault]) -> str:
     """Say what the faults that did not fit could hide."""
     counts = {
         "did not keep every promise": sum(fault.verdict not in (PASS, NOT_RUN) for fault in others),
+        "had two leaders at once": sum(bool(fault.two_leaders) for fault in others),
         "lost data": sum(map(_lost, others)),
         "only restarted a leader in some round": sum(bool(fault.caveat) for fault in others),
     }
@@ -97,7 +98,9 @@ def _height(fault: Fault, compared: bool) -> int:
     ]
     found = [broken for broken, _ in reasons(fault.broken)]
     shown = [f"{each.sentence} {each.measured} {each.why[:300] * (each.verdict != FAIL)}" for each in found[:REASONS]]
-    below = sum(map(_lines, [" ".join(fault.stages), fault.caveat, *shown])) + (len(found) > REASONS)
+    below = sum(map(_lines, [" ".join(fault.stages), fault.caveat, fault.two_leaders, fault.claimed, *shown])) + (
+        len(found) > REASONS
+    )
     return 1 + max(STRIP, _wrapped(fault.title, TITLE), *cells) + below
 
 

@@ -18,7 +18,7 @@ from markupsafe import Markup
 from chaosblink import text_files
 from chaosblink.judgement.recorded_run import Run, is_strict, read_run
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.report import comparison_view, conditions, first_page, likely_settings
+from chaosblink.report import comparison_view, conditions, first_page, likely_settings, served
 from chaosblink.report.downtime import downtimes
 from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
@@ -130,6 +130,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         platform=str(run.facts.get("platform") or "BlinkChamber"),
         described=bool(run.facts.get("described")),
         stand_ins=conditions.stand_ins(run),
+        service=served.rows((fault.title, fault.service) for fault in summary.faults),
         warnings=conditions.warnings(run),
         likely_settings=likely_settings.sentences(run.facts.get("settings"), verdicts),
         folds=folds(verdicts, {experiment.name: experiment.title for experiment in experiments}),
@@ -169,7 +170,7 @@ def rendered(template: str, **values: Any) -> str:
     )
     environment.filters |= {"amount": amount, "moment": conditions.moment, "unbroken": unbroken}
     environment.globals |= {"symbols": SYMBOLS, "words": WORDS, "whole": WHOLE, "anchor": anchor}
-    environment.globals |= {"reasons": reasons, "alike": alike}
+    environment.globals |= {"reasons": reasons, "alike": alike, "service_columns": served.COLUMNS.values()}
     return environment.get_template(template).render(css=Markup(_styles()), **values)
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import conditions, rates, staged
+from chaosblink.report import conditions, rates, served, staged
 from chaosblink.report.answers import Answer, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
@@ -67,6 +67,12 @@ class Fault:
     """At which stages of the failover the rounds hit."""
     caveat: str = ""
     """Says so if nothing failed over, because the leader only restarted."""
+    two_leaders: str = ""
+    """The longest time with two leaders at once, as a sentence."""
+    claimed: str = ""
+    """The same for an old leader that only said that it leads."""
+    service: served.Service = field(default_factory=dict)
+    """Logins before, during and after the fault."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,7 +205,20 @@ def _fault(experiment: ExperimentFigures, verdicts: list[Row], promised: list[Ju
         broken=_broken(mine),
         stages=staged.sentences([one.hits for one in hit]),
         caveat=_restarts(hit, downtimes(promised, experiment.rounds)[0]),
+        two_leaders=_overlaps(hit, "Two leaders at once", only_claimed=False),
+        claimed=_overlaps(hit, "The old leader still claimed to lead", only_claimed=True),
+        service=served.over_rounds([one.served for one in hit]),
     )
+
+
+def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> str:
+    """Say in how many rounds two servers led at once, and describe the longest such time."""
+    found = [[each for each in one.overlaps if each.only_claimed == only_claimed] for one in rounds]
+    longest = max((each for mine in found for each in mine), key=lambda each: each.ms, default=None)
+    if longest is None:
+        return ""
+    which = ". The longest time:" if sum(map(len, found)) > 1 else ":"
+    return f"{what} {staged.in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest.sentence}."
 
 
 def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime) -> str:

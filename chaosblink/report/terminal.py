@@ -115,7 +115,11 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         console.print()
         console.print(_table(fault, heading=position == 0))
         for note in _notes(fault):
-            console.print(indented(Text(note, "yellow" if note == fault.caveat else ""), 2))
+            style = {fault.caveat: "yellow", fault.two_leaders: "bold red"}.get(note, "")
+            console.print(indented(Text(note, style), 2))
+        if fault.verdict in (FAIL, UNKNOWN, NOT_TIMED):
+            kept = f"{SYMBOLS[fault.verdict]} {fault.kept} of {fault.promises} promises kept"
+            console.print(indented(Text(kept, COLOURS[fault.verdict]), 2))
     if summary.comparison:
         console.print(Text(f"\n{summary.comparison}"))
     every = all_reasons(summary)
@@ -152,7 +156,7 @@ def _cell(answer: Answer) -> Text:
 
 
 def _notes(fault: Fault) -> list[str]:
-    return [*fault.stages, *filter(None, [fault.caveat])]
+    return list(filter(None, [fault.two_leaders, *fault.stages, fault.caveat, fault.claimed]))
 
 
 def _promise(broken: Broken, more: int) -> str:

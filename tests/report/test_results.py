@@ -72,15 +72,15 @@ def test_a_later_run_does_not_hide_a_broken_one(runs, tmp_path, monkeypatch):
     _, red = written(tmp_path, runs / "first")
     assert written(tmp_path, runs / "first", text=red)[1] == red, "a run counts once"
     _, page = written(tmp_path, runs / "second", text=red)
-    assert "| `postgresql-primary-kill` | interrupted (bbbbbbb); before: **1 broken** | not measured |" in page
-    assert "| 1 interrupted; before: **1 broken** |" in page
+    assert "| `postgresql-primary-kill` | interrupted (bbbbbbb); besides: **1 broken** | not measured |" in page
+    assert "| 1 interrupted; besides: **1 broken** |" in page
     assert page.count("| `postgresql-primary-kill` | local | **broken** | aaaaaaa |") == 1
 
 
 def test_broken_runs_that_only_a_cell_shows_are_kept_too(runs, tmp_path):
     earlier = "| `redis-master-kill` | 1 kept, **2 broken** (0000000, 1111111) | not measured |"
     _, page = written(tmp_path, runs / "second", text=PAGE.replace("old experiments", earlier))
-    assert "| `redis-master-kill` | interrupted (bbbbbbb); before: **2 broken** |" in page
+    assert "| `redis-master-kill` | interrupted (bbbbbbb); besides: **2 broken** |" in page
     assert page.count("| local | **broken** | 0000000 or 1111111 |") == 2
 
 

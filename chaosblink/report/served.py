@@ -1,0 +1,85 @@
+"""How the clients of a round were served before, during and after its fault, and the tables of that for logins."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import asdict, dataclass, field
+from statistics import median
+from typing import Any
+
+from chaosblink.history import LOCUST, OWN_LOAD
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.logins import Logins, logins
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.service import Phases, abnormal, calm_since, fault_begun, phases
+from chaosblink.report.verdict_view import amount
+
+USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your locustfile"}
+"""The clients that stand for users, and their names in a table."""
+SLOW, FAILING = "stayed slow", "kept failing"
+PHASES = ("before", "during", "after")
+COLUMNS = {
+    "per_second": ("Good ones", "a second"),
+    "median_ms": ("Median", "ms"),
+    "p99_ms": ("99th percentile", "ms"),
+    "bad": ("Bad ones", "failed or too slow"),
+}
+_OVER_ROUNDS: dict[str, Callable[[list[float]], float]] = {
+    "operations": sum,
+    "bad": sum,
+    "per_second": median,
+    "median_ms": median,
+    "p99_ms": max,
+}
+
+Service = dict[str, dict[str, dict[str, float | None]]]
+"""By client and phase, the figures of a `Phase`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Served:
+    """One round. `worse` has SLOW or FAILING for each client that did not return to normal service."""
+
+    users: dict[str, Phases] = field(default_factory=dict)
+    locust: Logins | None = None
+    worse: dict[str, str] = field(default_factory=dict)
+
+
+def served(recorded: Round) -> Served:
+    """Return how a round's clients were served; nothing if its fault was not recorded."""
+    if recorded.t0 is None:
+        return Served()
+    clients, begun = recorded.clients.values(), fault_begun(recorded)
+    calm = calm_since(clients, max(recorded.t0, recorded.reverted or 0))
+    worse = {each.path: why for each in clients if (why := abnormal(each, begun, calm))}
+    return Served(
+        {path: found for path in USERS if (found := phases(recorded, path))},
+        logins(recorded, LOCUST) if LOCUST in recorded.clients else None,
+        {path: SLOW if SLOW in why else FAILING for path, why in worse.items()},
+    )
+
+
+def over_rounds(rounds: Sequence[Served]) -> Service:
+    """Return the sum of the counts, the median round's rate and median, and the highest 99th percentile."""
+    found = {path: [asdict(one.users[path]) for one in rounds if path in one.users] for path in USERS}
+    return {
+        path: {phase: _joined([one[phase] for one in each]) for phase in PHASES} for path, each in found.items() if each
+    }
+
+
+def _joined(rounds: list[dict[str, float | None]]) -> dict[str, float | None]:
+    known = {name: [value for one in rounds if (value := one[name]) is not None] for name in _OVER_ROUNDS}
+    return {name: round(join(known[name]), 1) if known[name] else None for name, join in _OVER_ROUNDS.items()}
+
+
+def rows(named: Iterable[tuple[str, Service]]) -> list[list[Any]]:
+    """Return a row for each name and client, with the three phases in each cell."""
+    return [
+        [name, USERS.get(path, path), *(_cell([figures[phase][column] for phase in PHASES]) for column in COLUMNS)]
+        for name, service in named
+        for path, figures in service.items()
+    ]
+
+
+def _cell(values: list[float | None]) -> str:
+    return "\u00a0\u2192\u00a0".join(amount(each) if each is None or each >= 100 else f"{each:g}" for each in values)
