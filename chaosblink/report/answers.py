@@ -57,7 +57,7 @@ class Answer:
 def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
     """Return the whole time without writes in the worst round, and what else went wrong with writes."""
     answer = _writes(judged, rounds)
-    worse = {how for one in rounds for path, how in one.served.worse.items() if _is_writer(path)}
+    worse = {how for path, how in _worse(judged, rounds) if _is_writer(path)}
     answer = _but(answer, [f"writes {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     for verdict, _ in _amiss(judged, "applications")[:1]:
         ms = _figure(verdict, "max")
@@ -66,6 +66,15 @@ def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
     for verdict, _ in _amiss(judged, "cheaper_than")[:1]:
         answer = _but(answer, [f"{amount(_figure(verdict, 'max'), '%')} of a crash"], word_of(verdict))
     return answer
+
+
+def _worse(judged: Sequence[Judged], rounds: Measured) -> list[tuple[str, str]]:
+    """Return each client that did not return to normal service, and how.
+
+    Runs without that promise ended soon after the outage, so that failures near their end are part of it.
+    """
+    broken = _verdict_of(judged, NORMAL) == FAIL
+    return [(path, how) for one in rounds for path, how in one.served.worse.items() if broken or how == SLOW]
 
 
 def _is_writer(path: str) -> bool:
@@ -164,9 +173,9 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
         if any(path.startswith(OWN_PATH) for path in promise.arguments.get("paths", []))
         for ms in [_figure(verdict, "max")]
     ]
-    own += sorted({f"{path} {how}" for one in rounds for path, how in one.served.worse.items() if OWN_PATH in path})
+    own += sorted({f"{path} {how}" for path, how in _worse(judged, rounds) if path.startswith(OWN_PATH)})
     answer = _with_locust(_logins(judged, rounds), rounds)
-    worse = {how for one in rounds for path, how in one.served.worse.items() if path in (LOGIN, LOCUST)}
+    worse = {how for path, how in _worse(judged, rounds) if path in (LOGIN, LOCUST)}
     if worse == {SLOW} and answer.measured == "none":
         answer = replace(answer, measured=f"0 of {answer.figures['tried']:,}")
     answer = _but(answer, [f"logins {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
