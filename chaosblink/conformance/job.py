@@ -19,6 +19,7 @@ from chaosblink.conformance.verdict_list import ONLY_AGAIN, VerdictList, by_pyte
 from chaosblink.environment import IN_CHECKOUT, SUITES
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.platforms import PlatformError, Target, open_target
+from chaosblink.report.junit import add_failure
 from chaosblink.report.publish import publish
 from chaosblink.runs import cluster_life, run_folder
 from chaosblink.runs.platform_life import at_hand
@@ -180,6 +181,8 @@ def _try(
     click.echo(f"report: {page}")
     words = {verdict.verdict for verdict in verdicts}
     held = code == 0 and "pass" in words and words <= {"pass", "not run"}
+    if not held and words <= {"pass", "not run"}:
+        add_failure(folder, "The suites come to their end, and a test passes", f"pytest ended with exit code {code}")
     return code if code == INTERRUPTED else 0 if held else 1
 
 

@@ -22,6 +22,7 @@ from chaosblink.platforms import PlatformError, Target, in_cluster
 from chaosblink.platforms.kubernetes import names
 from chaosblink.report import summary
 from chaosblink.report.earlier import Earlier
+from chaosblink.report.junit import add_failure, excuse_failures
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
 from chaosblink.runs import cluster_life, costs, experiment, false_start, plan, rates, run_folder, suites
@@ -108,6 +109,7 @@ def on(
         again = [each for each in chosen if each.name in broken]
         code = _once(target, again, options, reruns.second(folder), earlier, terms)
         if not code:
+            excuse_failures(folder, "--confirm ran it again, and the second run passed")
             click.echo(f"The first run failed, and its report stays so: {folder / 'index.html'}")
             click.echo("The exit code follows the second run only because of --confirm.")
     return code or earlier.exit_code(folder)
@@ -123,18 +125,25 @@ def _once(
 ) -> int:
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
     terminal = Terminal({each.name: each.title for each in chosen})
+    code = suites.INTERRUPTED
     try:
         with opened(target, chosen, options, terminal.show, folder, terms) as session:
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
-            code = suites.try_own(session)
+            own = suites.try_own(session)
+        code = own  # only now, since undoing leftover faults may fail too
     finally:
         terminal.close()
         if run_folder.begun(folder):
             (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
             run_folder.conclude(folder, earlier)
+            if code == suites.INTERRUPTED:
+                add_failure(folder, "The run comes to its end", "it was interrupted, or ended with an error")
+            elif code:
+                add_failure(folder, "Your own tests pass", f"pytest ended with exit code {code}")
     if options.slow_machine and code != suites.INTERRUPTED:
         if late := reruns.only_late(folder):
+            excuse_failures(folder, "--slow-machine ignores it")
             click.echo(reruns.ignored(late) + "; it also ignores that your own tests failed" * bool(code))
             return 0
         if why := reruns.not_ignored(folder):
