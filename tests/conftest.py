@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 
 from chaosblink.environment import ENCODING
+from tests.no_skips import pytest_make_collect_report as pytest_make_collect_report
+from tests.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
 
 for name in ("CLICOLOR_FORCE", "FORCE_COLOR", "NO_COLOR", "TTY_COMPATIBLE", "TTY_INTERACTIVE", ENCODING):
     os.environ.pop(name, None)

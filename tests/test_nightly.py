@@ -1,16 +1,22 @@
-"""The nightly's shards cover every experiment and fit into GitHub's jobs, and no failed job skips a run."""
+"""The nightly's shards cover every experiment and fit into GitHub's jobs, and no run or test is skipped silently."""
 
 from __future__ import annotations
 
 import json
+import os
+import re
 import runpy
+import subprocess
+import sys
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 import yaml
 
 from chaosblink.environment import ROOT
 from chaosblink.runs import experiment
+from tests.no_skips import VARIABLE
 
 SHARDS = runpy.run_path(str(ROOT / ".ci" / "shards.py"))
 JOBS = {
@@ -64,3 +70,50 @@ def test_no_run_waits_for_another_job() -> None:
 
 def test_every_container_reaps_orphans() -> None:
     assert {"--init" in job["container"]["options"] for job in JOBS.values() if "container" in job} == {True}
+
+
+def commands(job: dict) -> list[str]:
+    return [step["run"] for step in job.get("steps", ()) if "run" in step]
+
+
+def test_every_runner_is_pinned_and_no_failure_is_ignored() -> None:
+    for file in (ROOT / ".github" / "workflows").glob("*.yml"):
+        assert not re.search(r"-latest|continue-on-error", file.read_text()), file.name
+
+
+def test_sudo_names_the_variables_of_its_job() -> None:
+    for name, job in JOBS.items():
+        for command in commands(job):
+            assert not re.search(r"sudo (-E|--preserve-env(?!=))", command), name
+            if kept := re.search(r"sudo (?:--preserve-env=(\S+) )?.*(?:make test|nightly.sh shard)", command):
+                needed = {*job.get("env", ()), *(["ROUNDS"] if "shard" in command else [])}
+                assert needed <= set((kept[1] or "").split(",")), name
+
+
+@pytest.mark.parametrize(
+    ("job", "needs_a_product"),
+    [
+        ("your-platform", "tests/described/test_cloudnativepg_on_kind.py"),
+        ("tests", "tests/clients/test_pgpool.py"),
+        ("tests", "tests/report/test_in_a_browser.py"),
+        ("track-record", "track_record/test_dovecot.py"),
+    ],
+)
+def test_a_job_may_not_skip_the_tests_of_its_products(job: str, needs_a_product: str) -> None:
+    [required] = re.findall(rf"{VARIABLE}(?:=|: )(\S+)", yaml.safe_dump(JOBS[f"nightly/{job}"], width=1000))
+    paths = [ROOT / path for path in required.split(",")]
+    assert all(path.exists() for path in paths)
+    assert any(map((ROOT / needs_a_product).is_relative_to, paths))
+
+
+@pytest.mark.parametrize(("required", "outcome"), [("tests/described", "error"), ("tests/chart", "skipped")])
+def test_the_tests_of_cloudnativepg_fail_without_it_where_they_are_required(
+    tmp_path: Path, required: str, outcome: str
+) -> None:
+    variables = os.environ | {VARIABLE: required, "CHAOSBLINK_CNPG_MANIFEST": ""}
+    words = ["-m", "kind", "-rsE", "-p", "no:cacheprovider", "tests/described/test_cloudnativepg_on_kind.py"]
+    command = [sys.executable, "-m", "pytest", f"--basetemp={tmp_path}", *words]
+    done = subprocess.run(command, cwd=ROOT, env=variables, capture_output=True, text=True, check=False)
+    assert (done.returncode == 0) == (outcome == "skipped")
+    assert outcome in done.stdout.splitlines()[-1]
+    assert "set CHAOSBLINK_CNPG_MANIFEST" in done.stdout

@@ -30,7 +30,7 @@ jobs:
       - run: .ci/publish-image.sh build "$REPOSITORY"
   join:
     needs: build
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
       - uses: actions/checkout@v4

@@ -1,6 +1,7 @@
 # Every night: each leader is killed twenty times, the staged experiments run, each store is hunted, and so on.
 # On Sundays, every experiment also runs on both targets. No job waits for another, so a failure skips nothing.
 # Containers need --privileged for a network namespace per instance, and --init to reap orphaned processes.
+# Each sudo names the variables that it keeps, because Ubuntu's newer sudo ignores a bare --preserve-env.
 name: nightly
 on:
   schedule:
@@ -54,7 +55,7 @@ jobs:
       shards: "[1, 2, 3, 4, 5, 6, 7, 8, 9, 10]"
       artifact: report-of-all-cluster-experiments
   hunt:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
       fail-fast: false
@@ -75,12 +76,14 @@ jobs:
           path: reports/
           retention-days: 90
   tests:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
         target: [test, test-long]
+    env:
+      CHAOSBLINK_NO_SKIPS: tests/clients,tests/injection,tests/platform,tests/report,tests/chart/test_alerts.py
     container:
       image: debian:12
       options: --init --privileged
@@ -90,8 +93,10 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make ${{ matrix.target }}
   track-record:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
+    env:
+      CHAOSBLINK_NO_SKIPS: track_record
     container:
       image: debian:12
       options: --init --privileged
@@ -106,7 +111,7 @@ jobs:
           name: track-record
           path: /tmp/track-record/
   defects:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
       image: debian:12
@@ -121,8 +126,25 @@ jobs:
           name: defects
           path: reports/defects/
           retention-days: 90
+  zitadel:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      options: --init --privileged
+    steps:
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates curl git make procps python3-venv
+      - uses: actions/checkout@v4
+      - run: .ci/install-zitadel.sh /opt/zitadel
+      - run: make chaos ZITADEL=/opt/zitadel/zitadel
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: report-with-zitadel
+          path: reports/runs/
+          retention-days: 90
   ordinary-user:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 30
     container:
       image: debian:12
@@ -132,14 +154,14 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory '*' && .ci/ordinary-user.sh
   cluster:
-    runs-on: ubuntu-latest # it has Docker, so kind uses its stock node image
+    runs-on: ubuntu-24.04 # it has Docker, so kind uses its stock node image
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
-      - run: sudo --preserve-env make kind
+      - run: sudo --preserve-env=CI make kind
       - name: Once more, with the cache that the first run left
         if: ${{ !cancelled() }}
-        run: sudo --preserve-env make kind
+        run: sudo --preserve-env=CI make kind
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -147,13 +169,13 @@ jobs:
           path: reports/runs/
           retention-days: 90
   whole-cluster:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: sudo --preserve-env make test-kind
+      - run: sudo --preserve-env=CI make test-kind
   your-platform:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 180
     env:
       CHAOSBLINK_CNPG_MANIFEST: https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.0/cnpg-1.30.0.yaml
@@ -163,7 +185,10 @@ jobs:
       - run: .ci/nightly.sh vault "$RUNNER_TEMP/vault"
       - run: .ci/nightly.sh charts "$RUNNER_TEMP/charts"
       - run: sudo ln -s "$(command -v micromamba)" /usr/local/bin/micromamba # sudo has its own PATH
-      - run: sudo --preserve-env CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" make test-your-platform
+      - name: Every product must be there, so a skipped test fails
+        run: >-
+          sudo --preserve-env=CI,CHAOSBLINK_CNPG_MANIFEST
+          CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" CHAOSBLINK_NO_SKIPS=tests/described make test-your-platform
       - name: The platform's own chart with HashiCorp Vault
         if: ${{ !cancelled() }}
-        run: sudo --preserve-env make packages-kind chaos ROUNDS=2 OPTIONS="--target kind --set vault.product=vault vault-leader-kill"
+        run: sudo --preserve-env=CI make packages-kind chaos ROUNDS=2 OPTIONS="--target kind --set vault.product=vault vault-leader-kill"

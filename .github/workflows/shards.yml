@@ -16,7 +16,7 @@ env:
 jobs:
   local:
     if: inputs.report != 'all-kind'
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
@@ -43,7 +43,7 @@ jobs:
           retention-days: 7
   kind:
     if: inputs.report == 'all-kind'
-    runs-on: ubuntu-latest # it has Docker, so kind uses its stock node image
+    runs-on: ubuntu-24.04 # it has Docker, so kind uses its stock node image
     timeout-minutes: 360
     strategy:
       fail-fast: false
@@ -51,8 +51,8 @@ jobs:
         shard: ${{ fromJSON(inputs.shards) }}
     steps:
       - uses: actions/checkout@v4
-      - run: sudo --preserve-env .ci/nightly.sh install packages-kind
-      - run: sudo --preserve-env .ci/nightly.sh shard "$REPORT" ${{ matrix.shard }} ${{ strategy.job-total }}
+      - run: sudo --preserve-env=CI .ci/nightly.sh install packages-kind
+      - run: sudo --preserve-env=CI,ROUNDS .ci/nightly.sh shard "$REPORT" ${{ matrix.shard }} ${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -63,7 +63,7 @@ jobs:
   combine:
     needs: [local, kind]
     if: ${{ !cancelled() }}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
