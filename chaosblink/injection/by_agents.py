@@ -74,7 +74,8 @@ class AgentFault:
 
     def revert(self, effect: Effect) -> None:
         """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
-        escaped = self._restarted(effect.victims) if self._arguments.get("stays_down") else []
+        held = [victim for victim in effect.victims if "server" in victim.place]  # an earlier agent has no hold
+        escaped = self._restarted(held) if held and self._arguments.get("stays_down") else []
         self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
         if escaped:
             raise FaultError(f"kill: {', '.join(escaped)} restarted although it should stay down")
