@@ -81,12 +81,17 @@ class Rates:
         if self.pace == HALF and "pace" not in self.given:
             why = "in a cluster" if self.spare_cores is None else f"with {self.spare_cores:g} cores to spare"
             yield f"Rates are halved {why}"
-        for path, rate in self.paths.items():
-            if rate.cost_ms is None:
-                yield f"The cost of {path} is unknown, because it failed"
-            elif _key(path) not in self.given and rate.interval_ms > rate.usual_ms * self.pace:
-                missed = f"an outage under {rate.interval_ms / 1000:g} s can be missed"
-                yield f"The rate of {path} is lower, because one operation took {rate.cost_ms:.0f} ms: {missed}"
+        if failed := [path for path, rate in self.paths.items() if rate.cost_ms is None]:
+            yield f"The cost of {', '.join(failed)} is unknown, because every attempt failed"
+        lowered = [
+            f"{path} ({rate.cost_ms:.0f} ms)"
+            for path, rate in self.paths.items()
+            if _key(path) not in self.given and rate.interval_ms > rate.usual_ms * self.pace
+        ]
+        if lowered:
+            yield f"Slow operations lowered the rate of {', '.join(lowered)}"
+        if (login := self.paths.get(LOGIN)) and login.interval_ms > login.usual_ms * HALF:
+            yield f"An outage of logins under {round(login.interval_ms / 1000, 1):g} s can be missed"
 
     def facts(self) -> dict[str, Any]:
         """Return the entry of run.json."""

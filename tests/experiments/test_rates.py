@@ -16,9 +16,10 @@ import pytest
 from chaosblink.clients import routes, spec
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import PlatformError, Service
+from chaosblink.judgement import reruns
 from chaosblink.platforms import chart_values
 from chaosblink.platforms.kubernetes import platform_file
-from chaosblink.runs import costs, rates
+from chaosblink.runs import costs, rates, run
 from chaosblink.runs.rates import Cost, Rates
 from chaosblink.text_files import FileError
 
@@ -54,7 +55,7 @@ def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
     chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, QUIET, {})
     assert factors(chosen) == dict.fromkeys(("login", "dovecot/fresh", "dovecot/read", "dovecot/webmail"), 16)
     assert (chosen.users, chosen.think_s) == (1, 3.2)
-    assert "one operation took 1000 ms: an outage under 3.2 s can be missed" in chosen.summary
+    assert "login (1000 ms). An outage of logins under 3.2 s can be missed." in chosen.summary
 
 
 def test_an_expensive_connection_slows_only_new_connections_to_that_store() -> None:
@@ -100,6 +101,14 @@ def test_the_rounds_use_the_rates_in_run_json(tmp_path: Path) -> None:
     chosen = rates.chosen(USUAL | {"login": Cost(200, 1000)}, 0.3, {"rates": {"users": 4}})
     (tmp_path / "run.json").write_text(json.dumps(chosen.facts()))
     assert rates.of_run(tmp_path) == chosen
+
+
+def test_a_confirming_run_keeps_the_rates_of_the_run_that_failed(tmp_path: Path) -> None:
+    first = rates.chosen(USUAL | {"login": Cost(200, 300)}, QUIET, {})
+    (tmp_path / "first").mkdir()
+    (tmp_path / "first/run.json").write_text(json.dumps(first.facts()))
+    unused: Any = None
+    assert run._rates(unused, reruns.second(tmp_path / "first"), print) == first
 
 
 def own_path(folder: Path, **settings: str) -> tuple[Spec, PathSpec]:
