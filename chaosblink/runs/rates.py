@@ -108,7 +108,7 @@ def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mappi
     paths = {}
     for path, cost in costs.items():
         per_second = given.get(_key(path))
-        interval_ms = 1000 / per_second if per_second else _easy_interval(cost, pace)
+        interval_ms = round(1000 / per_second, 1) if per_second else _easy_interval(cost, pace)
         paths[path] = Rate(cost.usual_ms, cost.cost_ms, interval_ms)
     login = paths.get(LOGIN)
     slowed = login.interval_ms > login.usual_ms if login else pace == HALF
@@ -131,7 +131,7 @@ def _easy_interval(cost: Cost, pace: int) -> float:
     factor = pace
     while factor < SLOWEST and (cost.cost_ms or 0) > BUSY_SHARE * cost.usual_ms * factor:
         factor *= 2
-    return cost.usual_ms * factor
+    return float(cost.usual_ms * factor)
 
 
 def _key(path: str) -> str:
