@@ -92,8 +92,13 @@ def _but(answer: Answer, wrong: list[str], verdict: str) -> Answer:
 
 def _amiss(judged: Sequence[Judged], *checkers: str) -> list[Judged]:
     """Return the promises of these checkers that were broken or late, the worst first."""
-    mine = [pair for pair in judged if pair[1].checker in checkers and word_of(pair[0]) in (FAIL, NOT_TIMED)]
+    mine = [pair for pair in judged if pair[1].checker in checkers and (word_of(pair[0]) == FAIL or _late(pair[0]))]
     return sorted(mine, key=_importance)
+
+
+def _late(verdict: dict[str, Any]) -> bool:
+    """Return whether a time that was not timed is beyond its bound; with late clients, a good one is not timed too."""
+    return word_of(verdict) == NOT_TIMED and (_figure(verdict, "max") or 0) > (verdict.get("bound") or 0)
 
 
 def _verdict_of(judged: Sequence[Judged], checker: str) -> str:

@@ -1,0 +1,81 @@
+"""No cell of the first page looks harmless while users were not served."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from chaosblink.history import Event, Operation
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report import answers, served
+from chaosblink.report.figures import figures
+from chaosblink.report.summary import _overlaps
+
+SECOND, MS = 10**9, 10**6
+T0 = 100 * SECOND
+STARTS = range(T0 - 20 * SECOND + 100 * MS, T0 + 30 * SECOND, 200 * MS)
+SETTINGS = {"component": "vault", "paths": {"login": {"interval_ms": 200, "deadline_ms": 6000, "limit_ms": 5000}}}
+
+
+def a_round(login_ms=50, locust_fails=False, roles=()):
+    """Return the figures of a round whose logins take this long after the fault."""
+    logins = [
+        Operation("login", "login", str(at), at, at, at + (login_ms if at > T0 else 50) * MS, "ok") for at in STARTS
+    ]
+    load = [{"start": at, "end": at + 9 * MS, "ok": at < T0 or not locust_fails} for at in STARTS]
+    events = sorted([Event(T0, "fault", {"event": "bitten"}), *roles], key=lambda event: event.at)
+    return figures(Round("any", 1, Path("round-01"), SETTINGS, logins, events, load=load))
+
+
+def broken(checker, worst=1):
+    return {"verdict": "fail", "measured": {"max": worst}}, SimpleNamespace(checker=checker, arguments={})
+
+
+@pytest.mark.parametrize(
+    ("changed", "said"),
+    [
+        ({}, "none"),
+        ({"locust_fails": True}, "150 of 250 Locust requests"),
+        ({"login_ms": 5500}, "150 of 250"),
+        ({"login_ms": 4900}, "0 of 250, but logins stayed slow"),
+    ],
+)
+def test_failed_logins(changed, said):
+    assert answers.logins([], [a_round(**changed)]).measured == said
+
+
+def test_a_stock_client_that_hangs_stands_beside_the_time_without_writes():
+    found = answers.writes([broken("applications", 39_500)], [a_round()])
+    assert found.measured.endswith(", but a stock client: 39.5 s")
+    assert found.verdict == "fail"
+
+
+def test_a_stale_read_stands_beside_the_lost_data():
+    found = answers.data([broken("transfers")], [a_round()])
+    assert (found.measured.endswith(", but wrong reads"), found.verdict) == (True, "fail")
+
+
+def test_logins_before_during_and_after():
+    service = served.over_rounds([a_round(login_ms=ms).served for ms in (60, 70, 900)])
+    assert [service["login"][phase]["median_ms"] for phase in ("before", "after")] == [50, 70]
+    assert (service["login"]["after"]["p99_ms"], service["locust"]["before"]["per_second"]) == (900, 5)
+    assert [row[1] for row in served.rows([("A kill", service)])] == ["login prober", "Locust's requests"]
+
+
+def test_two_leaders_are_named_with_their_duration():
+    roles = [
+        Event(at, "role", {"component": "vault", "instance": name, "role": "leader" if leads else "standby"})
+        for at in STARTS
+        for name, leads in (("vault-0", at < T0 + 12 * SECOND), ("vault-1", at > T0 + 4 * SECOND))
+    ]
+    rounds = [a_round(roles=roles), a_round()]
+    said = "".join(_overlaps(rounds, "Two leaders", claimed) for claimed in (True, False))
+    assert said.startswith("Two leaders in 1 of 2 rounds: vault-0")
+    assert "for 8.0 s" in said
+
+
+def test_a_foreign_line_in_the_log_of_locust_is_named():
+    recorded = Round("any", 1, Path(), SETTINGS, [], [Event(T0, "fault", {"event": "bitten"})], load=[{"x": 1}])
+    assert any("logins.jsonl has an unexpected format" in each for each in figures(recorded).missing)
