@@ -67,6 +67,8 @@ class Order:
     vault_password: str = field(repr=False)
     within_s: float = 120.0
     bcrypt_cost: int = BCRYPT_COST
+    own_page: bool = False
+    """Whether the video application needs a client of its own, because others get the forms of login v1."""
 
 
 class Refused(Exception):
@@ -135,11 +137,14 @@ class Setup:
     def _add_applications(self, organization: str) -> tuple[dict[str, str], str]:
         """Return the clients' ids and the API's application id.
 
-        Both applications are in one project, because an API may introspect only the tokens of its own project.
+        All applications are in one project, because an API may introspect only the tokens of its own project.
         """
         self._add("project.v2.ProjectService/CreateProject", organizationId=organization, projectId=NAME, name=NAME)
         self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="login", oidcConfiguration=APPLICATION)
         self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="api", apiConfiguration=API)
+        if self._order.own_page:
+            own_page = APPLICATION | {"loginVersion": {"loginV2": {}}}
+            self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="video", oidcConfiguration=own_page)
         listed = self._call(f"{APPLICATIONS}/ListApplications", filters=[{"projectIdFilter": {"projectId": NAME}}])
         found = {each["name"]: each for each in listed["applications"]}
         ids = {
@@ -147,6 +152,8 @@ class Setup:
             "api_client_id": found["api"]["apiConfiguration"]["clientId"],
             "login_client_id": NAME,
         }
+        if self._order.own_page:
+            ids["video_client_id"] = found["video"]["oidcConfiguration"]["clientId"]
         return ids, found["api"]["applicationId"]
 
     def _new_secrets(self, api: str) -> dict[str, str]:

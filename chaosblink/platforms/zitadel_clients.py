@@ -14,8 +14,8 @@ MODULE = "chaosblink.clients.zitadel_setup"
 def order(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
     """Return the fields of the set-up's `Order`, except for the edge and its CA; `secret` reads one by name."""
     env = values["zitadel"]["env"]
-    cost = {"bcrypt_cost": int(env["BCRYPT_COST"])} if runs_program(values) else {}
-    return cost | {
+    ours = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
+    return ours | {
         "users": max(1, int(env["SEED_USERS"])),
         "admin_token": admin_token,
         "user_password": secret("user-password"),
@@ -26,4 +26,5 @@ def order(values: dict[str, Any], secret: Callable[[str], str], admin_token: str
 def files(secret: dict[str, str]) -> dict[str, str]:
     """Return the content of the servers' secret files by name, from the secret that the set-up has stored in Vault."""
     ids = {key: value for key, value in secret.items() if key.endswith("_id")}
+    ids["client_id"] = ids.pop("video_client_id", ids["client_id"])
     return {"login-client-token": secret["token"], "api-secret": secret["api_secret"], "client-ids": json.dumps(ids)}

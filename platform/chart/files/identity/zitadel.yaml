@@ -2,6 +2,8 @@
 ExternalSecure: true
 TLS: {Enabled: false}
 Log: {Level: warn}
+# Login v2 is a server of its own. Applications that do not ask for it get login v1, which is part of this program.
+DefaultInstance: {Features: {LoginV2: {Required: false}}}
 Caches:
   Connectors:
     Redis:
