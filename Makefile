@@ -30,7 +30,7 @@ test-long: packages $(TOX) ## The tests on a real platform that `make test` leav
 	$(TOX) run -q -e tests-long
 
 kind: packages-kind $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
-	$(if $(ZITADEL),KIND_VALUES="--set 'zitadel.program=$$ZITADEL'" )$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
+	$(if $(ZITADEL),KIND_VALUES="$$KIND_VALUES --set 'zitadel.program=$$ZITADEL'" )$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
 
 test-kind: packages-kind $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
 	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm $(KIND_OPTIONS) $(KIND_TESTS:%=--experiment %)
