@@ -6,8 +6,8 @@ import os
 import sys
 from typing import Any
 
+import locust.main
 from locust import argument_parser
-from locust.main import main
 
 
 class Options(argument_parser.LocustArgumentParser):
@@ -16,9 +16,18 @@ class Options(argument_parser.LocustArgumentParser):
     def __init__(self, **settings: Any) -> None:
         super().__init__(**{**settings, "default_config_files": ()})
 
+    def parse_known_args(self, *given: Any, **more: Any) -> Any:  # type: ignore[override]
+        """Drop Locust's variables each time, because a locustfile may set some when it is imported."""
+        for name in [name for name in os.environ if name.startswith("LOCUST_")]:
+            del os.environ[name]
+        return super().parse_known_args(*given, **more)
+
+
+def main() -> int:
+    """Run Locust with this process's arguments."""
+    argument_parser.LocustArgumentParser = Options  # type: ignore[misc]
+    return locust.main.main() or 0
+
 
 if __name__ == "__main__":
-    for name in [name for name in os.environ if name.startswith("LOCUST_")]:
-        del os.environ[name]
-    argument_parser.LocustArgumentParser = Options  # type: ignore[misc]
     sys.exit(main())

@@ -67,7 +67,10 @@ class IdentityUser(FastHttpUser):
     def _login(self) -> Tokens | None:
         """Log in and return the tokens; None on failure, after reporting the failed step."""
         steps = self._steps()
-        request = next(steps)
+        try:
+            request = next(steps)
+        except LoginFailed:  # it is held back, and nothing was sent
+            return None
         while True:
             with self._send(request) as verdict:
                 try:
@@ -96,7 +99,7 @@ class IdentityUser(FastHttpUser):
         """Return a context manager that reports the request at its end, with the verdict set inside or its status."""
         return self.client.request(
             request.method,
-            request.target,
+            f"http://{request.to}{request.target}" if request.to else request.target,
             name=request.step,
             data=request.body.decode() or None,
             headers=request.headers,
@@ -127,7 +130,8 @@ class IdentityUser(FastHttpUser):
 
 def _answer(verdict: Any) -> Answer:
     headers = {name.lower(): value for name, value in (verdict.headers or {}).items()}
-    return Answer(verdict.status_code or 0, headers, verdict.content or b"")
+    cookies = tuple(value for name, value in (verdict.headers or {}).items() if name.lower() == "set-cookie")
+    return Answer(verdict.status_code or 0, headers, verdict.content or b"", cookies)
 
 
 def _why(failure: LoginFailed, request: Request, verdict: Any) -> str:

@@ -13,7 +13,8 @@ from identity_user import IdentityUser, secret, setting
 from locust import task
 
 from chaosblink.clients import openid
-from chaosblink.clients.login import Login, Request
+from chaosblink.clients.login import Answer, Login, LoginFailed, Request
+from chaosblink.clients.login_ledger import Ledger, OpenLogin
 
 
 class OpenIdUser(IdentityUser):
@@ -24,6 +25,8 @@ class OpenIdUser(IdentityUser):
         self._issuer = urlsplit(setting("LOGIN_ISSUER"))
         every = openid.accounts(json.loads(secret("LOGIN_ACCOUNT_FILE")))
         self._accounts = itertools.cycle(openid.shared_out(every)[1])
+        self._ledger = Ledger(setting("LOGIN_ACCOUNT_FILE"))
+        self._opened: list[OpenLogin] = []
         self._context, self._host = gevent.ssl.create_default_context(), self._issuer.hostname or ""
 
     @task
@@ -31,15 +34,27 @@ class OpenIdUser(IdentityUser):
         """Log in on a new connection, and out again, so that no session stays."""
         self._account = next(self._accounts)
         self._new_browser()
-        tokens = self._login()
+        self._login()
+        while self._opened:  # the run ends those that fail here
+            login = self._opened.pop()
+            if login.ending and self._judged(login.ending, _ended):
+                self._ledger.ended(login)
         self._think(self.environment.parsed_options.think_s)
-        if tokens and (request := openid.revocation(self._account, tokens)):
-            with self._send(request):
-                pass  # its status is the verdict
 
     def _steps(self) -> Login:
-        return openid.steps(self._issuer.geturl(), self._account)
+        user = self._account["username"]
+
+        def note(ending: Request | None) -> None:
+            self._opened.append(self._ledger.opened(user, ending))
+
+        return openid.guarded(self._ledger, user, openid.steps(self._issuer.geturl(), self._account, note))
 
     def _send(self, request: Request) -> Any:
         public = {"host": self._issuer.netloc, "x-forwarded-proto": self._issuer.scheme}
         return super()._send(replace(request, headers={**public, **request.headers}))
+
+
+def _ended(answer: Answer) -> bool:
+    if not openid.has_ended(answer):
+        raise LoginFailed(f"logout:{answer.status}")
+    return True

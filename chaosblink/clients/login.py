@@ -10,13 +10,19 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import re
 import secrets
-from collections.abc import Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
-from urllib.parse import parse_qs, urlencode, urlsplit
+from urllib.parse import parse_qs, parse_qsl, quote_plus, urlencode, urlsplit
+
+from chaosblink.clients import quotes
 
 FORM = {"content-type": "application/x-www-form-urlencoded"}
+SESSION_API = "the session API, without a login page"
+ABOUT_THE_PASSWORD = re.compile("password|credentials|locked", re.IGNORECASE)
+PAGE = "the page of login v2 and the session API"
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +37,11 @@ class Person:
     scope: str = "openid profile email"
     login_client_id: str = "chaosblink"
     """The user id that belongs to the token: ZITADEL lets no other user finish the login."""
+    client_secret: str = field(default="", repr=False)
+    session_s: int = 0
+    """The lifetime of a session in seconds; 0 for one that never expires."""
+    page_at: str = ""
+    """Address and port of the login page of login v2; empty if it is not requested."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +53,8 @@ class Request:
     target: str
     headers: dict[str, str] = field(default_factory=dict, repr=False)
     body: bytes = field(default=b"", repr=False)
+    to: str = ""
+    """Address and port of another server than the provider's, which speaks plain HTTP."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +64,8 @@ class Answer:
     status: int
     headers: Mapping[str, str] = field(repr=False)
     body: bytes = field(repr=False)
+    cookies: tuple[str, ...] = field(default=(), repr=False)
+    """Each Set-Cookie header."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,34 +79,81 @@ class Tokens:
     """Empty unless `offline_access` is in the person's scope."""
     session: dict[str, str] = field(default_factory=dict, repr=False)
     """`sessionId` and `sessionToken`, with which the login page signs the person in again without a password."""
+    lasts_s: float = 0
+    """Seconds until the login ends unless it is renewed; 0 if the provider does not say."""
+    way: str = SESSION_API
+    """What the login went through, in the report's words."""
 
 
 class LoginFailed(Exception):
     """A step got a wrong answer; the message is `<step>:<status or what was wrong>`, without secrets."""
+
+    def __init__(self, message: str = "", said: str = "") -> None:
+        """`said` is the server's own reason. It may repeat a secret, so print it only through `quotes.safe`."""
+        super().__init__(message)
+        self.said = said
 
 
 class IdentityAway(LoginFailed):
     """The identity could not decide, so its answer says nothing about the user or the token."""
 
 
+class WrongPassword(LoginFailed):
+    """The provider has refused the password, and may lock the user out after further tries."""
+
+
 Login = Generator[Request, Answer, Tokens]
+Opened = Callable[[Request | None], None]
+"""Called as soon as a login has a session, with the request that ends it; None if the provider offers none."""
 
 
-def login(person: Person, earlier: Tokens | None = None) -> Login:
+class Authorization:
+    """The application's part of one login: it sends the user off, and exchanges the code with which they return."""
+
+    def __init__(self, person: Person) -> None:
+        self._person, self._verifier, self._state = person, secrets.token_urlsafe(48), secrets.token_urlsafe(16)
+
+    def request(self, headers: dict[str, str] | None = None) -> Request:
+        """Return the authorization request."""
+        challenge = base64.urlsafe_b64encode(hashlib.sha256(self._verifier.encode()).digest()).rstrip(b"=").decode()
+        query = {
+            "client_id": self._person.client_id,
+            "redirect_uri": self._person.redirect_uri,
+            "response_type": "code",
+            "scope": self._person.scope,
+            "state": self._state,
+            "code_challenge": challenge,
+            "code_challenge_method": "S256",
+        }
+        return Request("authorize", "GET", f"/oauth/v2/authorize?{urlencode(query)}", headers or {})
+
+    def finish(self, address: str) -> Login:
+        """Check the address to which the user returns, then get the tokens and the user's subject."""
+        given = parse_qs(urlsplit(address).query)
+        if not address.startswith(self._person.redirect_uri):
+            raise LoginFailed("callback:foreign-redirect")
+        if given.get("state") != [self._state]:
+            raise LoginFailed("callback:wrong-state")
+        if not given.get("code"):
+            raise LoginFailed("callback:no-code", _error_in(address))
+        tokens = yield from _exchange(self._person, given["code"][0], self._verifier)
+        subject = value_of("userinfo", (yield userinfo(tokens)), "sub")
+        if subject != _claims("userinfo", tokens.id_token).get("sub"):
+            raise LoginFailed("userinfo:other-subject")
+        return replace(tokens, subject=subject)
+
+
+def login(person: Person, earlier: Tokens | None = None, opened: Opened = lambda _: None) -> Login:
     """authorize, session, password, callback, token, userinfo; LoginFailed at the first step that goes wrong.
 
     With the tokens of an `earlier` login, its session is reused, and the steps session and password are skipped.
     """
-    verifier, state = secrets.token_urlsafe(48), secrets.token_urlsafe(16)
-    auth_request = yield from _authorize(person, verifier, state)
-    session = earlier.session if earlier else (yield from _session(person))
-    code = yield from _callback(person, auth_request, session, state)
-    tokens = yield from _exchange(person, code, verifier)
-    answer = yield userinfo(tokens)
-    subject = value_of("userinfo", answer, "sub")
-    if subject != _claims("userinfo", tokens.id_token).get("sub"):
-        raise LoginFailed("userinfo:other-subject")
-    return replace(tokens, subject=subject, session=session)
+    asked = Authorization(person)
+    auth_request = yield from _authorize(person, asked)
+    session = earlier.session if earlier else (yield from _session(person, opened))
+    answer = yield _json(person, "callback", "POST", f"/v2/oidc/auth_requests/{auth_request}", {"session": session})
+    tokens = yield from asked.finish(value_of("callback", answer, "callbackUrl"))
+    return replace(tokens, session=session, way=PAGE if person.page_at else SESSION_API)
 
 
 def userinfo(tokens: Tokens) -> Request:
@@ -109,60 +171,53 @@ def check(step: str, answer: Answer) -> None:
     """LoginFailed unless the status is 2xx or 3xx."""
     check_available(step, answer)
     if not 200 <= answer.status < 400:
-        raise LoginFailed(f"{step}:{answer.status}")
+        raise LoginFailed(f"{step}:{answer.status}", quotes.reason(answer.body))
 
 
 def check_available(step: str, answer: Answer) -> None:
     """IdentityAway for a server's error, and for the 404 that ZITADEL returns without its database."""
     if answer.status >= 500 or (answer.status == 404 and b"unable to set instance" in answer.body):
-        raise IdentityAway(f"{step}:{answer.status}")
+        raise IdentityAway(f"{step}:{answer.status}", quotes.reason(answer.body))
 
 
-def _authorize(person: Person, verifier: str, state: str) -> Generator[Request, Answer, str]:
-    challenge = base64.urlsafe_b64encode(hashlib.sha256(verifier.encode()).digest()).rstrip(b"=").decode()
-    query = {
-        "client_id": person.client_id,
-        "redirect_uri": person.redirect_uri,
-        "response_type": "code",
-        "scope": person.scope,
-        "state": state,
-        "code_challenge": challenge,
-        "code_challenge_method": "S256",
-    }
+def _authorize(person: Person, asked: Authorization) -> Generator[Request, Answer, str]:
     # The header says that our login page, and not ZITADEL's own, takes the request over.
-    headers = {"x-zitadel-login-client": person.login_client_id}
-    answer = yield Request("authorize", "GET", f"/oauth/v2/authorize?{urlencode(query)}", headers)
+    answer = yield asked.request({"x-zitadel-login-client": person.login_client_id})
     check("authorize", answer)
-    given = parse_qs(urlsplit(answer.headers.get("location", "")).query)
+    address = answer.headers.get("location", "")
+    given = parse_qs(urlsplit(address).query)
     if not given.get("authRequest"):
-        raise LoginFailed("authorize:no-auth-request")
+        raise LoginFailed("authorize:no-auth-request", _error_in(address))
+    if person.page_at:
+        yield from _page(person, address)
     return given["authRequest"][0]
 
 
-def _session(person: Person) -> Generator[Request, Answer, dict[str, str]]:
+def _page(person: Person, address: str) -> Generator[Request, Answer, None]:
+    """Load the first form of login v2. Only a browser can submit it."""
+    for _ in range(4):
+        target = urlsplit(address)._replace(scheme="", netloc="").geturl()
+        answer = yield Request("page", "GET", f"/{target.lstrip('/')}", to=person.page_at)
+        check("page", answer)
+        if not (address := answer.headers.get("location", "")):
+            return
+    raise LoginFailed("page:endless")
+
+
+def _error_in(address: str) -> str:
+    return quotes.in_fields(dict(parse_qsl(urlsplit(address).query)))
+
+
+def _session(person: Person, opened: Opened) -> Generator[Request, Answer, dict[str, str]]:
     user = {"checks": {"user": {"loginName": person.login_name}}}
-    answer = yield _json(person, "session", "POST", "/v2/sessions", user)
-    check("session", answer)
+    lifetime = {"lifetime": f"{person.session_s}s"} if person.session_s else {}
+    answer = yield _json(person, "session", "POST", "/v2/sessions", {**user, **lifetime})
     identity = value_of("session", answer, "sessionId")
+    opened(_json(person, "logout", "DELETE", f"/v2/sessions/{identity}", {}))
     answer = yield check_password(person, identity)
-    check("password", answer)
+    if answer.status == 400 and ABOUT_THE_PASSWORD.search(said := quotes.reason(answer.body)):
+        raise WrongPassword("password:400", said)
     return {"sessionId": identity, "sessionToken": value_of("password", answer, "sessionToken")}
-
-
-def _callback(
-    person: Person, auth_request: str, session: dict[str, str], state: str
-) -> Generator[Request, Answer, str]:
-    answer = yield _json(person, "callback", "POST", f"/v2/oidc/auth_requests/{auth_request}", {"session": session})
-    check("callback", answer)
-    address = value_of("callback", answer, "callbackUrl")
-    given = parse_qs(urlsplit(address).query)
-    if not address.startswith(person.redirect_uri):
-        raise LoginFailed("callback:foreign-redirect")
-    if given.get("state") != [state]:
-        raise LoginFailed("callback:wrong-state")
-    if not given.get("code"):
-        raise LoginFailed("callback:no-code")
-    return given["code"][0]
 
 
 def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, Answer, Tokens]:
@@ -173,15 +228,28 @@ def _exchange(person: Person, code: str, verifier: str) -> Generator[Request, An
         "client_id": person.client_id,
         "code_verifier": verifier,
     }
-    answer = yield Request("token", "POST", "/oauth/v2/token", FORM, urlencode(form).encode())
-    check("token", answer)
-    tokens = Tokens(value_of("token", answer, "access_token"), value_of("token", answer, "id_token"))
+    headers = FORM | basic(person.client_id, person.client_secret) if person.client_secret else FORM
+    answer = yield Request("token", "POST", "/oauth/v2/token", headers, urlencode(form).encode())
+    access, identity = value_of("token", answer, "access_token"), value_of("token", answer, "id_token")
+    tokens = Tokens(access, identity, lasts_s=lasts_s(answer))
     if "offline_access" in person.scope.split():
         tokens = replace(tokens, refresh_token=value_of("token", answer, "refresh_token"))
     audience = _claims("token", tokens.id_token).get("aud")
     if person.client_id not in (audience if isinstance(audience, list) else [audience]):
         raise LoginFailed("token:wrong-audience")
     return tokens
+
+
+def basic(name: str, secret: str) -> dict[str, str]:
+    """Return a client's Authorization header; name and secret are form-encoded first (RFC 6749 section 2.3.1)."""
+    return {"authorization": "Basic " + base64.b64encode(f"{quote_plus(name)}:{quote_plus(secret)}".encode()).decode()}
+
+
+def lasts_s(granted: Answer) -> float:
+    """Return the lifetime that a token endpoint states for its refresh token, or for an access token without one."""
+    told = json.loads(granted.body)
+    seconds = str(told.get("refresh_expires_in" if told.get("refresh_token") else "expires_in"))
+    return float(seconds) if seconds.replace(".", "", 1).isdecimal() else 0
 
 
 def _json(person: Person, step: str, method: str, target: str, body: dict[str, Any]) -> Request:

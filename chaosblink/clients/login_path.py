@@ -9,9 +9,10 @@ from collections.abc import Iterator
 
 import aiohttp
 
+from chaosblink.clients import login_forms
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
-from chaosblink.clients.login import Answer, LoginFailed, Person, Request, Tokens, login
+from chaosblink.clients.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
 from chaosblink.clients.spec import LoginRoute, PathSpec, Spec, secret
 from chaosblink.history import Outcome
 
@@ -35,7 +36,9 @@ class LoginPath:
     async def operate(self, attempt: Attempt) -> None:
         """One whole login; LoginFailed names the step."""
         attempt.sent = True
-        await log_in(self._route, self._turns, self._context, next(self._people), attempt)
+        person = next(self._people)
+        steps = login_forms.login(person) if self._route.forms else login(person)
+        await drive(self._route, self._turns, self._context, steps, attempt)
 
     async def close(self) -> None:
         """Nothing is kept."""
@@ -72,12 +75,18 @@ async def log_in(
     attempt: Attempt,
     earlier: Tokens | None = None,
 ) -> Tokens:
+    """Log a person in through the session API, as `drive` does."""
+    return await drive(route, edges, context, login(person, earlier), attempt)
+
+
+async def drive(
+    route: LoginRoute, edges: Iterator[list[str]], context: ssl.SSLContext, steps: Login, attempt: Attempt
+) -> Tokens:
     """Drive one login over one new connection; LoginFailed or an aiohttp error, with the step in `attempt`.
 
     A connection that ends between two requests is reopened, as in a browser, possibly to the other edge.
     """
     async with session(edges, context, limit=1) as client:
-        steps = login(person, earlier)
         request = next(steps)
         while True:
             attempt.step = request.step
@@ -107,5 +116,10 @@ async def send(client: aiohttp.ClientSession, route: LoginRoute, request: Reques
     async with client.request(
         request.method, address, headers=request.headers, data=request.body or None, allow_redirects=False
     ) as answer:
-        body = await answer.read()
-        return Answer(answer.status, {name.lower(): value for name, value in answer.headers.items()}, body)
+        return await read(answer)
+
+
+async def read(got: aiohttp.ClientResponse) -> Answer:
+    """Return a whole response."""
+    headers = {name.lower(): value for name, value in got.headers.items()}
+    return Answer(got.status, headers, await got.read(), tuple(got.headers.getall("set-cookie", ())))

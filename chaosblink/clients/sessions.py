@@ -7,17 +7,15 @@ valid tokens must work, and replaced or revoked ones must be refused.
 from __future__ import annotations
 
 import asyncio
-import base64
-import json
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Any
-from urllib.parse import quote_plus, urlencode
+from urllib.parse import urlencode
 
 import aiohttp
 
-from chaosblink.clients import openid
+from chaosblink.clients import login_forms, openid
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
 from chaosblink.clients.login import (
@@ -28,14 +26,16 @@ from chaosblink.clients.login import (
     Person,
     Request,
     Tokens,
+    basic,
     check,
     check_available,
     check_password,
     userinfo,
     value_of,
 )
-from chaosblink.clients.login_path import log_in, people, send
+from chaosblink.clients.login_path import drive, log_in, people, send
 from chaosblink.clients.spec import LoginRoute, OpenIdRoute, Spec, secret
+from chaosblink.clients.watched_login import WatchedLogin
 from chaosblink.history import Operation, Outcome
 
 API_CLIENT = "blinkchamber-api"
@@ -57,8 +57,7 @@ def revoke(person: Person, tokens: Tokens) -> Request:
 
 def introspect(person: Person, tokens: Tokens, api: str = API_CLIENT, api_secret: str = "") -> Request:
     """Ask whose token this is, as an API does; the default for its secret is the login client's token."""
-    told = f"{quote_plus(api)}:{quote_plus(api_secret or person.login_client_token)}"
-    headers = FORM | {"authorization": "Basic " + base64.b64encode(told.encode()).decode()}
+    headers = FORM | basic(api, api_secret or person.login_client_token)
     form = urlencode({"token": tokens.access_token}).encode()
     return Request("introspection", "POST", "/oauth/v2/introspect", headers, form)
 
@@ -74,6 +73,8 @@ class Checks:
     def __init__(self) -> None:
         self._tokens: list[Tokens] = []
         self._tried: list[Operation] = []
+        self.way = ""
+        """What the logins of this platform go through; empty until one has succeeded."""
 
     def begin(self) -> None:
         """Log in the users; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
@@ -91,10 +92,12 @@ class Checks:
     async def _look_back(self) -> None:
         """Try the tokens."""
 
-    async def _try(self, whose: str, what: str, act: Callable[[], Awaitable[Any]]) -> None:
+    async def _try(
+        self, whose: str, what: str, act: Callable[[], Awaitable[Any]], within_s: float | None = WITHIN_S
+    ) -> None:
         start, outcome, reason = time.monotonic_ns(), "ok", ""
         try:
-            async with asyncio.timeout(WITHIN_S):
+            async with asyncio.timeout(within_s):
                 await act()
         except IdentityAway as error:
             outcome, reason = "unknown", str(error)
@@ -112,38 +115,26 @@ class OpenIdSessions(Checks):
     def __init__(self, route: OpenIdRoute) -> None:
         super().__init__()
         self._provider = openid.OpenIdPath(route)
-        self._account = openid.accounts(json.loads(secret(route.account_file)))[0]
+        self._kept, self._revoked = (WatchedLogin(self._provider) for _ in range(2))
 
     async def _begin(self) -> None:
         async with asyncio.timeout(2 * WITHIN_S):
-            kept, ended = [await self._provider.log_in(self._account, Attempt("session", 0, 0, 0)) for _ in range(2)]
-            if request := openid.revocation(self._account, ended):
-                check(request.step, await self._provider.ask(request))
-        self._tokens = [kept, ended] if request else [kept]
+            # The kept login comes last, because a provider may allow only one, or revoke all of a user's at once.
+            await self._revoked.log_in()
+            await self._revoked.revoke()
+            await self._kept.log_in()
+        self._kept.keep_alive()
+        self._tokens, self.way = [self._kept.tokens], self._provider.way
 
     async def _look_back(self) -> None:
-        kept, *ended = self._tokens
-
-        async def works() -> None:
-            tokens = kept
-            if kept.refresh_token:  # the access token may have expired meanwhile
-                tokens = replace(kept, access_token=value_of("refresh", await self._refresh(kept), "access_token"))
-            request = userinfo(tokens)
-            request = replace(request, target=kept.session.get("userinfo_at", request.target))
-            check(request.step, await self._provider.ask(request))
-
         async def is_refused() -> None:
-            check_available("refresh", answer := await self._refresh(ended[0]))
+            check_available("refresh", answer := await self._revoked.refresh())
             _check_refused("refresh", answer)
 
-        await self._try("a session", "userinfo", works)
-        if ended:
+        await self._try("a session", "userinfo", self._kept.must_work, within_s=None)
+        if self._revoked.revoked:
             await self._try("a revoked login", "refresh", is_refused)
-        await self._provider.close()
-
-    async def _refresh(self, tokens: Tokens) -> Answer:
-        form = {"grant_type": "refresh_token", "refresh_token": tokens.refresh_token}
-        return await self._provider.ask(openid.as_client("refresh", tokens.session["token_at"], self._account, **form))
+        await self._provider.end(self._kept.opened + self._revoked.opened, openid.REVOKE_WITHIN_S)
 
 
 class Sessions(Checks):
@@ -163,13 +154,18 @@ class Sessions(Checks):
         self._spent = tokens[1]
         tokens[1] = renewed(await self._ask(refresh(renewing, self._spent)), self._spent)
         check("revocation", await self._ask(revoke(leaving, tokens[2])))
-        self._tokens = tokens
+        if self._route.forms:
+            steps, attempt = login_forms.login(self._people[0]), Attempt("session", 0, 0, WITHIN_S)
+            tokens.append(await drive(self._route, turns(self._route.address), self._context, steps, attempt))
+        self._tokens, self.way = tokens, tokens[-1].way
 
     async def _look_back(self) -> None:
         await self._try_what_is_valid("a session", self._people[0], self._tokens[0])
         await self._try_what_is_valid("a renewed login", self._people[1], self._tokens[1])
         await self._try_what_is_refused("a revoked login", self._people[2], self._tokens[2])
         await self._try_what_is_refused("a replaced token", self._people[1], self._spent)
+        if self._route.forms:
+            await self._try("a login by the forms", "userinfo", lambda: self._must_work(userinfo(self._tokens[3])))
 
     async def _try_what_is_valid(self, whose: str, person: Person, tokens: Tokens) -> None:
         """Use userinfo, introspection, the session's next check and next login, and finally a renewal."""

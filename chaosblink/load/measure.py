@@ -121,9 +121,14 @@ def headless(
 
 def own(locustfile: Path, history: Path) -> tuple[list[str], dict[str, str]]:
     """Return command and environment for the user's own locustfile; each request adds a line to `history`."""
-    files, users = f"{locustfile},{SCRIPT.with_name('own_requests.py')}", str(USERS)
-    options = ["--headless", "--users", users, "--spawn-rate", users, "--only-summary", "--loglevel", "WARNING"]
-    return [sys.executable, str(SCRIPT.with_name("alone.py")), "-f", files, *options], {"OWN_HISTORY": str(history)}
+    return own_command(locustfile, SCRIPT.with_name("own_requests.py")), {"OWN_HISTORY": str(history)}
+
+
+def own_command(*files: Path) -> list[str]:
+    """Return the command line for the user's own locustfile, and any of ours that are loaded after it."""
+    options = ["--headless", "--users", str(USERS), "--spawn-rate", str(USERS), "--only-summary"]
+    options += ["--loglevel", "WARNING", "-f", ",".join(map(str, files))]
+    return [sys.executable, str(SCRIPT.with_name("own_load.py")), *options]
 
 
 WARM_UP_S = 3.0

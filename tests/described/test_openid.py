@@ -62,7 +62,7 @@ def test_users_take_turns_over_ipv6_and_leave_no_session(tmp_path: Path) -> None
                 all_there.set()
             await all_there.wait()
         elif step == "revocation" and form["client_secret"] == "s":
-            sessions.remove(form["token"])
+            sessions.discard(form["token"])
         endpoints = {f"{name}_endpoint": f"{ISSUER}/{name}" for name in ("token", "userinfo", "revocation")}
         return web.json_response(endpoints | {"access_token": "a", "refresh_token": form.get("username"), "sub": "1"})
 
@@ -70,13 +70,14 @@ def test_users_take_turns_over_ipv6_and_leave_no_session(tmp_path: Path) -> None
         async with test_utils.RawTestServer(provider, host="::1") as server, asyncio.timeout(60):
             path = OpenIdPath(OpenIdRoute("::1", server.port, "", ISSUER, str(tmp_path / "account")))
             await asyncio.gather(*(path.operate(Attempt("1", 0, 0, 0)) for _ in range(3)))
-            assert sessions == {"a", "b", "c"}
+            assert under_way == {"b", "c", "d"}  # the others are for the watched session and Locust
             await path.close()
 
     try:
         socket.create_server(("::1", 0), family=socket.AF_INET6).close()
     except OSError:
         pytest.skip("this machine has no IPv6")
-    (tmp_path / "account").write_text(json.dumps(ACCOUNT | {"username": "a\nb\nc", "password": "a's\nb's\nc's"}))
+    users = {"username": "\n".join("abcdef"), "password": "\n".join(f"{user}'s" for user in "abcdef")}
+    (tmp_path / "account").write_text(json.dumps(ACCOUNT | users))
     asyncio.run(three_at_once())
     assert not sessions

@@ -6,6 +6,9 @@ from chaosblink.history import SESSIONS
 from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
 from chaosblink.judgement.checkers.rounds import Round
 
+OWN_RULE = "the provider's own rule: "
+"""Begins the reason of a session that would have ended without the fault too."""
+
 
 @checks(SESSIONS)
 def check(recorded: Round, bound: float) -> Finding:
@@ -15,7 +18,10 @@ def check(recorded: Round, bound: float) -> Finding:
     wrong = [f"{each.id} ({each.reason})" for each in recorded.sessions if each.outcome == "fail"]
     if len(wrong) > bound:
         return Finding("fail", len(wrong), names(wrong))
-    if unanswered := [f"{each.id} ({each.reason})" for each in recorded.sessions if each.outcome == "unknown"]:
+    undecided = [each for each in recorded.sessions if each.outcome == "unknown"]
+    if unanswered := [f"{each.id} ({each.reason})" for each in undecided if not each.reason.startswith(OWN_RULE)]:
         return unknown(f"no answer: {names(unanswered)}")
+    if undecided:
+        return Finding("not run", None, undecided[0].reason.removeprefix(OWN_RULE))
     logins = len({each.path for each in recorded.sessions} - {"a replaced token"})
     return Finding("pass", len(wrong), f"{len(recorded.sessions)} checks of {logins} logins from before the fault")

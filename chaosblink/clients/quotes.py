@@ -1,0 +1,39 @@
+"""Finds a server's own reason in an HTTP answer, and makes it safe to print."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any
+from urllib.parse import quote, quote_plus
+
+FIELDS = ("error", "error_description", "message", "detail")
+LONGEST = 300
+"""Characters of a quotation."""
+TOKEN = r"(?=[\w.~+=-]*\d)[\w.~+=-]{32,}"
+"""A word that may be a token or a code."""
+
+
+def reason(body: bytes) -> str:
+    """Return the reason in a JSON object, or a short plain text; nothing for a page."""
+    try:
+        told = json.loads(body)
+    except (ValueError, RecursionError):
+        text = body.decode(errors="replace").strip()
+        return text if len(text) <= LONGEST and "<" not in text else ""
+    return in_fields(told) if isinstance(told, dict) else ""
+
+
+def in_fields(told: Mapping[str, Any]) -> str:
+    """Return the fields in which OAuth and most APIs give their reason."""
+    return ": ".join(told[name] for name in FIELDS if told.get(name) and isinstance(told[name], str))
+
+
+def safe(text: str, secrets: Iterable[str]) -> str:
+    """Return a text as one short line, without these secrets, possible tokens and control characters."""
+    forms = {form for each in secrets if each for form in (each, quote(each), quote_plus(each), json.dumps(each)[1:-1])}
+    for form in sorted(forms, key=len, reverse=True):
+        text = re.sub(re.escape(form) if len(form) > 5 else rf"(?<!\w){re.escape(form)}(?!\w)", "***", text)
+    text = "".join(each if each.isprintable() else " " for each in re.sub(TOKEN, "***", text))
+    return " ".join(text.split())[:LONGEST]

@@ -1,0 +1,141 @@
+"""Finds the files that a user's locustfile needs, and tries it for a few seconds before a run."""
+
+from __future__ import annotations
+
+import ast
+import json
+import os
+import subprocess
+import tempfile
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from chaosblink import text_files
+from chaosblink.clients.companion import Companion
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.load import measure
+from chaosblink.platforms.kubernetes.described_target import GRANTED
+from chaosblink.runs.streams import LOCUSTFILE
+from chaosblink.text_files import FileError
+
+TAKEN = ("platform", GRANTED, LOCUSTFILE)
+"""The names of the run's own files in its pod."""
+ENDS_WITHIN_S = 90.0
+REMEDIES = {
+    "has no host": "set `host` in that class; locust.conf and LOCUST_HOST are not read",
+    "ModuleNotFoundError": "put the module beside the locustfile, or add its package to the suite's image",
+    "FileNotFoundError": "put the file beside the locustfile, and write its name there in one piece",
+    "KeyError": "if that is an environment variable, put its value into a file: the run's pod does not get yours",
+}
+"""What to do about an error of the user's code, by a text that it contains."""
+
+
+def files(locustfile: Path) -> dict[str, bytes]:
+    """Return the locustfile, and the modules and data files beside it that it names, by their names in a run's pod.
+
+    FileError if one of them is not valid Python.
+    """
+    folder, found, unread = locustfile.parent, {LOCUSTFILE: text_files.read_text(locustfile).encode()}, [locustfile]
+    while unread:
+        for each in _named(unread.pop(), folder):
+            name = each.relative_to(folder).as_posix()
+            if name.partition("/")[0] in TAKEN:
+                raise FileError(f"{each}: the run has a file of that name; rename it")
+            if name not in found:
+                found[name] = _content(each)
+                unread += [each] if each.suffix == ".py" else []
+    return found
+
+
+def _content(file: Path) -> bytes:
+    try:
+        return file.read_bytes()
+    except OSError as error:
+        raise FileError(f"{file}, which the locustfile names, cannot be read: {error.strerror}") from None
+
+
+def _named(source: Path, folder: Path) -> Iterator[Path]:
+    """Yield the files below `folder` that a module imports or has in a string."""
+    try:
+        nodes = list(ast.walk(ast.parse(text_files.read_text(source), str(source))))
+    except (SyntaxError, ValueError) as error:
+        raise FileError(f"{source}, line {getattr(error, 'lineno', 1)}: {error.args[0]}; correct it") from None
+    places: list[Path] = []
+    for node in nodes:
+        if isinstance(node, ast.Import):
+            places += [file for each in node.names for file in _modules(folder, each.name)]
+        elif isinstance(node, ast.ImportFrom) and node.level <= len(source.parents):
+            start = source.parents[node.level - 1] if node.level else folder
+            places += [file for each in node.names for file in _modules(start, f"{node.module or ''}.{each.name}")]
+        elif text := _path_in(node):
+            places += [folder / text, source.parent / text]
+    below = (each for each in places if each.is_relative_to(folder) and ".." not in each.relative_to(folder).parts)
+    yield from (each for each in below if os.path.isfile(each))  # noqa: PTH113 - takes any text, however long
+
+
+def _modules(start: Path, dotted: str) -> Iterator[Path]:
+    for part in filter(None, dotted.split(".")):
+        start /= part
+        yield from (start.with_name(f"{part}.py"), start / "__init__.py")
+
+
+def _path_in(node: ast.AST) -> str:
+    """Return a string, or the strings at the end of `HERE / "data" / "users.csv"` as one path; else nothing."""
+    if isinstance(node, ast.BinOp) and isinstance(node.op, ast.Div) and (last := _path_in(node.right)):
+        return str(Path(_path_in(node.left), last))
+    is_text = isinstance(node, ast.Constant) and isinstance(node.value, str)
+    return str(getattr(node, "value", "")) if is_text and not str(getattr(node, "value", "")).startswith("/") else ""
+
+
+def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) -> list[str]:
+    """Run the locustfile as a run would; return a line if it is unusable, and print what the user should know."""
+    with tempfile.TemporaryDirectory() as folder:
+        result, log = Path(folder, "seen.json"), Path(folder, "log")
+        with Companion("your locustfile", measure.own_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
+            try:
+                load.wait(ENDS_WITHIN_S)
+            except subprocess.TimeoutExpired:
+                return [f"locustfile: it blocks Locust for {ENDS_WITHIN_S:g} s; run it with `locust` to see why"]
+        seen = json.loads(result.read_text()) if result.exists() else {}
+        if "No User class found" in log.read_text(errors="replace"):
+            return ["locustfile: it has no user class; add one that inherits from HttpUser"]
+    if problem := _problem(seen):
+        return [f"locustfile: {problem}"]
+    progress(f"locustfile: {sum(seen['succeeded'].values())} requests succeeded")
+    for note in _notes(seen, bound_s):
+        progress(f"locustfile: {note}")
+    return []
+
+
+def _problem(seen: dict[str, Any]) -> str:
+    if seen.get("errors") and not (seen["succeeded"] and seen.get("users")):
+        error = seen["errors"][0]
+        return "; ".join([error, *(remedy for text, remedy in REMEDIES.items() if text in error)])
+    if seen.get("failed") and not seen["succeeded"]:
+        return f"every request failed: {_only_failed(seen)}"
+    if not seen.get("users"):
+        return "Locust or its users stop by themselves; they must go on until the run ends them"
+    return "" if seen["succeeded"] else "it made no request that Locust counts; use self.client in a task"
+
+
+def _only_failed(seen: dict[str, Any]) -> str:
+    return names([f"{name!a} ({why})" for name, why in seen["failed"].items() if name not in seen["succeeded"]])
+
+
+def _notes(seen: dict[str, Any], bound_s: float) -> Iterator[str]:
+    users = f"a run has {measure.USERS} users"
+    if seen["shape"]:
+        yield f"the load shape {seen['shape']} is ignored, because {users}"
+    if seen["fixed_count"] > measure.USERS:
+        yield f"fixed_count asks for {seen['fixed_count']} users, but {users}"
+    if seen["left_out"]:
+        yield f"{names(seen['left_out'])} will not run, because {users}; move the tasks into another class"
+    if failed := _only_failed(seen):
+        yield f"these requests fail without a fault: {failed}"
+    if seen["errors"]:
+        yield f"a task fails without a fault: {seen['errors'][0]}"
+    if seen["think_s"] >= bound_s:
+        yield f"users pause for up to {seen['think_s']:.0f} s and may miss an outage of {bound_s:g} s; lower wait_time"
+    if not seen["think_s"]:
+        yield "users send requests without a pause; set wait_time unless you want that load"
