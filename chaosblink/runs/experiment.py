@@ -323,7 +323,7 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
             if (each.name in promised if each.broken else options.everything or DEFAULT in each.tags)
         ]
     found = named(options, lambda said: find(said, options.variables, options.var_files))
-    check_used(options.variables, [each.file for each in found], complain)
+    check_used(options.variables, [each.file for each in found], complain, options.var_files)
     return found
 
 

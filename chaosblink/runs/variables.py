@@ -6,6 +6,7 @@ import io
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass, field
 from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
@@ -23,6 +24,9 @@ TEXTS = ("title", "description", "name", "ref", "tags", "secrets", "pauses", "pa
 """Keys of an experiment whose values are taken as written."""
 TYPO = 0.65
 """The minimum similarity (difflib's ratio, 0 to 1) of a misspelt name: one wrong letter of three."""
+BLOCKS = (".yaml", ".yml", ".json")
+"""Endings of the files that hold `configuration` and `secrets`; any other is a .env file."""
+REFERENCE = r"\$\{?(\w+)"
 OPTIONAL = ("arguments", "controls", "headers", "pauses", "secrets")
 """Keys of a step that count as absent if there is nothing below them."""
 
@@ -39,16 +43,81 @@ def of_pair(pair: str, configuration: dict[str, Any]) -> dict[str, Any]:
     raise FileError(f"--var {left}: write it as NAME=TEXT, or as NAME:int=5")
 
 
-def check_used(pairs: tuple[str, ...], files: list[Path], complain: Callable[[str], None]) -> None:
-    """Complain of a `--var` that none of the experiments' files names; FileError if it looks like a typo."""
-    text = "\n".join(map(text_files.read_text, files if pairs else ()))
-    used, keys = set(re.findall(r"\$\{?(\w+)", text)), set(re.findall(r"""([\w-]+)["']?\s*:""", text))
-    for name in (re.split("[:=]", pair)[0].strip() for pair in pairs):
-        if name in used:
+def check_used(
+    pairs: tuple[str, ...], files: list[Path], complain: Callable[[str], None], var_files: tuple[str, ...] = ()
+) -> None:
+    """Complain of given values that none of the experiments' files reads; FileError if another name is surely meant."""
+    if not pairs and not var_files:
+        return
+    reads = _Reads.of(files)
+    given = {f"--var {name}": name for name in (re.split("[:=]", pair)[0].strip() for pair in pairs)}
+    for source, name in given.items():
+        if name not in reads.used | reads.keys and (near := get_close_matches(name.lower(), reads.used, 1, TYPO)):
+            raise FileError(f"{source}: no experiment uses ${{{name}}}, did you mean {near[0]}?")
+    for file in map(Path, var_files):
+        if file.suffix.lower() in BLOCKS:
+            blocks = of_file(file, {})
+            given |= {f"{file}: {name}": str(name) for name in blocks["configuration"]}
+            unread = [name for name in blocks.get("secrets", {}) if str(name) not in reads.words]
+        else:
+            known = reads.by_environment() | set(re.findall(REFERENCE, text_files.read_text(file)))
+            unread = [name for name, _ in _lines(file) if name not in known]
+        if unread:
+            complain(f"{file}: {', '.join(map(str, unread))} may have no effect: no experiment reads that name")
+    for source, name in given.items():
+        if name in reads.used:
             continue
-        if name not in keys and (near := get_close_matches(name.lower(), used, 1, TYPO)):
-            raise FileError(f"--var {name}: no experiment uses ${{{name}}}, did you mean {near[0]}?")
-        complain(f"--var {name} may have no effect: no experiment uses ${{{name}}}")
+        if (setting := reads.variables.get(name, name)) not in given.values():
+            raise FileError(f"{source} names a variable of the environment; the setting that reads it is {setting}")
+        complain(f"{source} may have no effect: no experiment uses ${{{name}}}")
+
+
+@dataclass(slots=True)
+class _Reads:
+    """The names in experiments, without those in comments, titles and descriptions."""
+
+    used: set[str] = field(default_factory=set)
+    """Each `${name}`."""
+    keys: set[str] = field(default_factory=set)
+    words: set[str] = field(default_factory=set)
+    """Each value, such as the groups of secrets that a step takes."""
+    variables: dict[str, str] = field(default_factory=dict)
+    """The variables of the environment, and the setting or secret that reads each."""
+    plain: set[str] = field(default_factory=set)
+    """The settings that a line of a .env file replaces."""
+    in_commands: set[str] = field(default_factory=set)
+
+    @classmethod
+    def of(cls, files: list[Path]) -> _Reads:
+        found = cls()
+        for file in files:
+            content = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file, written=True)
+            settings = content.get("configuration")
+            for name, value in settings.items() if isinstance(settings, dict) else ():
+                if not isinstance(value, dict | list):
+                    found.plain.add(str(name))
+            found._add("", {key: value for key, value in content.items() if key not in ("title", "description")})
+        return found
+
+    def by_environment(self) -> set[str]:
+        """Return the names that have an effect in a .env file."""
+        return self.variables.keys() | self.in_commands | (self.plain & self.used)
+
+    def _add(self, key: str, node: Any) -> None:
+        self.keys.add(key)
+        if isinstance(node, dict):
+            if node.get("type") == "env":
+                self.variables[str(node.get("key"))] = key
+            if node.get("type") == "process":
+                self.in_commands.update(re.findall(REFERENCE, str(node)))
+            for name, inner in node.items():
+                self._add(str(name), inner)
+        elif isinstance(node, list):
+            for inner in node:
+                self._add(key, inner)
+        else:
+            self.words.add(str(node))
+            self.used.update(re.findall(REFERENCE, str(node).replace("$$", "")))
 
 
 def _like(usual: Any, text: str, source: str) -> Any:
@@ -70,7 +139,7 @@ def of_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
 
     Such a line also sets the value of that name in the `configuration`, unless the experiment reads it elsewhere.
     """
-    if (suffix := file.suffix.lower()) in (".yaml", ".yml", ".json"):
+    if (suffix := file.suffix.lower()) in BLOCKS:
         found = text_files.read_json(file) if suffix == ".json" else text_files.read_yaml(file, written=True)
         found = found if scalars.meant(found) is not None else {}
         if isinstance(found, dict) and set(found) <= {"configuration", "secrets"}:

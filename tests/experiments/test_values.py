@@ -216,3 +216,28 @@ def test_a_switchover_needs_a_server_that_can_take_over(monkeypatch, down, said)
         return
     with pytest.raises(PlatformError, match=f"no server can take over from redis-master-0: {said}"):
         check_successor(SimpleNamespace(instances=instances), "redis/master@1")
+
+
+FROM_VICTIM = "configuration: {who: {type: env, key: VICTIM, default: vault/leader}}  # ${region}"
+
+
+def test_the_name_of_a_settings_variable_is_refused(tmp_path):
+    (tmp_path / "staging.json").write_text('{"configuration": {"VICTIM": "vault/standby"}}')
+    for given in ({"pairs": ("VICTIM=vault/standby",)}, {"files": [tmp_path / "staging.json"]}):
+        with pytest.raises(PlatformError, match=r"VICTIM names a variable of the environment; .* is who"):
+            found(tmp_path, step("kill", "victim: '${who}'"), FROM_VICTIM, **given)
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "unread"),
+    [
+        ("a.yaml", "configuration: {who: vault/standby, region: eu}", "region"),
+        ("a.yaml", "secrets: {cloud: {token: hidden}}", "cloud"),
+        (".env", "who=vault/standby\nROLE=leader\nVICTIM=vault/${ROLE}", "who"),
+    ],
+)
+def test_a_value_of_a_file_that_nothing_reads_is_named(tmp_path, name, text, unread):
+    (tmp_path / name).write_text(text)
+    said = []
+    found(tmp_path, step("kill", "victim: '${who}'"), FROM_VICTIM, files=[tmp_path / name], complain=said.append)
+    assert [line.partition(" may have no effect")[0] for line in said] == [f"{tmp_path / name}: {unread}"]
