@@ -164,9 +164,10 @@ def end_remaining(route: OpenIdRoute) -> list[str]:
     """End the logins that the run's clients have left open; return a line about those that stay."""
     provider = OpenIdPath(route)
     asyncio.run(provider.end(provider.ledger.remaining(), END_WITHIN_S))
-    left = [each for each in provider.ledger.remaining() if each.ending]
+    if left := [each for each in provider.ledger.remaining() if each.ending]:
+        return [f"{len(left)} sessions of the test users in identity"]
     provider.ledger.clear()
-    return [f"{len(left)} sessions of the test users in identity"] if left else []
+    return []
 
 
 class OpenIdPath(LoginPath):

@@ -23,12 +23,21 @@ from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, De
 from chaosblink.platforms.kubernetes.platform_file import KINDS, Part, Parts, seconds
 from chaosblink.platforms.local.bring_up import undisturbed
 from chaosblink.report.earlier import Earlier
-from chaosblink.runs import catalogue, cluster_life, experiment, leftovers, preflight, run_folder, scratch, subjects
+from chaosblink.runs import (
+    catalogue,
+    cluster_life,
+    experiment,
+    leftovers,
+    locustfiles,
+    preflight,
+    run_folder,
+    scratch,
+    subjects,
+)
 from chaosblink.runs.cluster_life import Progress
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import Terms, brought_back, check_options, on
-from chaosblink.runs.streams import LOCUSTFILE
 
 STORM_S = 150
 """The length of a storm that is named as an experiment."""
@@ -83,9 +92,10 @@ def check(name: str, file: Path, progress: Progress) -> int:
         default = [each for each in _chosen(parts, Options()) if not _lacking(each, parts)]
         with _checked(name, progress, _length_s(default, parts, rounds=1)):
             return 0
+    files = dict(_files([], parts, file)) | {GRANTED: b""}
     api = connect(name)
     selected = _allowed(api, parts, file)[0]
-    return _finished(DescribedJob(api, _usable(parts, progress), [], selected, "", "check", {GRANTED: b""}))
+    return _finished(DescribedJob(api, _usable(parts, progress), [], selected, "", "check", files))
 
 
 def rollback(name: str, file: Path) -> int:
@@ -167,9 +177,9 @@ def _only_ours(chosen: Experiment) -> str:
 
 def _files(chosen: list[Experiment], parts: Parts, file: Path) -> Iterator[tuple[str, bytes]]:
     """Yield the user's files that a run needs, by their names in its pod."""
-    own = {each.file.name: each.file for each in chosen if each.file.suffix}
-    for name, source in (own | ({LOCUSTFILE: file.parent / parts.locustfile} if parts.locustfile else {})).items():
-        yield name, text_files.read_text(source).encode()
+    yield from ((each.file.name, text_files.read_text(each.file).encode()) for each in chosen if each.file.suffix)
+    if parts.locustfile:
+        yield from locustfiles.files(file.parent / parts.locustfile).items()
 
 
 def _allowed(api: Api, parts: Parts, file: Path) -> tuple[str, list[str]]:

@@ -104,7 +104,7 @@ def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) 
         return [f"locustfile: {problem}"]
     progress(f"locustfile: {sum(seen['succeeded'].values())} requests succeeded")
     for note in _notes(seen, bound_s):
-        progress(f"locustfile: {note}")
+        progress(f"warning: locustfile: {note}")
     return []
 
 

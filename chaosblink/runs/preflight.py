@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import secrets
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -11,7 +10,6 @@ from dataclasses import dataclass, field, replace
 
 from chaosblink import components
 from chaosblink.clients import routes, stores
-from chaosblink.clients.openid import OpenIdPath
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings
 from chaosblink.components.foreign import Foreign, one_line
@@ -19,12 +17,12 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes.described import refuse
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.platforms.kubernetes.platform_file import seconds
-from chaosblink.runs import advice, ledger, scratch
+from chaosblink.runs import advice, ledger, scratch, trial
 from chaosblink.runs.advice import REMEDIES as REMEDIES
+from chaosblink.runs.trial import LOGIN_WITHIN_S as LOGIN_WITHIN_S
 from chaosblink.waiting import Timeout, until
 
 STEADY_WITHIN_S = 20.0
-LOGIN_WITHIN_S = 20.0
 
 
 @dataclass(slots=True)
@@ -55,7 +53,8 @@ def tried(target: DescribedTarget, progress: Callable[[str], None], run_s: float
     for note in ledger.read(target.state):
         if not note.is_on(target):
             progress(f"warning: {scratch.elsewhere(note)}")
-    refuse(line for each in found.values() for line in each.problems)
+    problems = [line for each in found.values() for line in each.problems]
+    refuse(problems + trial.application(target, progress))
     return found
 
 
@@ -84,7 +83,8 @@ def _servers(target: DescribedTarget, kind: str, run_s: float) -> Checked:
         if troubles := list(_by_remedy(target, kind, servers.troubles())):
             checked.problems += troubles
         elif kind == "identity" and spec.openid:  # once each, because a stream of wrong passwords could lock them out
-            asyncio.run(OpenIdPath(spec.openid).try_each(LOGIN_WITHIN_S))
+            problems, checked.settings = trial.logins(spec.openid)
+            checked.problems += problems
         elif stores.kind(kind):
             [leader] = [each for each in instances if servers.role(each) == servers.leading]
             _remove_earlier(target, kind, checked)

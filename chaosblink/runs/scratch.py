@@ -12,7 +12,7 @@ from pathlib import Path
 import tenacity
 
 from chaosblink import components
-from chaosblink.clients import routes, stores
+from chaosblink.clients import openid, routes, stores
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components.foreign import one_line
 from chaosblink.instances import PlatformError
@@ -50,7 +50,11 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
         if streams.told and streams.told.tidy:
             with undisturbed():
                 left = remove(target, [*written, streams.told], within)
-                _report(Path(streams.told.folder).parents[1], left, progress)
+                sessions = openid.end_remaining(streams.told.openid) if streams.told.openid else []
+                advised = [f"{line}; {NEXT_STEP}" for line in left]
+                advised += [f"{line}; end them at the provider, or let them expire" for line in sessions]
+                _report(Path(streams.told.folder).parents[1], advised, progress)
+                left += sessions
             if left and written and (file := Path(written[-1].folder, "round.json")).exists():
                 about = json.loads(file.read_text())
                 file.write_text(json.dumps(about | {"residue": about.get("residue", []) + left}, indent=1))
@@ -59,10 +63,10 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
 def _report(run: Path, left: list[str], progress: Callable[[str], None]) -> None:
     """Replace the run's list, because each clean-up also tries what earlier ones have left."""
     for line in left:
-        progress(f"  could not remove {line}; {NEXT_STEP}")
+        progress(f"  could not remove {line}")
     (run / LEFT_BEHIND).unlink(missing_ok=True)
     if left:
-        (run / LEFT_BEHIND).write_text(json.dumps([f"{line}; {NEXT_STEP}" for line in left], indent=1))
+        (run / LEFT_BEHIND).write_text(json.dumps(left, indent=1))
 
 
 def remove(target: Target, written: list[Spec], within: float = CLEAN_WITHIN_S) -> list[str]:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from chaosblink._moved import moved_names
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import Member
-from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, Part, Parts, kind_of
+from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, LOGIN, Part, Parts, kind_of
 from chaosblink.platforms.kubernetes.platform_file import ZITADEL as ZITADEL
 from chaosblink.platforms.kubernetes.products import IN_FRONT, OTHER_KEYS
 
@@ -51,7 +52,7 @@ def entrance(api: Api, part: Part) -> tuple[str, int]:
 def credentials(api: Api, part: Part) -> dict[str, str]:
     """Return the values of a part's account, from the file and its Secrets; PlatformError if one is missing."""
     read = {name: _secret(api, part, name) for name in part.secrets}
-    held = dict(read.get(part.secret, {}))
+    held = {key: value for key, value in read.get(part.secret, {}).items() if key not in LOGIN}
     if part.kind in ("redis", "sentinel"):
         held.pop("username", None)  # a Secret that other servers share may name their user
     for name, (secret, key) in part.sources.items():
@@ -60,14 +61,32 @@ def credentials(api: Api, part: Part) -> dict[str, str]:
             raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}")
         held[name] = read[secret][key]
     held |= {name: value for name in IN_THE_FILE if (value := getattr(part, name))}
-    needed = kind_of(part.kind).credentials + (ZITADEL if ZITADEL[0] in held else ()) if part.secret else ()
+    needed = kind_of(part.kind).credentials + _for_zitadel(part, held) if part.secret else ()
     if lacking := [name for name in needed if name not in held]:
         has = list(read[part.secret])
         raise PlatformError(
             f"{part.kind}.secret: {part.namespace}/{part.secret} has {', '.join(has) or 'no keys'}, "
             f"but no {' or '.join(lacking)}; {' and '.join(_remedy(part, name, has) for name in lacking)}"
         )
-    return held
+    return held | _way_to_log_in(api, part)
+
+
+def _for_zitadel(part: Part, held: dict[str, str]) -> tuple[str, ...]:
+    """Return the further values that the entry's way to log in needs."""
+    if part.login == "forms":
+        return ("redirect_uri",)
+    return ZITADEL if part.login or part.login_service or ZITADEL[0] in held else ()
+
+
+def _way_to_log_in(api: Api, part: Part) -> dict[str, str]:
+    if part.login_service:
+        try:
+            return {"login_service": authority(*entrance(api, replace(part, service=part.login_service)))}
+        except Away:
+            raise
+        except PlatformError as error:
+            raise PlatformError(str(error).replace(".service", ".login_service", 1)) from None
+    return {"login": part.login} if part.login else {}
 
 
 def _secret(api: Api, part: Part, name: str) -> dict[str, str]:

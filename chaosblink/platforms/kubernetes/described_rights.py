@@ -24,7 +24,8 @@ def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
     """Return the Secrets and Services of each namespace."""
     found: dict[str, dict[str, list[str]]] = {part.namespace: {} for part in parts.values()}
     for part in parts.values():
-        for resource, name in (*(("secrets", each) for each in part.secrets), ("services", part.service_name)):
+        services = part.service_name, part.login_service.partition(":")[0]
+        for resource, name in (*(("secrets", each) for each in part.secrets), *(("services", s) for s in services)):
             if name:
                 found[part.namespace].setdefault(resource, []).append(name)
     return found

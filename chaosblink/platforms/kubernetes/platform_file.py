@@ -35,6 +35,8 @@ TLS = ("ca.crt", "tls.crt", "tls.key")
 """Optional values: the servers' CA, and for Redis a client certificate with its key."""
 ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
 """Further keys of the identity's Secret; the first one selects ZITADEL's way to log in."""
+LOGIN = ("login", "login_service")
+"""The identity's keys that choose one of ZITADEL's ways to log in."""
 STORE = (*BOUNDS, "hand_over")
 KINDS = {
     "postgresql": Kind(5432, ("service", "secret"), (*IN_THE_FILE, *STORE, LOSS), ("username", "password", "dbname")),
@@ -42,7 +44,12 @@ KINDS = {
     "redis": Kind(6379, (), ("secret", "username", *STORE, LOSS), ("password",)),
     "sentinel": Kind(26379, (), ("secret", "username", "master", *BOUNDS), ("password",)),
     "vault": Kind(8200, ("service", "secret"), ("mount", "host", *STORE), ("token",)),
-    "identity": Kind(8080, ("service", "secret", "issuer"), BOUNDS, ("username", "password", "client_id")),
+    "identity": Kind(
+        8080,
+        ("service", "secret", "issuer"),
+        (*BOUNDS, *LOGIN),
+        ("username", "password", "client_id"),
+    ),
 }
 LARGEST = 2**16
 """Bytes of a file; it travels to the run's pod in a Secret."""
@@ -67,6 +74,8 @@ KEYS: dict[str, Schema] = {
     **dict.fromkeys((*BOUNDS, LOSS), _text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
     "selector": _text(label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"),
     "service": _text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
+    "login": _text("forms|api", "forms or api"),
+    "login_service": _text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in zitadel-login:3000"),
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
     "master": _text(r"[\w.-]+", "the Sentinels' name of the master"),
     "mount": _text(r"[\w-]+(/[\w-]+)*", "the path of a KV v2 engine, as in secret"),
@@ -142,6 +151,8 @@ class Part:
     keys: dict[str, str] = field(default_factory=dict)
     may_lose: str = ""
     hand_over: str = ""
+    login: str = ""
+    login_service: str = ""
 
     @property
     def sources(self) -> dict[str, tuple[str, str]]:
@@ -227,6 +238,8 @@ def _contradictions(parts: Parts) -> Iterator[str]:
             shlex.split(part.hand_over)
         except ValueError:
             yield f"{kind}.hand_over: close its quotes"
+        if part.login and part.login_service:
+            yield f"{kind}.login_service is not used with `login: {part.login}`; remove one of them"
     if "pooler" in parts and "postgresql" not in parts:
         yield "pooler: it uses the account of postgresql, so describe that too"
     for name in parts.paths:
