@@ -171,6 +171,7 @@ class RoundUnderWay:
         about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
         about |= {} if self._target.ours else {"described": True}
         about["patient_paths"] = [path.path for path in self._patient]
+        about |= {"logins": self._sessions.way} if self._sessions.way else {}
         write_round(self._run, self._planned, self._experiment, paths=self._paths_told(), **about)
 
     def _aliases(self) -> list[Instance]:
