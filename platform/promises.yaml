@@ -723,6 +723,20 @@ promises:
       its deadline of 5 s.
     source: "ZITADEL: Redis cache for sessions and frequent queries"
 
+  - id: zitadel-uses-its-cache
+    sentence: ZITADEL uses Redis before its master goes, and again within {bound}
+    component: identity
+    experiments: [redis-master-kill, redis-switchover]
+    checker: cache_in_use
+    bound: 9000
+    in_cluster: 13000
+    unit: ms
+    reason: >-
+      Logins also succeed if the cache never works, so they alone prove nothing about Redis. The bound is that of
+      redis-writes-back, plus 2 s until ZITADEL's circuit breaker tries again and 1 s for the sampling. The cache is in
+      set 1. Only runs with zitadel.program record this.
+    source: "ZITADEL: Redis cache for sessions and frequent queries"
+
   - id: no-login-fails-but-those-in-flight
     sentence: Only logins in flight fail when an identity node is killed or replaced
     case_name: "An identity node is killed or its pod deleted: no login fails but those open at that moment"

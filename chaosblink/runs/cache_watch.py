@@ -16,6 +16,8 @@ from chaosblink.components.redis import Redis
 from chaosblink.history import CACHE_USE, Event, write_lines
 from chaosblink.platforms import Target
 
+PROMISE = "zitadel-uses-its-cache"
+"""The promise that is judged by this recording, and only in runs that have it."""
 EVERY_S = 0.25
 """Seconds between two looks at Redis' clients."""
 NAMED = "zitadel:"

@@ -31,7 +31,7 @@ from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Instance, PlatformError, Target
-from chaosblink.runs import false_start, ledger, scratch, specs, storm_plan
+from chaosblink.runs import cache_watch, false_start, ledger, scratch, specs, storm_plan
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.given import for_commands
 from chaosblink.runs.monitored import monitored
@@ -143,7 +143,8 @@ class RoundUnderWay:
         told = replace(self.told, instances=[*self.told.instances, *self._aliases()])
         command = [sys.executable, "-m", "chaosblink.clients", str(told.write(self._folder / "workload.json"))]
         self._streams.watch.expect(self._paths_told(), self._folder / "history.jsonl")
-        with Companion("writers", command, self._logs / "writers.log") as writers:
+        cache = cache_watch.watched(self._target, self._experiment.component, self._folder)
+        with cache, Companion("writers", command, self._logs / "writers.log") as writers:
             self._until_succeeded(writers, self._paths)
             try:
                 self._sessions.begin()

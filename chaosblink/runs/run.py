@@ -25,7 +25,7 @@ from chaosblink.report.earlier import Earlier
 from chaosblink.report.junit import add_failure, excuse_failures
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import cluster_life, costs, experiment, false_start, plan, rates, run_folder, suites
+from chaosblink.runs import cache_watch, cluster_life, costs, experiment, false_start, plan, rates, run_folder, suites
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
@@ -168,6 +168,8 @@ class Recording:
 
     def keeps(self, promise: str) -> None:
         """Raise AssertionError with what was measured, unless the promise was kept in every round."""
+        if promise == cache_watch.PROMISE and all(each.promise != promise for each in self.verdicts):
+            pytest.skip("only judged on ZITADEL itself (docs/guides/zitadel.md)")
         verdicts.keeps(self.verdicts, promise, self.experiment, not_run=pytest.skip)
 
 

@@ -21,7 +21,9 @@ import psutil
 
 from chaosblink import __version__, text_files
 from chaosblink._moved import moved_names
+from chaosblink.components.identity import runs_program
 from chaosblink.environment import RUNS, commit
+from chaosblink.history import CACHE_USE
 from chaosblink.instances import is_ours
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.platforms import PlatformError, Target, stand_ins
@@ -122,7 +124,7 @@ def create(
         "monotonic_ns": time.monotonic_ns(),
         "commit": commit(),
         "command": _command(sys.argv),
-        "records": ADDED,
+        "records": [name for name in ADDED if name != CACHE_USE or runs_program(target.settings)],
         "options": options,
         "seed": options["seed"],
         "values": target.settings,

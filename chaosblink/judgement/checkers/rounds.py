@@ -12,6 +12,7 @@ from typing import Any
 from chaosblink.history import (
     APPLICATIONS,
     BEHIND,
+    CACHE_USE,
     IN_SETS,
     LOCUST,
     METRICS,
@@ -42,7 +43,7 @@ STORES = ("postgresql", "redis", "vault", "dovecot")  # only for callers written
 HISTORY, TIMELINE = "history.jsonl", "timeline.jsonl"
 FINAL_READS, EVENT_READS, LOAD = "final_reads.jsonl", "event_reads.jsonl", "logins.jsonl"
 JOURNAL = "journal.json"
-ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL)
+ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE)
 """Files that early releases did not record or judge; run.json lists under `records` which a run has."""
 T0 = "t0"
 """What a checker may need: files of the round, and the moment at which the fault hit."""
