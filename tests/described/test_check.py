@@ -92,6 +92,7 @@ def postgresql():
 
     def serve(name, address):
         settings = [f"--port={port}", f"--listen_addresses={address}", "--unix_socket_directories=", "--fsync=off"]
+        settings.append("--wal_level=logical")
         start(stack, _as_postgres(["postgres", "-D", folder / name, *settings]))
         until(lambda: sql("SELECT 1", address), 60, "PostgreSQL answers")
 
@@ -100,8 +101,8 @@ def postgresql():
         subprocess.run(
             _as_postgres(["initdb", "-D", folder / "a", "-U", "clerk", "-A", "trust", "-N"]), check=True, cwd=folder
         )
-        with (folder / "a/pg_hba.conf").open("a") as rules:
-            rules.write("host all,replication all 127.0.0.0/8 trust\n")
+        rules = "host all guest 127.0.0.0/8 scram-sha-256\nhost all,replication all 127.0.0.0/8 trust\n"
+        (folder / "a/pg_hba.conf").write_text(rules)
         serve("a", LEADER)
         copy = ["pg_basebackup", "-D", folder / "b", "-h", LEADER, "-p", str(port), "-U", "clerk", "-RN", "-c", "fast"]
         subprocess.run(_as_postgres(copy), check=True)

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms.chart_values import load_values
 from chaosblink.platforms.local import bring_up
+from chaosblink.platforms.local.layout import load_values
 from chaosblink.platforms.local.target import LocalTarget, state_of
 from chaosblink.waiting import until
 

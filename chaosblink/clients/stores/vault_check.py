@@ -16,6 +16,7 @@ KEPT_VALID_S = 900
 """A token with fewer seconds left is renewed. This outlasts the longest fault."""
 REQUESTS_A_SECOND = 30
 """About what the clients send while Vault is under fault."""
+TRIAL_S = 2.0
 
 
 class Answered(PlatformError):
@@ -120,8 +121,8 @@ def _renewed(link: httpx.Client, seconds: float) -> dict[str, Any]:
 
 
 def of_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
-    """List the empty folder for two seconds at the clients' pace, because only an operator may read the quotas."""
-    for _ in range(2 * REQUESTS_A_SECOND):
+    """List the empty folder for a moment at the clients' pace, because only an operator may read the quotas."""
+    for _ in range(round(TRIAL_S * REQUESTS_A_SECOND)):
         if (answer := link.request("LIST", folder)).status_code == 429:
             remedy = f"the clients send about {REQUESTS_A_SECOND} requests a second, so raise the quota"
             yield Obstacle(f"{Answered(answer)}; {remedy}")
