@@ -184,12 +184,12 @@ class RedisPath:
         link = await (self._connect() if self._fresh else self._take())
         sound = False
         try:
+            attempt.server = self._server(link)
             attempt.sent = True
             await command(link, "RPUSH", self._key, attempt.id)
             if self._wait:
                 attempt.step = "WAIT"
                 await command(link, "WAIT", "1", "0")  # only the attempt's deadline ends it
-            attempt.server = self._server(link)
             sound = True
         finally:
             if not sound and self._master:

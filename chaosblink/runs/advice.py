@@ -23,7 +23,7 @@ REMEDIES = {
     "Connection refused|Connect call failed": "check the port",
     r"\bis sealed": "unseal it",
     "servers lead": "the selector must name exactly one leader and its followers",
-    "is detached|is not ready|servers run": "repair it, or leave it out of the selector",
+    "is detached|is not ready|servers run|no new writes": "repair it, or leave it out of the selector",
 }
 """Messages of servers, TLS libraries and the kernel that have one cause; the first that an error contains counts."""
 IN_MESH = (

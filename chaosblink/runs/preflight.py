@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from chaosblink import components
 from chaosblink.clients import routes, stores
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores import Demand, Obstacle, Settings
+from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
 from chaosblink.components.foreign import Foreign, one_line
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes.described import refuse
@@ -116,11 +116,22 @@ def _store(target: DescribedTarget, spec: Spec, leader: Instance, demand: Demand
     ledger.add(target, noted, only=name)
     try:
         store.check(leader)
+        _until_followed(store, leader, spec.of(kind))
     finally:
         notes = [note for note in ledger.notes_of(target, noted) if note.store == name]
         left = scratch.remove_noted(target, notes, scratch.CLEAN_WITHIN_S)
         checked.problems += [f"{kind}: could not remove {line}; {scratch.NEXT_STEP}" for line in left]
     checked.version, checked.settings = store.version(leader), store.settings(leader)
+
+
+def _until_followed(store: Store, leader: Instance, servers: list[Instance]) -> None:
+    position = store.position(leader)
+    for follower in (each for each in servers if each.name != leader.name):
+        try:
+            store.wait(follower, position)
+        except Timeout as timeout:
+            remedy = "repair it, or leave it out of the selector"
+            raise PlatformError(f"{follower.name} receives no new writes: {timeout}; {remedy}") from None
 
 
 def _by_remedy(target: DescribedTarget, kind: str, troubles: list[str]) -> Iterator[str]:

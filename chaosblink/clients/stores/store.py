@@ -71,6 +71,8 @@ class Store:
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:  # noqa: ARG002
         """Ask the servers what the run's writes would do there, without writing. `check` follows if none objects."""
+        self.ids(leader)
+        self.clean(leader)  # nothing is written that cannot be read and removed
         return ()
 
     def renew(self) -> bool:
