@@ -54,7 +54,7 @@ packages-remove: ## Remove the packages that were installed here and that nothin
 	scripts/install-packages.sh --remove
 
 browser: ## What `packages` installs, and the browser and ssh-keygen with which the report is tested
-	scripts/install-packages.sh chromium openssh-client
+	scripts/install-packages.sh chromium openssh-client pgbouncer
 
 $(TOX):
 	$(PYTHON) -E scripts/install_tox.py $(VENV)
