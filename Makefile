@@ -53,7 +53,7 @@ packages-kind: ## What `packages` installs, and what a kind cluster needs
 packages-remove: ## Remove the packages that were installed here and that nothing else needs
 	scripts/install-packages.sh --remove
 
-browser: ## What `packages` installs, and the browser and ssh-keygen with which the report is tested
+browser: ## What `packages` installs, and the browser, ssh-keygen and PgBouncer that the tests need
 	scripts/install-packages.sh chromium openssh-client pgbouncer
 
 $(TOX):
