@@ -8,7 +8,19 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.deployment import Deployment, LocalPlan
-from chaosblink.components.server import PATIENCE_S, Answer, Bound, Group, Known, Library, Redundancy, Server, Sql
+from chaosblink.components.server import (
+    PATIENCE_S,
+    Answer,
+    Ask,
+    Bound,
+    Group,
+    Known,
+    Library,
+    Position,
+    Redundancy,
+    Server,
+    Sql,
+)
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
 
@@ -22,6 +34,15 @@ else:
 PASSWORDS = ("postgres-password", "pgpool-password", "zitadel-password", "chaos-password")
 """The passwords of the users who log in through PgPool, apart from the applications' users."""
 DATABASES = "postgresql-ha.databases"
+IDENTITY = (
+    "to_char(pg_postmaster_start_time() AT TIME ZONE 'UTC', '\"the server started at\" YYYY-MM-DD HH24:MI:SS.US')"
+)
+"""Tells servers apart for any account and behind any pooler: no two start in the same microsecond."""
+POSITION = Sql(
+    b"SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - '0/0' AS at"
+)
+EMPTY_COMMIT = Sql(b"SELECT set_config('synchronous_commit', 'local', true), txid_current()")
+"""A transaction with an id logs its commit although it changes nothing. It needs no table and waits for no standby."""
 
 
 class Postgresql(Server):
@@ -41,7 +62,10 @@ class Postgresql(Server):
             databases=DATABASES,
         ),
     )
-    question = Sql(b"SELECT pg_is_in_recovery() AS standby, (pg_stat_get_wal_receiver()).pid IS NOT NULL AS attached")
+    question = Sql(
+        b"SELECT pg_is_in_recovery() AS standby, (pg_stat_get_wal_receiver()).pid IS NOT NULL AS attached, "
+        + f"{IDENTITY} AS identity".encode()
+    )
     leading = "primary"
     working = ("primary", "standby")
     intervals: ClassVar = {"persistent": 40, "fresh": 100}  # a commit is flushed by two servers
@@ -68,7 +92,21 @@ class Postgresql(Server):
     @classmethod
     def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
         """primary or standby."""
-        return Answer("standby", attached=reply[0].get("attached", True)) if reply[0]["standby"] else Answer("primary")
+        said, identity = reply[0], reply[0].get("identity", "")
+        if said["standby"]:
+            return Answer("standby", attached=said.get("attached", True), identity=identity)
+        return Answer("primary", identity=identity)
+
+    @classmethod
+    def position(cls, ask: Ask, _known: Known) -> Position:
+        """Return how much WAL a primary has written or a standby has replayed, in bytes."""
+        return Position(int(ask(POSITION)[0]["at"]))
+
+    @classmethod
+    def advance(cls, ask: Ask) -> bool:
+        """Commit an empty transaction. A standby on an abandoned timeline may be ahead, but it never moves."""
+        ask(EMPTY_COMMIT)
+        return True
 
     def healthy(self, instance: Instance) -> bool:
         """Whether the server answers and, as a standby, receives a primary's log and replays it."""

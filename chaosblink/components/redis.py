@@ -5,7 +5,19 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.deployment import Deployment, LocalPlan
-from chaosblink.components.server import PATIENCE_S, Answer, Bound, Commands, Group, Known, Library, Redundancy, Server
+from chaosblink.components.server import (
+    PATIENCE_S,
+    Answer,
+    Ask,
+    Bound,
+    Commands,
+    Group,
+    Known,
+    Library,
+    Position,
+    Redundancy,
+    Server,
+)
 from chaosblink.components.tls import for_redis
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
@@ -59,6 +71,13 @@ class Redis(Server):
         leader = instance.name if said[0] == "master" else known.name_of(cls.name, str(said[1]))
         attached = said[0] == "master" or "connected" in said[3:]
         return Answer(ROLES[said[0]], {f"set-{instance.ordinal + 1}": leader}, attached=attached)
+
+    @classmethod
+    def position(cls, ask: Ask, _known: Known) -> Position:
+        """Return the replication stream's id and offset. The Sentinels' greetings move it on every two seconds."""
+        [text] = ask(Commands((("INFO", "replication"),)))
+        told = dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+        return Position(int(told["master_repl_offset"]), told["master_replid"])
 
     def healthy(self, instance: Instance) -> bool:
         """Whether the server answers and, as a replica, is connected to its master."""

@@ -23,6 +23,15 @@ class Answer:
     """Set if the answer includes it."""
     attached: bool = True
     """False for a follower that is not connected to a leader."""
+    identity: str = ""
+    """What the server calls itself when it acknowledges a write, if not its name."""
+
+
+class Position(NamedTuple):
+    """How far a server has written or applied the replicated log; `log` is that log's name, if logs have names."""
+
+    offset: int
+    log: str = ""
 
 
 class Page(NamedTuple):
@@ -78,6 +87,8 @@ class Line:
 
 
 Question = Http | Sql | Commands | Line
+Ask = Callable[[Question], Any]
+"""Puts a question to one server and returns the reply, or raises the client library's error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,6 +231,16 @@ class Server:
             return Answer("") if reply is None else cls.read(reply, instance, known)
         except (LookupError, TypeError, ValueError):
             return Answer("")
+
+    @classmethod
+    def position(cls, ask: Ask, known: Known) -> Position | None:  # noqa: ARG003
+        """Return a server's position, with an application's account; None if servers of this kind tell none."""
+        return None
+
+    @classmethod
+    def advance(cls, ask: Ask) -> bool:  # noqa: ARG003
+        """Move the leader's position on without storing anything, and return whether this kind can do that."""
+        return False
 
     def neighbour(self, name: str) -> Any:
         """Another component of the same platform, for two modules that cannot import each other."""

@@ -12,12 +12,14 @@ from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import (
     PATIENCE_S,
     Answer,
+    Ask,
     Bound,
     Group,
     Http,
     Known,
     Library,
     Page,
+    Position,
     Redundancy,
     Server,
 )
@@ -86,6 +88,12 @@ class Vault(Server):
         if told.get("is_self"):
             return Answer("leader", {cls.name: sees})
         return Answer("standby", {cls.name: sees}, attached=bool(leader))
+
+    @classmethod
+    def position(cls, ask: Ask, known: Known) -> Position | None:
+        """Return the applied index of Raft. With any other storage there is none, because the servers keep no copy."""
+        index = json.loads(ask(cls.asks(known)).body).get("raft_applied_index")
+        return None if index is None else Position(int(index))
 
     def redundant(self) -> Redundancy:
         """One leader, every server unsealed, and every server a voter Raft's autopilot calls healthy."""
