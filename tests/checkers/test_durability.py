@@ -52,7 +52,10 @@ def test_a_write_lost_on_one_replica_is_lost() -> None:
     found[2] = FinalRead("postgresql", "postgresql-2", "standby", 9, ["a"])
     finding = judged([op("a"), op("b")], found)
     assert finding.verdict == "fail"
-    assert finding.why == "postgresql-2 (standby): 1 lost (b)"
+    assert finding.why == (
+        "1 acknowledged write is on postgresql-0, postgresql-1, but not on postgresql-2; "
+        "postgresql-2 (standby): 1 lost (b)"
+    )
 
 
 def test_a_refused_write_that_appears_is_a_phantom() -> None:

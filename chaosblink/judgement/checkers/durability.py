@@ -74,7 +74,7 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     found = [copy for store in judged for copy in durability(recorded.written, recorded.final_reads, store)]
     wrong = {operation for copy in found for operation in copy.wrong}
     if len(wrong) > bound:
-        return Finding("fail", len(wrong), "; ".join(str(copy) for copy in found if copy.wrong))
+        return Finding("fail", len(wrong), "; ".join([*whereabouts(found), *(str(one) for one in found if one.wrong)]))
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
     checked = sum(copy.acknowledged for copy in found if copy.role in LEADERS)
@@ -88,6 +88,20 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
         lost = {operation for copy in found for operation in copy.lost_plain}
         seen += f"; {len(lost)} of {plain} further writes without WAIT were lost"
     return Finding("pass", len(wrong), seen)
+
+
+def whereabouts(copies: list[Copy]) -> list[str]:
+    """Return a sentence for each set of acknowledged writes that some servers lack although others have them."""
+    lacking: dict[tuple[str, str], list[str]] = {}
+    for copy in copies:
+        for operation in copy.lost:
+            lacking.setdefault((copy.store, operation), []).append(copy.instance)
+    told = []
+    for (store, without), count in Counter((store, tuple(them)) for (store, _), them in lacking.items()).items():
+        if have := [copy.instance for copy in copies if copy.store == store and copy.instance not in without]:
+            what = "1 acknowledged write is" if count == 1 else f"{count} acknowledged writes are"
+            told.append(f"{what} on {names(have)}, but not on {names(without)}")
+    return told
 
 
 def is_plain(op: Operation) -> bool:
@@ -106,11 +120,13 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
     for read in _last_reads(reads, store):
         if read.complete:
             held = Counter(read.ids)
+            explained = held.keys() | set(read.removed)
             twice = [operation for operation, count in held.items() if count > 1 and operation in ours]
-            lost = [operation for operation in acknowledged if operation not in held]
+            lost = [operation for operation in acknowledged if operation not in explained]
             phantoms = [operation for operation in refused if operation in held]
             unwritten = [operation for operation in held if operation not in ours]
-            found = (lost, phantoms, unwritten, twice, [operation for operation in plain if operation not in held])
+            lost_plain = [operation for operation in plain if operation not in explained]
+            found = (lost, phantoms, unwritten, twice, lost_plain)
             copies.append(Copy(store, read.instance, read.role, len(acknowledged), *found))
     return copies
 
@@ -125,6 +141,7 @@ def unread(recorded: Round, store: str, copies: Mapping[str, int]) -> list[str]:
     needed = copies.get(store.partition("-")[0], 1)
     reads = _last_reads(recorded.final_reads, store)
     gaps = [f"{store} on {read.instance} was not read completely: {read.why}" for read in reads if not read.complete]
+    gaps += [f"{store} on {read.instance}: {read.removed_why}" for read in reads if read.removed]
     if len(reads) < needed:
         gaps.append(f"{store} was read on only {len(reads)} of {needed} servers")
     if not any(read.role in LEADERS for read in reads):
@@ -191,4 +208,4 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
 def _told(recorded: Round, found: list[Copy], lost: set[str]) -> str:
     acknowledged = sum(op.outcome == "ok" and not is_plain(op) for op in recorded.written)
     strange = [f"{len(ids)} {kind} on {copy.instance}" for copy in found for kind, ids in copy.kinds.items() if ids]
-    return "; ".join([f"{len(lost)} of {acknowledged} acknowledged writes lost", *strange])
+    return "; ".join([f"{len(lost)} of {acknowledged} acknowledged writes lost", *whereabouts(found), *strange])
