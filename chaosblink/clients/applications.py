@@ -14,10 +14,11 @@ import random
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import count, repeat
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import hvac
 import psycopg
@@ -32,11 +33,12 @@ from chaosblink.clients.connections import Refused
 from chaosblink.clients.postgresql import TABLE
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.redis import key
-from chaosblink.clients.spec import Spec, read_spec, secret
+from chaosblink.clients.spec import Spec, follow, read_spec, secret, update_instances
 from chaosblink.clients.sweeper import HAS_ROOM, Sweeper
 from chaosblink.clients.vault import folder
 from chaosblink.components.https import Named
 from chaosblink.components.libpq import secured
+from chaosblink.components.postgresql import IDENTITY
 from chaosblink.components.tls import for_libpq, for_redis
 from chaosblink.history import APPLICATIONS, Operation, Outcome, store_of
 from chaosblink.instances import authority
@@ -45,10 +47,16 @@ Write = Callable[[], object]
 """One write; any exception means that it failed."""
 EVERY_S = 0.25
 LONGEST_PAUSE_S = 1.0
-INSERT = f"INSERT INTO chaos_ops (run, id) SELECT 'applications', 'written' WHERE {HAS_ROOM}"
+INSERT = f"INSERT INTO chaos_ops (run, id) SELECT 'applications', 'written' WHERE {HAS_ROOM} RETURNING {IDENTITY}"
 SWEEPER = Sweeper()
 """Knows this process's sessions by their `application_name`, because a stock client's COMMIT cannot be marked."""
 REDIS_KEY = "chaos:applications"
+
+
+class Acknowledged(NamedTuple):
+    """The result of a write whose client can tell which server acknowledged it."""
+
+    server: str
 
 
 def psycopg_pool_client(spec: Spec) -> Write:
@@ -56,9 +64,9 @@ def psycopg_pool_client(spec: Spec) -> Write:
     check = psycopg_pool.ConnectionPool.check_connection
     pool = psycopg_pool.ConnectionPool(kwargs=_database(spec), min_size=2, check=check, open=True)
 
-    def write() -> None:
+    def write() -> Acknowledged:
         with pool.connection() as connection:
-            _written(connection.execute(_sql(spec, INSERT).encode()).rowcount)
+            return _written(connection.execute(_sql(spec, INSERT).encode()).fetchone())
 
     return write
 
@@ -67,9 +75,9 @@ def sqlalchemy_client(spec: Spec) -> Write:
     """Return a write through SQLAlchemy, whose pool checks each connection before use."""
     engine = sqlalchemy.create_engine("postgresql+psycopg://", connect_args=_database(spec), pool_pre_ping=True)
 
-    def write() -> None:
+    def write() -> Acknowledged:
         with engine.begin() as connection:
-            _written(connection.execute(sqlalchemy.text(_sql(spec, INSERT))).rowcount)
+            return _written(connection.execute(sqlalchemy.text(_sql(spec, INSERT))).fetchone())
 
     return write
 
@@ -82,18 +90,37 @@ def redis_client(spec: Spec) -> Write:
     return lambda: client.set(REDIS_KEY, "written")
 
 
+class _Sentinels(Sentinel):
+    """Finds Sentinels whose pods were replaced, as an application does through their DNS names."""
+
+    def __init__(self, spec: Spec, **options: Any) -> None:
+        self._spec, self._known = spec, spec.of("sentinel")
+        super().__init__([(each.address, each.port) for each in self._known], **options)
+
+    def discover_master(self, service_name: str) -> Any:
+        if (now := self._spec.of("sentinel")) != self._known:
+            addresses = [(each.address, each.port) for each in now]
+            self._known, self.sentinels = now, Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
+        return super().discover_master(service_name)
+
+
 def sentinel_client(spec: Spec, number: int) -> Write:
     """Return a write through redis-py to the master that the Sentinels name for a set."""
     route = spec.redis
     assert route is not None
-    sentinels = [(each.address, each.port) for each in spec.of("sentinel")]
     asking = _account(route.sentinel_username, route.sentinel_password_file)
-    client = Sentinel(sentinels, sentinel_kwargs=asking, **for_redis()).master_for(
+    client = _Sentinels(spec, sentinel_kwargs=asking, **for_redis()).master_for(
         route.master or f"set-{number}", **_account(route.username, route.password_file)
     )
-    if spec.tidy:
-        return lambda: client.rpush(key(spec.run, "applications"), "written")
-    return lambda: client.set(REDIS_KEY, "written")
+
+    def write() -> Acknowledged:
+        if spec.tidy:
+            client.rpush(key(spec.run, "applications"), "written")
+        else:
+            client.set(REDIS_KEY, "written")
+        return Acknowledged(spec.name_of("redis", client.connection_pool.master_address[0]))
+
+    return write
 
 
 def _account(username: str, password_file: str) -> dict[str, Any]:
@@ -142,9 +169,10 @@ def _sql(spec: Spec, statement: str) -> str:
     return spec.postgresql.sql(statement)
 
 
-def _written(rows: int) -> None:
-    if not rows:
+def _written(row: Sequence[Any] | None) -> Acknowledged:
+    if row is None:
         raise Refused("too-many-waiting")
+    return Acknowledged(row[0])
 
 
 def _database(spec: Spec) -> dict[str, object]:
@@ -164,12 +192,13 @@ def work(name: str, write: Write, record: Callable[[Operation], object], stoppin
         number += 1
         start = time.monotonic_ns()
         try:
-            write()
+            done = write()
             reason, failed = "", 0
         except Exception as error:  # an application would get any of these; the message may quote values
-            reason, failed = type(error).__name__, failed + 1
+            done, reason, failed = None, type(error).__name__, failed + 1
         outcome: Outcome = "fail" if reason else "ok"
-        record(Operation(name, "write", f"{name}-{number}", start, start, time.monotonic_ns(), outcome, reason))
+        end, server = time.monotonic_ns(), done.server if isinstance(done, Acknowledged) else ""
+        record(Operation(name, "write", f"{name}-{number}", start, start, end, outcome, reason, server))
 
 
 def pause(failed: int) -> float:
@@ -190,6 +219,7 @@ async def run(spec: Spec) -> None:
         told = (name, await asyncio.to_thread(client, spec), record, stopping)
         threading.Thread(target=work, args=told, daemon=True).start()
     watching = asyncio.create_task(watch(over))
+    following = asyncio.create_task(follow(spec.book, partial(update_instances, spec.instances)))
     while not over.is_set():
         recorder.flush()
         print(recorder.status(), flush=True)
@@ -197,6 +227,7 @@ async def run(spec: Spec) -> None:
             await asyncio.wait_for(over.wait(), 1)
     stopping.set()
     watching.cancel()
+    following.cancel()
     recorder.flush()
 
 

@@ -17,6 +17,7 @@ from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec, secret
 from chaosblink.clients.sweeper import HAS_ROOM, Sweeper
 from chaosblink.components.libpq import Connection, connect_async, cut, parameters
+from chaosblink.components.postgresql import IDENTITY
 from chaosblink.history import TRANSFERS, Outcome, Transfer, write_lines
 
 STATES = {
@@ -75,9 +76,9 @@ RECONNECT_APART_S = 0.1
 
 # No key and no unique constraint: a write done twice must show as a duplicate.
 TABLE = "CREATE TABLE IF NOT EXISTS chaos_ops (run text NOT NULL, id text NOT NULL)"
-INSERT = (
-    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} RETURNING host(inet_server_addr()), NULL"
-)
+WHO = f"ARRAY[host(inet_server_addr()), {IDENTITY}]"
+"""The server's address on this connection, and who it is."""
+INSERT = f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} RETURNING {WHO}, NULL"
 
 ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS chaos_accounts (
@@ -99,7 +100,7 @@ WITH room AS (
   RETURNING held.*
 )
 INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s FROM room
-RETURNING host(inet_server_addr()), (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved)
+RETURNING {WHO}, (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved)
 """
 """Skips the transfer if another one has locked an account, because a measured write must not wait for a lock."""
 
@@ -212,8 +213,16 @@ class PostgresqlPath:
             connection.remove_notice_handler(warned)
         if row and row[1]:
             write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, row[1])])
-        attempt.server = self._spec.name_of("postgresql", row[0]) if row and row[0] else ""
+        attempt.server = self._server(*row[0]) if row else ""
         return row is not None
+
+    def _server(self, address: str | None, identity: str) -> str:
+        """Return the server's name, or its identity if the address is no server's own.
+
+        A pooler beside a server reaches it over loopback or a Unix socket, which look the same on every server.
+        """
+        name = self._spec.name_of("postgresql", address) if address else address
+        return name if name and name != address else identity
 
     def _statement(self, attempt: Attempt) -> str:
         now, statement = time.monotonic(), INSERT

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import errno
+import re
 import ssl
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
@@ -24,6 +26,8 @@ if TYPE_CHECKING:
 NO_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 TIMEOUT_S = 5.0
 """Longer than any caller waits for an answer."""
+NOT_RUNNING = re.compile("Connection refused|the database system is ")
+"""libpq's words for a closed port, and PostgreSQL's while it starts, recovers or shuts down."""
 
 
 class Link(Protocol):
@@ -53,13 +57,27 @@ def link(question: Question, instance: Instance, known: Known) -> Link:
 
 async def reply(asked: Link, within_s: float) -> Any | None:
     """Return the instance's answer, or None if it does not arrive in time."""
+    return (await reply_or_error(asked, within_s))[0]
+
+
+async def reply_or_error(asked: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
+    """Return the instance's answer and None, or None and the error; twice None if neither arrives in time."""
     question = await _finished(asked, within_s)
     if question is None:
-        return None
-    if question.exception() is not None:
+        return None, None
+    if (error := question.exception()) is not None:
         await asked.close()
-        return None
-    return question.result()
+        return None, error
+    return question.result(), None
+
+
+def is_down(error: BaseException | None) -> bool:
+    """Return whether an error proves that the server does not run. One that is slow, full or cut off may still lead."""
+    while error is not None:
+        if getattr(error, "errno", None) == errno.ECONNREFUSED or NOT_RUNNING.search(str(error)):
+            return True
+        error = error.__cause__ or error.__context__
+    return False
 
 
 def reply_once(question: Question, instance: Instance, known: Known, within_s: float) -> Any | None:

@@ -8,7 +8,7 @@ from typing import Protocol
 
 from chaosblink.clients.spec import update_instances
 from chaosblink.components import KNOWN, Server
-from chaosblink.components.asking import link, reply
+from chaosblink.components.asking import is_down, link, reply_or_error
 from chaosblink.components.server import Answer, Known
 from chaosblink.history import Event
 from chaosblink.instances import Instance
@@ -35,7 +35,7 @@ class Watch:
         self._instance, self._kind, self._known, self._recorder = instance, kind, known, recorder
         self._link = link(kind.asks(known), instance, known)
         self._interval_s, self._patience_s = 1 / hz, patience_s
-        self._said: dict[str, tuple[str, int]] = {}
+        self._said: dict[str, tuple[object, int]] = {}
         self._views: set[str] = set()
 
     async def run(self) -> None:
@@ -43,7 +43,7 @@ class Watch:
         due = time.monotonic()
         while True:
             asked = time.monotonic_ns()
-            self._write(asked, await self._ask())
+            self._write(asked, *await self._ask())
             due = max(due + self._interval_s, time.monotonic())
             await asyncio.sleep(due - time.monotonic())
 
@@ -51,21 +51,26 @@ class Watch:
         """Close the connection."""
         await self._link.close()
 
-    async def _ask(self) -> Answer:
-        return self._kind.understood(await reply(self._link, self._patience_s), self._instance, self._known)
+    async def _ask(self) -> tuple[Answer, bool]:
+        """Return the answer, and whether the server is certainly down."""
+        reply, error = await reply_or_error(self._link, self._patience_s)
+        return self._kind.understood(reply, self._instance, self._known), is_down(error)
 
-    def _write(self, asked: int, answer: Answer) -> None:
+    def _write(self, asked: int, answer: Answer, down: bool) -> None:
         now = time.monotonic_ns()
         self._views |= set(answer.views)
         whole = {"component": self._instance.component, "instance": self._instance.name}
-        if self._changed("role", answer.role, now):
-            self._recorder.event(Event(now, "role", {**whole, "role": answer.role, "asked": asked}))
+        said: dict[str, object] = {"role": answer.role} if answer.role else {"role": "", "down": down}
+        if answer.identity:
+            said["identity"] = answer.identity
+        if self._changed("role", said, now):
+            self._recorder.event(Event(now, "role", {**whole, **said, "asked": asked}))
         for of in sorted(self._views):
             sees = answer.views.get(of, "")
             if self._changed(f"view {of}", sees, now):
                 self._recorder.event(Event(now, "view", {**whole, "of": of, "sees": sees, "asked": asked}))
 
-    def _changed(self, what: str, value: str, now: int) -> bool:
+    def _changed(self, what: str, value: object, now: int) -> bool:
         before, at = self._said.get(what, (None, 0))
         if before == value and now - at < HEARTBEAT_NS:
             return False

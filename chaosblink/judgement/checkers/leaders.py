@@ -9,13 +9,14 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import combinations
+from math import inf
 from typing import NamedTuple
 
-from chaosblink.history import IN_SETS, Event, Operation
+from chaosblink.history import IN_SETS, PLAIN, Event, Operation
 from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
 from chaosblink.judgement.checkers.finding import milliseconds, names
 from chaosblink.judgement.checkers.rounds import Round, store_of
@@ -136,11 +137,13 @@ def _counted(writes: list[Operation]) -> str:
 class Peers:
     """The servers of one store, of which one should lead at a time."""
 
-    def __init__(self, store: str, roles: Iterable[Event], acknowledged: Iterable[Operation] = ()) -> None:
+    def __init__(self, store: str, roles: Iterable[Event], writes: Collection[Operation] = ()) -> None:
         self.store = store
         self.answers: dict[str, list[Event]] = {}
         """The `role` events of each server that the observer asked, in order of time."""
-        self.writes = list(acknowledged)
+        self.writes = [op for op in writes if op.outcome == "ok"]
+        """The writes that were acknowledged."""
+        self._refused = [op for op in writes if op.outcome == "fail" and op.server]
         known: dict[object, str] = {}
         for event in sorted(roles, key=lambda event: event.at):
             self.answers.setdefault(event.data["instance"], []).append(event)
@@ -177,7 +180,14 @@ class Peers:
 
     def follows_after(self, term: Term) -> Event | None:
         """Return the answer that ended a term; None if the server never said that it follows."""
-        return next((event for event in self.answers[term.server] if _follows(event) and event.at > term.last), None)
+        return next(
+            (event for event in self.answers[term.server] if _follows(event) and asked(event) > term.last), None
+        )
+
+    def refused_after(self, server: str, moment: int) -> bool:
+        """Return whether a client reached the server after a moment (ns) and was refused, before it accepted any."""
+        accepted = min((op.end for op in self.writes if op.server == server and op.end > moment), default=inf)
+        return any(op.server == server and moment < op.start < accepted for op in self._refused)
 
     def unheard(self, victims: Iterable[str]) -> str:
         """Return why nothing is known of some server's role at the end, other than a victim's; empty if it is."""
@@ -253,12 +263,16 @@ def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
 def peers(recorded: Round, store: str = "") -> Peers:
     """Return the evidence about a store, by default the one under fault.
 
-    The writes are those of probers and patient writers, and those of stock clients that name their server.
+    The writes are those of probers and patient writers, and those of stock clients that name a known server. A stock
+    client never waits for a replica, so its writes are plain ones in a round that tells the two apart.
     """
     store = store or recorded.store
-    writes = [*recorded.written, *(op for op in recorded.applications if op.server)]
-    acknowledged = [op for op in writes if op.outcome == "ok" and store_of(op.path) == store]
-    return Peers(store, roles_by_store(recorded).get(store, []), acknowledged)
+    roles = roles_by_store(recorded).get(store, [])
+    known = {event.data.get(key) for event in roles for key in ("instance", "identity")}
+    stock = [op for op in recorded.applications if op.server in known and store_of(op.path) == store]
+    if (plain := f"{store}/{PLAIN}") in recorded.settings.get("patient_paths", []):
+        stock = [replace(op, path=plain) for op in stock]
+    return Peers(store, roles, [*(op for op in recorded.written if store_of(op.path) == store), *stock])
 
 
 def two_leaders(recorded: Round) -> list[TwoLeaders]:

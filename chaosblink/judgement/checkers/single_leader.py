@@ -39,6 +39,9 @@ def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
     A server that said that it follows may be elected again. If a round may have several `changes` of leader, it need
     not have been seen to follow, as long as its successor acknowledges nothing more.
 
+    If two servers say that they lead, it is unknown unless clients tried the one that acknowledged nothing: a patient
+    writer stayed with the old one, or the new one refused a write after the old one's last.
+
     Plain writes beside confirmed ones do not count here: a thawed master acknowledges them, and they are lost.
     """
     found = one_at_a_time(recorded, peers(recorded), bound, may_return=changes > 1)
@@ -70,9 +73,10 @@ def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
         yield f"no write to {group.store} was acknowledged after the fault"
     stayed = any(store_of(op.path) == group.store for op in recorded.patient)
     for both in group.at_once:
-        if not all(map(is_plain, both.old_writes)):
+        late = [op for op in both.old_writes if not is_plain(op)]
+        if late and not group.refused_after(both.new, late[-1].end):
             yield f"{both}; no client could tell whether both accepted writes"
-        elif not stayed:
+        elif not late and not stayed:
             yield f"{both}; no client stayed with {both.old} to try it"
     if why := group.unheard(recorded.settings.get("victims", [])):
         yield why
@@ -80,7 +84,7 @@ def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
 
 def overlaps(acknowledged: Iterable[Operation]) -> list[Overlap]:
     """Return the pairs of leaders whose older one acknowledged after the newer, judged by these writes alone."""
-    return _overlaps(Peers("", [], acknowledged).terms, may_return=False)
+    return _overlaps(Peers("", [], list(acknowledged)).terms, may_return=False)
 
 
 def _overlaps(led: list[Term], may_return: bool) -> list[Overlap]:

@@ -1,0 +1,209 @@
+"""On another's platform, a follower is in service only if it gets new writes. All servers are real, on loopback."""
+
+import asyncio
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from contextlib import ExitStack, closing
+from pathlib import Path
+from types import SimpleNamespace
+
+import httpx
+import psycopg
+import pytest
+import redis
+
+from chaosblink.clients import applications
+from chaosblink.clients.connections import Attempt
+from chaosblink.clients.postgresql import PostgresqlPath
+from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
+from chaosblink.components import KNOWN, foreign, tls
+from chaosblink.components.asking import reply_or_raise
+from chaosblink.components.foreign import Foreign
+from chaosblink.components.server import Known
+from chaosblink.instances import Instance, Service
+from chaosblink.observer.watches import Watch
+from chaosblink.platforms.local import preflight
+from chaosblink.waiting import until
+from tests.clients.conftest import _as_postgres, free_port
+
+LEADER, FOLLOWER, OTHER = "127.0.0.21", "127.0.0.22", "127.0.0.23"
+
+
+@pytest.fixture(autouse=True)
+def without_tls(monkeypatch):
+    for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
+        monkeypatch.setenv(variable, "")
+
+
+def start(stack, command):
+    process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+    stack.callback(process.send_signal, signal.SIGINT)  # on SIGTERM, PostgreSQL would wait for its clients
+
+
+def described(kind, port, **account):
+    """Return the two servers of a kind as a platform file describes them, and what is known about them."""
+    instances = [Instance(f"{kind}-{n}", kind, n, address, port, "") for n, address in enumerate((LEADER, FOLLOWER))]
+    services = {kind: Service(LEADER, port, account)}
+    target = SimpleNamespace(instances=lambda _: instances, secret=str, services=lambda: services, lacks=lambda _: [])
+    return Foreign(target, KNOWN[kind]), Known(str, str, target.instances, services)
+
+
+def left_behind(servers, monkeypatch):
+    monkeypatch.setattr(foreign, "CATCHES_UP_S", 1)
+    return servers.troubles() == [f"{servers.name}-1 receives no new writes from {servers.name}-0 within 1 s"]
+
+
+@pytest.fixture(scope="module")
+def postgresql():
+    """A primary, which also listens where a pooler beside it would connect, and a standby. `app` has no privilege."""
+    folder, port = Path(tempfile.mkdtemp()), free_port()
+    if os.getuid() == 0:
+        shutil.chown(folder, "postgres")
+
+    def sql(host, *statements):
+        with psycopg.connect(host=host, port=port, user="owner", dbname="postgres", autocommit=True) as link:
+            return [link.execute(statement).rowcount for statement in statements][-1]
+
+    def serve(name, addresses):
+        settings = [f"--port={port}", f"--listen_addresses={addresses}", "--unix_socket_directories=", "--fsync=off"]
+        start(stack, _as_postgres(["postgres", "-D", folder / name, *settings]))
+
+    with ExitStack() as stack:
+        stack.callback(shutil.rmtree, folder)
+        initdb = ["initdb", "-D", folder / "a", "-U", "owner", "-A", "trust", "-N"]
+        subprocess.run(_as_postgres(initdb), check=True, cwd=folder)
+        with (folder / "a/pg_hba.conf").open("a") as rules:
+            rules.write("host all,replication all 127.0.0.0/8 trust\n")
+        serve("a", f"{LEADER},{OTHER}")
+        until(lambda: sql(LEADER, "CREATE USER app"), 60, "the primary answers")
+        copy = ["pg_basebackup", "-D", folder / "b", "-h", LEADER, "-p", str(port), "-U", "owner", "-RN", "-c", "fast"]
+        subprocess.run(_as_postgres(copy), check=True, cwd=folder)
+        serve("b", FOLLOWER)
+        until(lambda: sql(FOLLOWER, "SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'"), 60, "it streams")
+        yield sql, port, *described("postgresql", port, username="app", dbname="postgres")
+
+
+def test_an_idle_standby_is_in_service(postgresql):
+    assert postgresql[2].redundant() == (True, "2 in service")
+
+
+def test_a_standby_that_lags_a_little_is_in_service(postgresql):
+    sql, _, servers, _ = postgresql
+    sql(FOLLOWER, "ALTER SYSTEM SET recovery_min_apply_delay = '1s'", "SELECT pg_reload_conf()")
+    try:
+        assert servers.troubles() == []
+    finally:
+        sql(FOLLOWER, "ALTER SYSTEM RESET recovery_min_apply_delay", "SELECT pg_reload_conf()")
+
+
+def test_a_standby_that_is_attached_but_gets_no_row_is_not(postgresql, monkeypatch):
+    sql, _, servers, _ = postgresql
+    sql(FOLLOWER, "SELECT pg_wal_replay_pause()")
+    try:
+        until(lambda: sql(FOLLOWER, "SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'"), 30, "it has paused")
+        assert left_behind(servers, monkeypatch)
+    finally:
+        sql(FOLLOWER, "SELECT pg_wal_replay_resume()")
+
+
+def observed(instance, known):
+    """Return what the observer first records about a server."""
+
+    async def first():
+        events = asyncio.Queue()
+        watch = Watch(instance, KNOWN[instance.component], known, SimpleNamespace(event=events.put_nowait), 1, 30)
+        asking = asyncio.create_task(watch.run())
+        event = await events.get()
+        asking.cancel()
+        await watch.close()
+        return event.data
+
+    return asyncio.run(first())
+
+
+def test_a_server_is_known_by_who_it_is_at_an_address_that_is_not_its_own(postgresql, tmp_path):
+    _, port, servers, known = postgresql
+    (tmp_path / "password").write_text("none")
+
+    async def acknowledged_by(spec):
+        path, attempt = PostgresqlPath(spec, PathSpec("postgresql/fresh", 100, 30_000)), Attempt("1", 0, 0, 30)
+        await path.open()
+        await path.operate(attempt)
+        return attempt.server
+
+    def through(address):
+        route = PostgresqlRoute(address, port, str(tmp_path / "password"), user="owner", database="postgres")
+        return Spec(run="run", folder=str(tmp_path), paths=[], instances=servers.instances(), postgresql=route)
+
+    primary, standby = (observed(each, known)["identity"] for each in servers.instances())
+    assert asyncio.run(acknowledged_by(through(LEADER))) == "postgresql-0"
+    assert asyncio.run(acknowledged_by(through(OTHER))) == primary != standby
+    assert applications.sqlalchemy_client(through(OTHER))().server == primary
+
+
+@pytest.mark.parametrize("kind", ["postgresql", "redis", "vault"])
+def test_the_observer_records_that_a_server_with_a_closed_port_is_down(kind):
+    servers, known = described(kind, free_port(), username="app", dbname="postgres")
+    assert observed(servers.instances()[0], known)["down"] is True
+
+
+def test_a_server_that_refuses_the_observers_account_is_not_down(postgresql):
+    servers, known = described("postgresql", postgresql[1], username="stranger", dbname="postgres")
+    assert observed(servers.instances()[0], known)["down"] is False
+
+
+def test_a_redis_replica_is_in_service_only_while_it_follows_this_master(tmp_path, monkeypatch):
+    port = free_port()
+    servers, _ = described("redis", port, username="app", password="theirs")
+    settings = f'port {port}\ndir {tmp_path}\nsave ""\nrepl-diskless-sync-delay 0\nuser app on >theirs +role +info\n'
+    with ExitStack() as stack:
+        for address in (LEADER, FOLLOWER, OTHER):
+            (tmp_path / address).write_text(f"{settings}bind {address}\nprotected-mode no\ndbfilename {address}.rdb\n")
+            start(stack, ["redis-server", tmp_path / address])
+        replica = stack.enter_context(redis.Redis(FOLLOWER, port))
+
+        def follow(master):
+            until(lambda: replica.replicaof(master, port), 60, "it answers")
+            until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "it is connected")
+
+        follow(LEADER)
+        assert servers.troubles() == []
+        follow(OTHER)
+        assert left_behind(servers, monkeypatch)
+
+
+def test_a_vault_standby_is_in_service_once_it_has_applied_the_leaders_log(tmp_path):
+    port, raft_port = free_port(), free_port()
+    servers, known = described("vault", port)
+    with ExitStack() as stack:
+        bao = {}
+        for address in (LEADER, FOLLOWER):
+            (tmp_path / address).mkdir()
+            listener = {
+                "address": f"{address}:{port}",
+                "cluster_address": f"{address}:{raft_port}",
+                "tls_disable": True,
+            }
+            settings = {
+                "storage": {"raft": {"path": str(tmp_path / address), "performance_multiplier": "1"}},
+                "listener": {"tcp": listener},
+                "api_addr": f"http://{address}:{port}",
+                "cluster_addr": f"https://{address}:{raft_port}",
+            }
+            (tmp_path / f"{address}.json").write_text(json.dumps(settings))
+            start(stack, [preflight.bao(), "server", "-config", tmp_path / f"{address}.json"])
+            client = httpx.Client(base_url=f"http://{address}:{port}/v1/sys", timeout=60, trust_env=False)
+            bao[address] = stack.enter_context(closing(client))
+        until(lambda: all(each.get("/seal-status") for each in bao.values()), 60, "both answer")
+        key = bao[LEADER].post("/init", json={"secret_shares": 1, "secret_threshold": 1}).json()["keys"][0]
+        bao[LEADER].post("/unseal", json={"key": key})
+        join = {"leader_api_addr": f"http://{LEADER}:{port}"}
+        until(lambda: bao[FOLLOWER].post("/storage/raft/join", json=join).is_success, 60, "it joins", every=0.5)
+        bao[FOLLOWER].post("/unseal", json={"key": key})
+        until(lambda: not servers.troubles(), 60, "both are in service", every=0.5)
+        leader = servers.instances()[0]
+        assert KNOWN["vault"].position(lambda asked: reply_or_raise(asked, leader, known, 30), known).offset > 0
