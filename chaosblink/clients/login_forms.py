@@ -107,11 +107,12 @@ def _through_the_pages(
     for _ in range(MOST_REQUESTS):
         if address := answer.headers.get("location", ""):
             if address.startswith(person.redirect_uri):
-                opened(browser.with_cookies(Request("logout", "GET", "/oidc/v1/end_session")))
                 return address
             request = Request("forms", "GET", _on_this_server(address))
         else:
             request = _filled_in(person, step, answer, filled)
+        if request.step == "password":
+            opened(browser.with_cookies(Request("logout", "GET", "/oidc/v1/end_session")))
         step, answer = request.step, (yield from browser.send(request))
         check_available(step, answer)
     raise LoginFailed("forms:endless")
