@@ -2,6 +2,7 @@
 
 import pytest
 
+from chaosblink.platforms.kubernetes.platform_file import ZITADEL
 from chaosblink.platforms.kubernetes.products import COMPONENT, CRUNCHY, INSTANCE, NAME
 from tests.described.shop import HERE, SLICES, box
 
@@ -33,7 +34,9 @@ def test_bitnami_postgresql_ha_is_reached_through_pgpool(shop, in_a_file):
     shop.service("a-pgpool", pool, {5432: "postgresql"})
     shop.service("a-postgresql", data | {"role": "data"}, {5432: "postgresql"})
     shop.secret("pg", "password", "repmgr-password")
-    assert shop.describe()["postgresql"]["service"] == "a-pgpool:5432"
+    found = shop.describe()
+    assert (found["postgresql"]["service"], found["pooler"]["port"]) == ("a-pgpool:5432", 5432)
+    assert shop.used("pooler")[0] == {"pgpool-x": "pgpool"}
     boxes, account = shop.used("postgresql")
     assert boxes == servers("pg", "postgresql")
     assert account.items() >= {"username": "clerk", "password": "password", "dbname": "orders"}.items()
@@ -65,6 +68,7 @@ def test_cloudnative_pg_is_reached_through_its_own_pooler_for_writes(shop):
     pooler(shop, "pooler-rw", "orders")
     assert shop.describe()["postgresql"]["service"] == "pooler-rw:5432"
     assert "orders-rw:5432" in shop.comment("service")
+    assert shop.used("pooler")[0] == {"pooler-rw-x": "pgbouncer"}
     assert shop.used("postgresql")[0] == servers("orders", "postgres")
 
 
@@ -233,16 +237,21 @@ def test_keycloaks_issuer_names_the_imported_realm(shop, place, file, realm):
     assert shop.describe()["identity"]["issuer"] == f"http://a.shop.svc:80/realms/{realm}"
 
 
-def test_zitadels_issuer_comes_from_its_probe(shop):
+def test_zitadels_issuer_comes_from_its_probe_and_its_login_pods_are_found(shop):
     own = helm("zitadel", part="start")
     probe = {"httpGet": {"httpHeaders": [{"name": "Host", "value": "id.shop.test"}]}}
     shop.three("a", own, box("sidecar"), box("zitadel", "http2-server:8080", readinessProbe=probe))
     shop.pod("login-x", "ReplicaSet login", helm("zitadel-login", part="login"), box("login", 3000))
     shop.service("a-zitadel", own, {80: "http2-server"})
+    shop.service("a-zitadel-login", helm("zitadel-login", part="login"), {3000: 3000})
     entry = shop.describe()["identity"]
+    assert (entry["login_service"], shop.comment("login_service")) == (
+        "a-zitadel-login:3000",
+        "the login page: login-x",
+    )
     assert (entry["service"], entry["issuer"]) == ("a-zitadel:80", "https://id.shop.test")
     assert "login_client_token" in shop.comment("secret")
-    shop.secret(entry["secret"], "username", "password", "client_id")
+    shop.secret(entry["secret"], "username", "password", "client_id", *ZITADEL)
     assert shop.used("identity")[0] == servers("a", "zitadel")
 
 

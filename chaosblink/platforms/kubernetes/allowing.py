@@ -51,7 +51,8 @@ def guard(api: Api) -> None:
             labels = api.namespace(namespace)["metadata"].get("labels", {})
         except Missing:
             raise PlatformError(
-                f"cluster {api.cluster} has no namespace {namespace}: the platform is not deployed there"
+                f"cluster {api.cluster} has no namespace {namespace}: the platform is not deployed there; "
+                "for servers of your own, add --platform FILE"
             ) from None
         if labels.get(names.LABEL) != names.ALLOWED:
             raise PlatformError(

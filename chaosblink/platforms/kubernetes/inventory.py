@@ -12,7 +12,16 @@ import yaml
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import inventory_accounts as accounts
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
-from chaosblink.platforms.kubernetes.inventory_services import Surroundings, in_front, labels, selects, way_in
+from chaosblink.platforms.kubernetes.inventory_services import (
+    Surroundings,
+    in_front,
+    labels,
+    login_page,
+    pooler_of,
+    pooling,
+    selects,
+    way_in,
+)
 from chaosblink.platforms.kubernetes.label_selectors import selects as selector_selects
 from chaosblink.platforms.kubernetes.platform_file import KINDS
 from chaosblink.platforms.kubernetes.products import (
@@ -65,6 +74,10 @@ class Found:
         if "service" in KINDS[self.kind].required:
             service, notes["service"] = way_in(self)
             entry |= {"service": service} if service else {}
+        if self.kind == "pooler":  # it is asked with PostgreSQL's account
+            return entry, notes
+        page, notes["login_service"] = login_page(self)
+        entry |= {"login_service": page} if page else {}
         own, theirs = accounts.proposal(self, box, entry.get("service", ""))
         if waits := self.product.waits_s:
             own["back_within"] = f"{2 * waits}s"
@@ -107,16 +120,33 @@ def described(api: Api) -> str:
     lines = [f"# The servers of cluster {api.cluster}."]
     taken: dict[str, Found] = {}
     for each in sorted(found, key=lambda each: (each.kind, -_fitness(each, found))):
-        entry, notes = each.proposal()
-        product = f" ({each.product.name})" if each.product.name else ""
-        lines += ["", f"# {each.owner}{product}: {', '.join(pod['metadata']['name'] for pod in each.pods)}"]
-        text = [f"{each.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
-        if why := _left_out(each, entry, taken, found):
-            lines += [f"# {line}" for line in (f"Left out, because {why}.", *text)]
-        else:
-            lines += text
+        why = _left_out(each, each.entry(), taken, found)
+        lines += _paragraph(each, why)
+        if not why:
             taken[each.kind] = each
+            if each.kind == "postgresql" and (pooler := _pooler(each)):
+                lines += _paragraph(pooler, _left_out(pooler, pooler.entry(), taken, found))
     return "\n".join(lines)
+
+
+def _paragraph(one: Found, left_out: str) -> list[str]:
+    """Return the lines of an entry, as comments if there is a reason to leave it out."""
+    entry, notes = one.proposal()
+    product = f" ({one.product.name})" if one.product.name else ""
+    text = [f"{one.kind}:", *(line for key in entry for line in _lines(key, entry[key], notes.get(key, "")))]
+    if left_out:
+        text = [f"# {line}" for line in (f"Left out, because {left_out}.", *text)]
+    return ["", f"# {one.owner}{product}: {', '.join(pod['metadata']['name'] for pod in one.pods)}", *text]
+
+
+def _pooler(servers: Found) -> Found | None:
+    """Return the pooler through which the entry of these servers reaches them."""
+    if not (behind := pooler_of(servers)):
+        return None
+    service, pods = behind
+    box, port = pooling(service, pods[0])
+    owner = ", ".join(sorted(set(map(_owner, pods))))
+    return Found("pooler", port, owner, pods, [service], container=box["name"], around=servers.around)
 
 
 def _lines(key: str, value: Any, note: str) -> list[str]:

@@ -8,7 +8,8 @@ from enum import IntEnum
 from typing import TYPE_CHECKING
 
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.kubernetes.products import IN_FRONT, POOLER_PORTS, READS, ROLES, WRITES
+from chaosblink.platforms.kubernetes.label_selectors import selects as matches
+from chaosblink.platforms.kubernetes.products import IN_FRONT, LOGIN_PORTS, POOLER_PORTS, READS, ROLES, WRITES
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.inventory import Found
@@ -59,8 +60,7 @@ def in_front(box: Json) -> bool:
 
 def way_in(found: Found) -> tuple[str, str]:
     """Return the best Service as `name:port`, and a comment; both are empty if none accepts writes."""
-    ways = sorted(_ways(found), key=lambda way: (way[0], not WRITES.search(way[1]), way[1]))
-    if not ways:
+    if not (ways := _best_first(found)):
         return "", ""
     (leads, name, port), note = ways[0], GUESSES.get(ways[0][0], "")
     if leads == Leads.TO_ALL and found.kind == "postgresql" and len(found.pods) > 1:
@@ -69,6 +69,44 @@ def way_in(found: Found) -> tuple[str, str]:
         pooler = " through the pooler" if leads == Leads.TO_THEIR_POOLER else ""
         note = f"{note or f'a guess{pooler}'}; your applications may use {' or '.join(others)}"
     return f"{name}:{port}", note
+
+
+def pooler_of(found: Found) -> tuple[Json, list[Json]] | None:
+    """Return the best Service and its pods, if it leads to a pooler."""
+    ways = _best_first(found)
+    if not ways or ways[0][0] not in (Leads.TO_THEIR_POOLER, Leads.TO_A_POOLER):
+        return None
+    service = next(each for each in found.services if each["metadata"]["name"] == ways[0][1])
+    return service, _reached(service, found)
+
+
+def pooling(service: Json, pod: Json) -> tuple[Json, int]:
+    """Return the container of a pooler's pod to which its Service leads, and the port there."""
+    wanted = _port(service, pod, POOLER_PORTS)
+    target = next(port.get("targetPort", wanted) for port in service["spec"]["ports"] if port["port"] == wanted)
+    boxes = list(filter(_pools, pod["spec"]["containers"]))
+    for box in boxes:
+        for port in box.get("ports") or []:
+            if target in (port.get("name"), port["containerPort"]):
+                return box, port["containerPort"]
+    return boxes[0], target if isinstance(target, int) else wanted
+
+
+def login_page(found: Found) -> tuple[str, str]:
+    """Return the Service of a provider's separate login pods as `name:port`, and a comment; empty if there are none."""
+    marks, first = found.product.login_page, found.product.installation[:1]
+    own = {key: labels(found.pods[0]).get(key) for key in first}.items()
+    pods = [pod for pod in found.around.pods if marks and own <= labels(pod).items() and matches(marks, labels(pod))]
+    for service in found.services if pods else ():
+        has_address = service["spec"].get("clusterIP", "None") not in ("None", "")
+        if has_address and selects(service, pods[0]) and (port := _port(service, pods[0], LOGIN_PORTS)):
+            names = ", ".join(pod["metadata"]["name"] for pod in pods)
+            return f"{service['metadata']['name']}:{port}", f"the login page: {names}"
+    return "", ""
+
+
+def _best_first(found: Found) -> list[tuple[Leads, str, int]]:
+    return sorted(_ways(found), key=lambda way: (way[0], not WRITES.search(way[1]), way[1]))
 
 
 def _ways(found: Found) -> Iterator[tuple[Leads, str, int]]:

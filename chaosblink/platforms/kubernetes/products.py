@@ -16,6 +16,8 @@ PORT_NAMES = {
 IN_FRONT = re.compile("pool|bouncer|proxy|exporter|pgcat|odyssey")
 """Containers with these names or images listen on a server's port, but are not servers."""
 POOLER_PORTS = (5432, 6432, 9999)
+LOGIN_PORTS = (3000,)
+"""The ports of a login page that runs in pods of its own."""
 CHANGING = re.compile("hash$|version$|chart$|active$|sealed$|initialized$|standby$|pod-name$|pod-index$")
 """Labels that change with an upgrade or a failover."""
 ROLES = ("master", "primary", "leader", "replica", "slave", "standby")
@@ -98,6 +100,8 @@ class Product:
     """The folder from which the servers import files named REALM-realm.json."""
     account: tuple[str, ...] = ()
     """Further keys that the test user's Secret needs."""
+    login_page: str = ""
+    """A selector for the pods of its login page; they share the first label of `installation` with the servers."""
     advice: str = ""
     """A comment on the Secret."""
     waits_s: int = 0
@@ -177,6 +181,7 @@ PRODUCTS = (
         "identity",
         (8080,),
         account=("login_client_token", "login_client_id", "redirect_uri"),
+        login_page=f"{COMPONENT}=login",
     ),
 )
 UNKNOWN = Product("", "", ())
