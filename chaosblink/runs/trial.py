@@ -21,7 +21,7 @@ from chaosblink.platforms.kubernetes.platform_file import seconds
 from chaosblink.runs import locustfiles
 from chaosblink.runs.streams import own_locustfile
 
-LOGIN_WITHIN_S = 20.0
+REACHED_WITHIN_S = LOGIN_WITHIN_S = 20.0
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
 ROLE = "give the user of login_client_token the role IAM_LOGIN_CLIENT"
 REMEDIES = {
@@ -55,7 +55,9 @@ def logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
 async def _logins(provider: OpenIdPath, route: OpenIdRoute) -> str:
     attempt, who = Attempt("check", 0, 0, LOGIN_WITHIN_S, step="discovery"), ""
     try:
-        found = await asyncio.wait_for(provider.ask(Request("discovery", "GET", discovery(route.issuer))), 10)
+        found = await asyncio.wait_for(
+            provider.ask(Request("discovery", "GET", discovery(route.issuer))), REACHED_WITHIN_S
+        )
         check("discovery", found)
         for number, account in enumerate(provider.accounts, start=1):
             who = f"test user {number} cannot log in: "

@@ -2,13 +2,19 @@
 
 import base64
 import json
+import re
+import sys
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
 from chaosblink.clients import login, login_forms
+from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import OpenIdRoute
+from chaosblink.history import read_requests
+from chaosblink.load.measure import SCRIPT
 from chaosblink.runs import trial
+from chaosblink.waiting import until
 from tests.described.provider import serving
 
 HOME = "https://shop.test/back"
@@ -117,3 +123,18 @@ def test_a_refusal_is_quoted_with_its_remedy(zitadel, check, told, account, said
     [line], _ = check(**TOKEN, **account)
     assert said in line
     assert zitadel.sessions == 0
+
+
+@pytest.mark.parametrize("forms", [True, False])
+def test_locust_goes_the_same_way(zitadel, tmp_path, forms):
+    zitadel.forms, log = forms, tmp_path / "logins.jsonl"
+    with serving(zitadel) as port:
+        (tmp_path / "account").write_text(json.dumps(ACCOUNT | TOKEN | {"login_service": f"127.0.0.1:{port}"}))
+        command = [sys.executable, str(SCRIPT.with_name("alone.py")), "-f", str(SCRIPT), "--headless"]
+        command += ["--host", f"http://127.0.0.1:{port}", "--think-s", "60", "--logins", str(log)]
+        env = {"LOGIN_ISSUER": "https://id.shop.test", "LOGIN_ACCOUNT_FILE": str(tmp_path / "account")}
+        with Companion("locust", command, tmp_path / "log", env) as locust:
+            until(lambda: locust.ended or (log.exists() and re.search("logout|false", log.read_text())), 120, "it ends")
+    steps = {each["step"]: each["ok"] for each in read_requests(log)}
+    assert all(steps.values())
+    assert {"name" if forms else "page", "userinfo", "logout"} <= steps.keys()
