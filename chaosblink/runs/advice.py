@@ -38,15 +38,18 @@ def remedy(target: DescribedTarget, kind: str, said: str) -> str:
     """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
     if known := next((fix for pattern, fix in REMEDIES.items() if re.search(f"(?i){pattern}", said)), ""):
         return known
-    servers = target.instances(kind)
-    servers = [each for each in servers if said.startswith(f"{each.name} ")] or servers
+    named = [each for each in target.instances(kind) if said.startswith(f"{each.name} ")]
+    servers = named or target.instances(kind)
     if HANG_UP.search(said):
         if any(_in_mesh(target, each) for each in servers):
             return IN_MESH
         if kind in ("redis", "sentinel"):
             return "Redis closes a connection without a reason if it expects TLS: check ca.crt, tls.crt and tls.key"
     elif SILENCE.search(said):
-        if all(_connects(each.address, each.port) for each in servers):
+        places = [(each.address, each.port) for each in servers]
+        if not named and (service := target.services()[kind]).address:
+            places.append((service.address, service.port))
+        if all(_connects(*place) for place in places):
             return "its port accepts connections, so the network lets them pass"
         return "no connection is made: let the namespace chaosblink pass your NetworkPolicies"
     return ""

@@ -126,6 +126,14 @@ def test_a_pooler_must_take_the_clients(check, own, shop, monkeypatch, settings,
         assert said in check(code, postgresql=entry | {"service": f"pooler:{port}"})
 
 
+def test_the_sessions_of_other_applications_count(check, own):
+    entry, _ = own
+    with ExitStack() as stack:
+        for _ in range(80):
+            stack.enter_context(psycopg.connect(host=LEADER, port=entry["port"], user="clerk", dbname="postgres"))
+        assert "max_connections is 100, which leaves" in check(2, postgresql=entry)
+
+
 @pytest.fixture
 def listener(shop, monkeypatch):
     """A port that accepts connections and never answers; yields the socket and an entry for it."""

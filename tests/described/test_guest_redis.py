@@ -24,7 +24,7 @@ from chaosblink.runs import from_file, ledger, scratch
 from chaosblink.waiting import until
 from tests.clients.conftest import free_port
 from tests.described.shop import box
-from tests.described.test_check import LEADER, start
+from tests.described.test_check import FOLLOWER, LEADER, start
 from tests.described.test_check import check as check
 from tests.kubernetes.fake_api import CONTEXT
 
@@ -69,11 +69,12 @@ def target_of(shop, tmp_path):
         ("maxclients 15", "maxclients of cache-0 is 15"),
         ('rename-command DEL ""', "unknown command 'DEL'"),
         ("user default on nopass ~* &* +@all -rpush", "no permissions to run the 'rpush' command"),
+        ("cluster-enabled yes\ncluster-port {spare}", "runs in cluster mode"),
         ("min-replicas-to-write 1", "NOREPLICAS"),
     ],
 )
 def test_redis_is_refused_before_the_first_write(check, serve, settings, cause):
-    master, entries = serve(settings)
+    master, entries = serve(settings.format(spare=free_port()))
     assert cause in check(2, **entries)
     assert master.info("persistence")["rdb_changes_since_last_save"] == 0
 
@@ -86,6 +87,20 @@ def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve, s
     assert f"warning: {warning}" in check(0, "run", **entries)
     assert runs[0].facts["warnings"][0].startswith(warning)
     assert "warning" not in check(0, **entries | {"redis": entries["redis"] | {"back_within": "90s"}})
+
+
+def test_a_replica_that_cannot_take_over_is_a_warning(check, serve, shop, tmp_path):
+    master, entries = serve("min-replicas-to-write 1\nrepl-diskless-sync-delay 0")
+    port = str(entries["redis"]["port"])
+    settings = ["--bind", FOLLOWER, "--port", port, "--dir", tmp_path, "--replica-priority", "0"]
+    shop.pod("cache-1", "StatefulSet cache", {"cache": ""}, box("redis"), address=FOLLOWER)
+    shop.pods[0]["metadata"]["labels"]["watches"] = ""
+    with ExitStack() as stack:
+        start(stack, ["redis-server", *settings, "--replicaof", LEADER, port])
+        until(lambda: master.info()["min_slaves_good_slaves"], 60, "the replica follows")
+        said = check(0, **entries | {"sentinel": entries["sentinel"] | {"selector": "watches"}})
+    assert "replica-priority is 0 on every replica, so back_within" in said
+    assert "min-replicas-to-write is 1, but a new master has 0 replicas" in said
 
 
 def test_a_connection_that_redis_closed_as_idle_fails_no_write(check, serve, shop, tmp_path):

@@ -189,6 +189,8 @@ def _service(route: PostgresqlRoute) -> Iterator[Concern]:
                 if isinstance(error, TimeoutError):
                     libpq.cut(link)
                     answer.exception()
+                elif not opened and "statement pooling" not in str(error):
+                    raise  # no limit was reached
                 yield Obstacle(_refused_session(opened, error))
                 return
 
@@ -197,8 +199,6 @@ def _refused_session(opened: int, error: Exception) -> str:
     said = f"no answer within {ANSWER_WITHIN_S:g} s" if isinstance(error, TimeoutError) else one_line(error)
     if "statement pooling" in said:
         return f"the service answers: {said}; the stock clients need a pool_mode of transaction or session"
-    if not opened:
-        return f"the service takes no transaction: {said}"
     need = f"the clients need {THROUGH_SERVICE} and would lock your applications out"
     return (
         f"the service takes only {opened} more connections ({said}); {need}, so raise the pooler's limit or pool size"

@@ -14,8 +14,8 @@ from chaosblink.instances import PlatformError
 
 KEPT_VALID_S = 900
 """A token with fewer seconds left is renewed. This outlasts the longest fault."""
-REQUESTS_A_SECOND = 30
-"""About what the clients send while Vault is under fault."""
+REQUESTS_A_SECOND = 40
+"""About what the writers, the stock client and the observer send to the leader while Vault is under fault."""
 TRIAL_S = 2.0
 
 
@@ -44,7 +44,7 @@ def advised(refusal: Answered) -> str:
     if "invalid token" in refusal.said:
         return f"{refusal}; put a valid token into the Secret"
     if "permission denied" in refusal.said:  # Vault says the same for a path without an engine
-        return f"{refusal}; use a valid token with the policy for chaos/*, and check mount"
+        return f"{refusal}; use a token that has not expired and has the policy for chaos/*, and check mount"
     return f"{refusal}; check mount" if "no handler for route" in refusal.said else str(refusal)
 
 
