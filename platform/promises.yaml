@@ -376,7 +376,7 @@ promises:
     source: "Vault, PostgreSQL, Redis: failover automatic; docs/architecture.md, the platform"
 
   - id: one-failover-while-held
-    sentence: A leader that is frozen or cut off is replaced once, and does not lead again when it returns
+    sentence: A leader that is frozen or cut off is replaced once, and confirms no write when it returns
     case_name: A leader that is frozen or cut off is replaced once, and leads no more when it is back
     component: "{component}"
     applies_to: {tags: [leader-returns]}
@@ -387,7 +387,8 @@ promises:
     unit: leader changes
     reason: >-
       As one-failover. A leader that resumes does not know that it was replaced. Its claim to lead does not count as a
-      change while its successor keeps leading; old-leader-steps-down limits how long it may last.
+      change while its successor keeps leading; old-leader-steps-down limits how long it may last. A thawed Redis master
+      still accepts writes without WAIT, which are counted and lost.
     source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: old-leader-steps-down

@@ -35,6 +35,7 @@ def _probed(met: bool) -> dict[str, Any]:
         ({"steady_states": {"before": _probed(True), "after": _probed(False)}}, "fail", "the portal answers"),
         ({"steady_states": {"during": [_probed(False)], "after": _probed(True)}}, "fail", "the portal answers"),
         ({"status": "interrupted", "run": [{"activity": {"name": "tidy"}, "status": "failed"}]}, "unknown", "tidy"),
+        ({"steady_states": {"before": _probed(True), "after": None}}, "unknown", "not probed again"),
         (None, "unknown", "journal.json is missing"),
     ],
 )

@@ -65,6 +65,13 @@ def test_a_metric_without_a_value_keeps_no_promise(metrics: list[Event]) -> None
     assert judged("metric", recorded(*metrics), expression="lag")[0] == "unknown"
 
 
+def test_a_metric_that_falls_silent_keeps_no_promise() -> None:
+    assert judged("metric", recorded(value(5, 1), value(40, 1)), expression="lag")[0] == "unknown"
+    ends_early = recorded(value(5, 1))
+    ends_early.metrics[0] = Event(T0 + 40 * SECOND, "monitoring", DEPLOYED.data)
+    assert judged("metric", ends_early, expression="lag")[0] == "unknown"
+
+
 def test_without_monitoring_it_is_not_run_and_with_a_silent_one_unknown() -> None:
     case = recorded(told(68), told(90, "resolved"))
     case.metrics = [Event(0, "monitoring", {"deployed": False, "why": "monitoring is not deployed"})]

@@ -68,6 +68,13 @@ def test_an_unread_store_does_not_count_as_restored() -> None:
     assert judged("restored", 10_000, WHOLE[:1])[0] == "unknown"
 
 
+def test_a_store_without_a_write_before_its_backup_proves_nothing() -> None:
+    events = [Event(90 * SECOND, "backup", {"store": store}) for store in ("postgresql", "redis")]
+    reads = [WHOLE[0], replace(WHOLE[1], ids=[])]
+    case = Round("x", 1, Path(), {"paths": PATHS}, BEFORE[:3], [*events, Event(T0, "fault", {"event": "bitten"})])
+    assert checker("restored").check(replace(case, restored=reads), 10_000).why.startswith("no write to redis-1 was")
+
+
 def test_the_slowest_store_counts() -> None:
     assert judged("restored_within", 5_000, WHOLE) == ("pass", 3000.0)
     assert judged("restored_within", 5_000, WHOLE, 6.0) == ("fail", 6000.0)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.history import Event, HistoryError, read_operations, to_line
+from chaosblink.history import Event, FinalRead, HistoryError, read_operations, to_line
 from chaosblink.judgement.checkers import (
     UnknownChecker,
     below_configured,
@@ -50,6 +50,16 @@ def test_redundancy_lost_again_fails() -> None:
 def test_redundancy_seen_before_the_failure_was_noticed_does_not_count() -> None:
     events = [answered(0.01, True), answered(0.1, False), answered(9, True)]
     assert redundancy.check(a_round([], events, redundant_ms=10.0), 8000).measured == 9000.0
+
+
+@pytest.mark.parametrize(("held", "complete", "verdict"), [(2, True, "pass"), (1, True, "fail"), (0, False, "unknown")])
+def test_a_standby_is_back_only_if_it_has_its_leaders_writes(held: int, complete: bool, verdict: str) -> None:
+    written = history([("ok", 0.02)])
+    ids = [op.id for op in written]
+    leader = FinalRead("postgresql", "postgresql-1", "primary", T0, ids)
+    standby = FinalRead("postgresql", "postgresql-0", "standby", T0, ids[:held], complete)
+    recorded = a_round(written, [answered(5, True)], [leader, standby], redundant_ms=5000.0)
+    assert redundancy.check(recorded, 8000).verdict == verdict
 
 
 HEALED = Event(T0 + SECOND, "fault", {"event": "healed"})

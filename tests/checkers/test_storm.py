@@ -35,7 +35,9 @@ def test_a_good_storm_passes():
     assert [(each.verdict, each.measured) for each in found] == [("pass", 2000), ("pass", 5000), ("pass", 0)]
 
 
-@pytest.mark.parametrize("down", [lambda at: at < 16, lambda at: at < 31, lambda at: 20 < at < 31])
+@pytest.mark.parametrize(
+    "down", [lambda at: at < 16, lambda at: at < 31, lambda at: 20 < at < 31, lambda at: 20 < at < 31 and at % 1 > 0.3]
+)
 def test_logins_that_are_late_stay_away_or_fail_again_are_found(down):
     found = storm_logins(storm(down), 5000)
     assert (found.verdict, found.why[:6]) == ("fail", "wave 1")

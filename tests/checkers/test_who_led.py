@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.history import Event, Operation
-from chaosblink.judgement.checkers import failover, single_leader
+from chaosblink.history import Event, Operation, Transfer
+from chaosblink.judgement.checkers import failover, single_leader, transfers
 from chaosblink.judgement.checkers.failover import leader_stays, steps_down, without_returns
 from chaosblink.judgement.checkers.leaders import two_leaders
 from chaosblink.judgement.checkers.rounds import Round
@@ -176,3 +176,13 @@ def test_a_stock_clients_write_is_a_plain_one_where_other_writes_wait_for_a_repl
     recorded.patient += writes(OLD, -2, 0, "postgresql/patient-plain")
     assert verdicts(recorded) == ["pass"] * 3
     assert "5 writes without WAIT" in failover.check(recorded, 1, returns=True).why
+
+
+def test_transfers_that_never_reached_the_new_leader_prove_nothing() -> None:
+    recorded = held({}, *writes(OLD, 0, END_S), served_s=END_S)
+    first, last = recorded.operations[0].id, recorded.operations[-1].id
+    recorded.transfers = [
+        Transfer(first, {"a": ("", 0), "b": ("", 0)}),
+        Transfer(last, {"a": (first, -1), "b": (first, 1)}),
+    ]
+    assert transfers.reads_in_order(recorded, 0).why.startswith(f"{NEW} led at the end, but no transfer reached it")

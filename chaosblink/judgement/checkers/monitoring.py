@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from itertools import pairwise
 
 from chaosblink.history import METRICS, Event
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+
+LONGEST_GAP_MS = 20_000
+"""A metric is sampled every 5 s. A few samples may be missing while its server restarts."""
 
 
 @checks(METRICS, TIMELINE, T0)
@@ -42,7 +46,7 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
 
 @checks(METRICS, TIMELINE, T0)
 def metric(recorded: Round, bound: float, expression: str) -> Finding:
-    """No sample of a PromQL expression after t0 is above `bound`; without a sample it is unknown."""
+    """No sample of a PromQL expression after t0 is above `bound`; unknown if samples are missing for a while."""
     if missing := _missing(recorded):
         return missing
     samples = [event for event in _told(recorded, "sample") if event.data["expression"] == expression]
@@ -50,6 +54,11 @@ def metric(recorded: Round, bound: float, expression: str) -> Finding:
     if not values or any(map(math.isnan, values)):
         return unknown(f"Prometheus has no value of {expression} after the fault")
     highest = max(values)
+    sampled = sorted(event.at for event in samples if event.at > recorded.hit_at)
+    read_at = _told(recorded, "monitoring")[0].at
+    gap = max(later - at for at, later in pairwise([recorded.hit_at, *sampled, read_at]))
+    if highest <= bound and milliseconds(gap) > LONGEST_GAP_MS:
+        return unknown(f"Prometheus has no value of {expression} for {milliseconds(gap):g} ms after the fault")
     told = f"{len(values)} samples, the highest {highest:g}"
     return Finding("pass" if highest <= bound else "fail", highest, told)
 

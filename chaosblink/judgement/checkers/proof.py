@@ -6,6 +6,7 @@ from typing import Any, Literal
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
+from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
@@ -59,7 +60,9 @@ def steady_state(recorded: Round, bound: float) -> Finding:
         return Finding("fail", len(missed), f"outside its tolerance: {names(missed)}")
     if journal["status"] != "completed":
         failed = [step["activity"]["name"] for step in journal.get("run", ()) if step.get("status") == "failed"]
-        return unknown(f"the experiment was {journal['status']}{'; failed: ' * bool(failed)}{names(failed)}")
+        return unknown(f"the experiment was {journal['status']}" + (f"; failed: {names(failed)}" if failed else ""))
+    if states.get("before") and not (states.get("after") or states.get("during")):
+        return unknown("the steady state was not probed again after the fault")
     return Finding("pass", len(missed), f"the experiment ran to its end; probes of its steady state: {len(probes)}")
 
 
@@ -99,7 +102,8 @@ def residue(recorded: Round, bound: float) -> Finding:
 def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0") -> Finding:
     """`redundant_ms` of round.json (t0 to full redundancy, ms) is at most `bound`, and the timeline agrees.
 
-    `since` heal: only the time from the end of the fault on counts.
+    `since` heal: only the time from the end of the fault on counts. Whatever a follower says of itself, it is not back
+    if the final reads do not find its leader's writes on it.
     """
     held = 0.0
     if since == "heal":
@@ -115,10 +119,27 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
         return unknown(f"full redundancy was not recorded again{_because(last)}")
     if last.get("redundant") is False:
         return Finding("fail", measured, f"full redundancy after {measured:g} ms was lost again{_because(last)}")
+    if behind := _left_behind(recorded):
+        return behind
     measured = round(max(0.0, max(measured, _regained_ms(answers, recorded.hit_at)) - held), 1)
     if measured > bound:
         return Finding("fail", measured, f"full redundancy took {measured:g} ms (allowed: {bound:g} ms)")
     return Finding("pass", measured, f"full redundancy after {measured:g} ms")
+
+
+def _left_behind(recorded: Round) -> Finding | None:
+    """Return which follower of the store under fault lacks writes that its leader has, or could not show them."""
+    reads = {read.instance: read for read in recorded.final_reads if read.store == recorded.store}
+    leaders = [read for read in reads.values() if read.role in LEADERS and read.complete]
+    if recorded.component != recorded.led or len(leaders) != 1:
+        return None
+    acknowledged = {op.id for op in recorded.written if op.outcome == "ok"}.intersection(leaders[0].ids)
+    for read in reads.values():
+        if not read.complete:
+            return unknown(f"{read.instance} was not seen to get the writes of {leaders[0].instance}: {read.why}")
+        if missing := acknowledged.difference(read.ids, read.removed):
+            return Finding("fail", None, f"{read.instance} did not get {len(missing)} writes of {leaders[0].instance}")
+    return None
 
 
 def _watched_ms(recorded: Round) -> float:

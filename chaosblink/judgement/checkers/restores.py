@@ -30,8 +30,10 @@ def restored(recorded: Round, bound: float) -> Finding:
     back = {identity for each in read.values() for identity in each.ids}
     written = [op for op in recorded.written if op.outcome == "ok" and op.end <= recorded.hit_at]
     proven = [op for op in written if op.id in back]
+    if empty := sorted(read.keys() - {store_of(op.path) for op in proven}):
+        return unknown(f"no write to {names(empty)} was acknowledged before its backup, so nothing is proven")
     if not proven:
-        return unknown("no write was acknowledged before the backups, so nothing is proven")
+        return unknown("no store was restored, so nothing is proven")
     lost = [op.end for op in written if op.id not in back and store_of(op.path) in read]
     cost = milliseconds(recorded.hit_at - min(lost, default=recorded.hit_at))
     told = f"{len(proven)} writes restored; {len(lost)} later ones lost, the oldest {cost:g} ms before the fault"

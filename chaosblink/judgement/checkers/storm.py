@@ -44,7 +44,8 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
         long = [ops for ops in series if len(ops) >= IN_A_ROW]
         if not long:
             return unknown(f"{IN_A_ROW} successful logins in a row were not recorded")
-        if long[-1][0].outcome != "ok":
+        failed_since = sum(op.outcome != "ok" for op in logins if op.start > long[-1][-1].start)
+        if long[-1][0].outcome != "ok" or failed_since >= IN_A_ROW:
             return Finding("fail", None, "logins did not come back")
         ms = 0.0 if long[-1] is series[0] else milliseconds(long[-1][0].end - ended)
         return Finding("fail" if ms > bound else "pass", ms, f"logins were back after {ms:g} ms")

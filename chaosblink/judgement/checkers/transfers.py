@@ -7,6 +7,7 @@ from math import inf
 
 from chaosblink.history import TRANSFERS, Operation, Transfer
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.register import MOST, Access, Undecided, contradiction
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
@@ -148,4 +149,9 @@ def _proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -
     after = sum(op.start > recorded.hit_at for op, _ in done)
     if not before or not after:
         return unknown(f"{before} transfers were acknowledged before the fault and {after} after it: nothing is proven")
+    group = peers(recorded, "postgresql")
+    named = not group.nameless and group.terms == group.watched
+    for term in filter(group.lasts, group.watched):
+        if named and {op.id for op in term.writes}.isdisjoint(op.id for op, _ in done):
+            return unknown(f"{term.server} led at the end, but no transfer reached it: nothing is proven")
     return Finding("pass", 0, f"{len(done)} transfers: {why}")
