@@ -97,7 +97,7 @@ class Operation:
     outcome: Outcome
     reason: str = ""
     server: str = ""
-    """Instance that acknowledged (`postgresql-1`), asked of the server in the operation itself; empty when unknown."""
+    """The instance that acknowledged or refused it (`postgresql-1`), or its `identity`; empty when unknown."""
     request: str = ""
     """The kind of request (`POST /pay`) if the path has several, as Locust's have. Each kind is judged by itself."""
 
@@ -116,7 +116,8 @@ class Event:
     baseline  event: reached          (the steady state holds, and every client is in normal service)
     fault     event: injecting | bitten | reverted | healed | residue; id, fault, selector, victims, proof
     stage     stage, component, instance (that logged it), evidence, then (revert or a fault), victims, reaction_ms
-    role      component, instance, role ("" = no answer), asked (ns when the question was sent)
+    role      component, instance, role ("" = no answer), asked (ns when the question was sent); without an answer
+              also down (it certainly does not run); identity (its name in a write, if its address does not tell)
     view      component, instance, of, sees   (the leader according to a Sentinel, repmgr node, PgPool or proxy)
     redundant component, redundant (bool), why
     cpu       instance, percent (of one core, since the sample before), rss; `others` also cores (of the machine)

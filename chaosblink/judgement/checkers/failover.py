@@ -112,7 +112,7 @@ def _comeback(group: Peers, old: Term, t0: int) -> Term:
     silences = (event for event in group.answers[old.server] if event.at > t0 and not event.data["role"])
     for silence in silences:
         if not old.acknowledged_within(asked(silence), silence.at):
-            back = old.after(asked(silence))
+            back = old.after(silence.at)
             return back if back.claims else Term(old.server)
     return Term(old.server)
 
