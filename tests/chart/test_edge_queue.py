@@ -6,6 +6,7 @@ import csv
 import socket
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
@@ -15,20 +16,20 @@ import pytest
 from chaosblink.waiting import until
 from tests.chart.running_edge import running_edge
 
-PGPOOL = "127.77.2.1"
+PGPOOL, OTHER = "127.77.2.1", "127.77.2.2"
 SSL_REQUEST = bytes.fromhex("0000000804d2162f")
 
 
 class Pgpool:
     """Answers each client with the number of earlier clients, and the edge's check as a full PgPool does."""
 
-    def __init__(self) -> None:
-        self.greeted = 0
+    def __init__(self, address: str = PGPOOL) -> None:
+        self.address, self.greeted = address, 0
         self.start()
 
     def start(self) -> None:
         """Accept connections."""
-        self.listening = socket.create_server((PGPOOL, 5432), backlog=50)
+        self.listening = socket.create_server((self.address, 5432), backlog=50)
         threading.Thread(target=self.accept, daemon=True).start()
 
     def stop(self) -> None:
@@ -142,3 +143,27 @@ def test_every_client_is_served_soon_after_pgpool_returns(
     until(lambda: told(metrics, "pgpool-0")["status"].startswith("DOWN"), 10, "the edge notices that PgPool is down")
     pgpool.start()
     served.wait()
+
+
+def test_clients_wait_while_both_pgpools_restart(pgpool: Pgpool, tmp_path: Path) -> None:
+    """They arrive before a check has failed. Only the client that finds both PgPools gone may be cut."""
+    other = Pgpool(OTHER)
+    with running_edge(tmp_path, PGPOOL=f"pgpool-0={PGPOOL} pgpool-1={OTHER}") as ports, ThreadPoolExecutor(20) as pool:
+
+        def served() -> bool:
+            with suppress(OSError), connected(ports["POSTGRESQL"], 10) as link:
+                return bool(link.recv(9))
+            return False
+
+        def both_are(status: str) -> bool:
+            return all(told(ports["METRICS"], name)["status"] == status for name in ("pgpool-0", "pgpool-1"))
+
+        until(lambda: served() and both_are("UP"), 10, "the edge serves")
+        pgpool.stop()
+        other.stop()
+        pool.submit(served)
+        until(lambda: told(ports["METRICS"], "BACKEND")["wredis"] != "0", 4, "the first client is refused")
+        clients = [pool.submit(served) for _ in range(19)]
+        until(lambda: both_are("DOWN"), 4, "the edge notices that both are down")
+        pgpool.start()
+        assert all(client.result() for client in clients)

@@ -133,11 +133,11 @@ backend pgpool
   balance leastconn
   timeout server 1h
   timeout check 3s
-  # PgPool restarts when the primary changes. New connections wait for it: HAProxy retries every 200 ms, each third time
-  # at the other PgPool, for up to 5 s.
+  # PgPool restarts when the primary changes. New connections wait for it: HAProxy retries every 200 ms, each time
+  # at the other PgPool, for up to 5 s. A client that stayed with one PgPool would be cut when that is marked down.
   timeout connect 200ms
   retries 25
-  option redispatch 3
+  option redispatch 1
   option allbackups
   # Further clients wait here, where giving up costs nothing. PgPool would log in even for a client that has left.
   timeout queue 5s
@@ -155,7 +155,13 @@ CFG
     printf '  %s\n' 'option srvtcpka' 'srvtcpka-idle 2s' 'srvtcpka-intvl 1s' 'srvtcpka-cnt 3'
     ;;
   esac
-  servers "$PGPOOL" 5432 "$share $CHECK ${CHECK:+downinter 100ms $cut}"
+  # HAProxy pauses between retries only while at most one server is up, and checks need a second to notice. So ten failed
+  # connections in a row mark a PgPool down at once. That may cut the last of them, so the last PgPool is left to checks.
+  noticed='observe layer4 error-limit 10 on-error mark-down'
+  for entry in $PGPOOL; do
+    [ "$entry" != "${PGPOOL##* }" ] || noticed=''
+    servers "$entry" 5432 "$share $CHECK ${CHECK:+downinter 100ms $cut $noticed}"
+  done
   # If both are down, clients wait for these: the same two PgPools, without checks.
   [ -z "$CHECK" ] || for entry in $PGPOOL; do
     echo "  server ${entry%%=*}-again ${entry#*=}:5432 backup $share$RESOLVE"
