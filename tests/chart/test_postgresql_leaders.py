@@ -250,3 +250,22 @@ def test_a_standby_is_cloned_only_if_it_cannot_stream_and_never_while_it_runs(
         wait_until() { "${@:2}"; }; ! become_standby postgresql-1 || echo joined"""
     done = cluster.bash(script, "postgresql/settings", "postgresql/rejoin")
     assert done.stdout.split() == steps.split(), done.stderr
+
+
+@pytest.mark.parametrize(("commit", "paused"), [("true", "2\n"), ("false", "")])
+def test_the_old_primary_lets_clients_return_first_unless_commits_wait_for_it(
+    cluster: Cluster, commit: str, paused: str
+) -> None:
+    for number in range(3):
+        cluster.says(number, "vote")
+    steps = "was_primary stop_watching stop_postgres promoted turn_into_standby_of reserve_slots"
+    script = f"""
+        for step in {steps}; do eval "$step() {{ :; }}"; done
+        streaming_standbys() {{ echo postgresql-1 postgresql-2; }}
+        ask_voter() {{ [[ $2 != UPDATE* ]] || {commit}; }}
+        POSTGRES=1; hand_over
+        pause() {{ echo "$1"; }}; let_clients_return; let_clients_return
+    """
+    done = cluster.bash(script, *(f"postgresql/{part}" for part in ("settings", "peers", "vote", "hand-over")))
+    assert "handed over to postgresql-1" in done.stderr
+    assert done.stdout == paused

@@ -8,6 +8,10 @@
 # These standbys may vote although they still stream from a primary.
 VOTE_OF_STANDBY="SELECT CASE WHEN pg_try_advisory_lock($VOTE) THEN 'vote' ELSE 'taken' END"
 
+# Seconds for which the old primary leaves the CPU to the returning clients, if its successor commits without it.
+CLIENTS_FIRST=2
+REJOIN_IN=0
+
 # hand_over: stop the server and promote a standby; false, without any change, if no standby can lead.
 hand_over() {
   local standbys successor="" other followers=""
@@ -46,7 +50,7 @@ hand_over() {
   tell_pgpools "$successor"
   stop_postgres INT
   if promoted "$successor" "$followers"; then
-    tell_repmgr "$successor" "$followers"
+    ! tell_repmgr "$successor" "$followers" || REJOIN_IN=$CLIENTS_FIRST
     # The successor has every record, so there is nothing to rewind.
     turn_into_standby_of "$successor"
     log "handed over to $successor"
@@ -55,6 +59,12 @@ hand_over() {
   fi
   give_votes_back
   return 0 # a bare return would repeat the status of the interrupted command
+}
+
+# Rejoining takes a server's start and a dozen logins. On a busy machine they would delay PgPool's start by seconds.
+let_clients_return() {
+  ((REJOIN_IN == 0)) || pause "$REJOIN_IN"
+  REJOIN_IN=0
 }
 
 # The peers that stream from this server, best first; "none" if there is none, or if it is not a primary.
@@ -113,12 +123,14 @@ promoted() {
 }
 
 # tell_repmgr PRIMARY STANDBYS: update its records and inform each repmgrd, which would otherwise start an election.
+# True if the update was committed, which proves that enough standbys follow the primary.
 tell_repmgr() {
-  local name id
+  local name id status=0
   id=$(node_id_of "$1")
   ask_voter "$1" "UPDATE repmgr.nodes SET type = CASE node_id WHEN $id THEN 'primary' ELSE 'standby' END,
-    upstream_node_id = nullif($id, node_id), active = node_id <> $NODE_ID RETURNING 1" 3 >/dev/null || true
+    upstream_node_id = nullif($id, node_id), active = node_id <> $NODE_ID RETURNING 1" 3 >/dev/null || status=1
   for name in $2; do
     ask_voter "$name" "SELECT 1 FROM repmgr.notify_follow_primary($id)" 3 >/dev/null || true
   done
+  return "$status"
 }

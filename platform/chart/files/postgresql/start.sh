@@ -35,4 +35,5 @@ rm -f "$DATA"/vote-*
 write_client_files
 while decide_and_start; do
   serve
+  let_clients_return
 done
