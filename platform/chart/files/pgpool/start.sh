@@ -44,9 +44,12 @@ trap stop_all TERM INT
 "$FILES/free-memory.sh" || log "shared memory of an earlier PgPool may be left"
 write_configuration
 wait_for_primary
+# A high priority is for this script and PgPool's parent alone: its children may spin (abandoned.sh).
+alone=()
+(($(nice) >= 0)) || alone=(chrt --reset-on-fork --other 0)
 while :; do
   # Symbols are resolved once, and not again in each child.
-  LD_BIND_NOW=1 pgpool -n -f "$DATA/pgpool.conf" -a "$DATA/pool_hba.conf" -F "$DATA/pcp.conf" &
+  LD_BIND_NOW=1 "${alone[@]}" pgpool -n -f "$DATA/pgpool.conf" -a "$DATA/pool_hba.conf" -F "$DATA/pcp.conf" &
   PGPOOL=$!
   follow "$PRIMARY" &
   FOLLOWER=$!
