@@ -76,9 +76,10 @@ RECONNECT_APART_S = 0.1
 
 # No key and no unique constraint: a write done twice must show as a duplicate.
 TABLE = "CREATE TABLE IF NOT EXISTS chaos_ops (run text NOT NULL, id text NOT NULL)"
-WHO = f"ARRAY[host(inet_server_addr()), {IDENTITY}]"
-"""The server's address on this connection, and who it is."""
-INSERT = f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} RETURNING {WHO}, NULL"
+INSERT = (
+    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} "
+    f"RETURNING host(inet_server_addr()), NULL, {IDENTITY}"
+)
 
 ACCOUNTS = """
 CREATE TABLE IF NOT EXISTS chaos_accounts (
@@ -100,7 +101,8 @@ WITH room AS (
   RETURNING held.*
 )
 INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s FROM room
-RETURNING {WHO}, (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved)
+RETURNING host(inet_server_addr()), (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved),
+  {IDENTITY}
 """
 """Skips the transfer if another one has locked an account, because a measured write must not wait for a lock."""
 
@@ -213,7 +215,7 @@ class PostgresqlPath:
             connection.remove_notice_handler(warned)
         if row and row[1]:
             write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, row[1])])
-        attempt.server = self._server(*row[0]) if row else ""
+        attempt.server = self._server(row[0], row[2]) if row else ""
         return row is not None
 
     def _server(self, address: str | None, identity: str) -> str:

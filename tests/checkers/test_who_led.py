@@ -108,6 +108,10 @@ def test_a_server_that_fell_silent_may_be_a_second_leader(silent: dict[str, Any]
     assert verdicts(held({0: DOWN}, **silent))[:2] == ["unknown", "unknown"]
 
 
+def test_a_server_that_is_down_is_no_second_leader() -> None:
+    assert verdicts(held({0: DOWN}, third={10: DOWN})) == ["pass"] * 3
+
+
 def test_an_observer_that_stopped_proves_nothing() -> None:
     recorded = held({0: DOWN})
     recorded.events = [event for event in recorded.events if event.kind != "role" or event.at < T0 + 10 * SECOND]

@@ -196,8 +196,8 @@ class Peers:
         silent = []
         for server in sorted(self.answers.keys() - set(victims)):
             answers = self.answers[server]
-            heard = max((event.at for event in answers if event.data["role"]), default=answers[0].at)
-            if answers[-1].at - heard > RECENT_NS:
+            heard = (event.at for event in answers if event.data["role"] or event.data.get("down"))
+            if answers[-1].at - max(heard, default=answers[0].at) > RECENT_NS:
                 silent.append(server)
         return f"the observer got no more answers from {names(silent)}, whose role is unknown" if silent else ""
 
