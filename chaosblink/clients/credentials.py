@@ -13,6 +13,7 @@ import httpx
 
 from chaosblink.clients.spec import LoginRoute
 from chaosblink.components import https
+from chaosblink.components.identity import runs_program
 from chaosblink.components.vault import HOST
 from chaosblink.platforms import Target, entrance, in_cluster
 from chaosblink.platforms.kubernetes import names
@@ -32,7 +33,8 @@ logger = logging.getLogger(__name__)
 def login_route(target: Target) -> LoginRoute:
     """Return how a browser reaches the identity; with the stand-in's fixed ids if Vault provides no others."""
     password, token = (str(target.secret_file(name)) for name in ("user-password", "login-client-token"))
-    route = LoginRoute(*entrance(target, "identity"), str(target.ca_file), password, token)
+    forms = runs_program(target.settings)
+    route = LoginRoute(*entrance(target, "identity"), str(target.ca_file), password, token, forms=forms)
     zitadel = target.settings["zitadel"]
     generated = zitadel.get("generatedIds") or not zitadel.get("enabled", True)  # ZITADEL itself has no fixed ids
     set_up = generated and target.settings["vault"]["setup"]["enabled"]
