@@ -33,6 +33,7 @@ VARIANTS = {
     "two replicas a master": "redis.replica.replicaCount=6",
     "products of others": "vault.enabled=false,zitadel.enabled=false,injector.enabled=false",
     "HashiCorp Vault": "vault.product=vault",
+    "ZITADEL": "zitadel.program=/opt/zitadel",
     "by hand": "vault.setup.enabled=false,network.policies=false,scheduling.separateNodes=false",
 }
 
