@@ -8,7 +8,7 @@ import pytest
 
 from chaosblink.clients.credentials import login_route
 from chaosblink.clients.spec import secret
-from chaosblink.components.identity import HOST
+from chaosblink.components.identity import HOST, is_stand_in
 from chaosblink.platforms import Target
 
 for name in ("logins", "machines", "refusals", "parties"):
@@ -17,6 +17,15 @@ for name in ("logins", "machines", "refusals", "parties"):
 from suites.identity.contract_machines import add_machine  # noqa: E402 - after the line that makes their assertions speak
 from suites.identity.contract_parties import Issuer, Person  # noqa: E402 - after the line that makes their assertions speak
 from suites.identity.name_resolution import resolving  # noqa: E402 - after the line that makes their assertions speak
+from suites.identity.stand_in_only import instead  # noqa: E402 - after the line that makes their assertions speak
+
+
+@pytest.fixture(autouse=True)
+def stand_in(request: pytest.FixtureRequest, shared_platform: Target) -> None:
+    """On ZITADEL itself, skip a test that describes only the stand-in."""
+    case = request.node.callspec.params if hasattr(request.node, "callspec") else {}
+    if not is_stand_in(shared_platform.settings) and (differs := instead(request.node.originalname, case)):
+        pytest.skip(f"only for the stand-in: ZITADEL {differs}")
 
 
 @pytest.fixture(scope="session")

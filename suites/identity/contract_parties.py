@@ -113,7 +113,9 @@ class Issuer:
             email=sdk.UserServiceSetHumanEmail(email=name, is_verified=True),
             password=sdk.UserServicePassword(password=password),
         )
-        return Person(self.sdk.users.add_human_user(request).user_id, name, password)
+        added = self.sdk.users.add_human_user(request).user_id
+        until(lambda: self.http.get(f"/v2/users/{added}", headers=self.service).is_success, LAG_S, "the user is found")
+        return Person(added, name, password)
 
     def remove_user(self, user_id: str) -> None:
         """Remove a user or machine user."""

@@ -32,13 +32,6 @@ FROM eventstore.events2 WHERE aggregate_id = ANY(%(ids)s) ORDER BY "position", i
 """
 
 
-@pytest.fixture
-def stand_in(shared_platform: Target) -> None:
-    """Skip a test that relies on the stand-in's own header or its exact list of events."""
-    if not shared_platform.settings["zitadel"]["enabled"]:
-        pytest.skip("only for the stand-in: ZITADEL does not name the node that answers, and writes further events")
-
-
 def test_a_login_uses_the_client_id_from_vault(issuer: Issuer, person: Person, shared_platform: Target) -> None:
     client_id = shared_platform.settings["zitadel"].get("generatedIds") and from_vault(shared_platform).get("client_id")
     if not client_id:
@@ -47,7 +40,6 @@ def test_a_login_uses_the_client_id_from_vault(issuer: Issuer, person: Person, s
     assert issuer.introspect(tokens["access_token"])["client_id"] == client_id
 
 
-@pytest.mark.usefixtures("stand_in")
 def test_every_node_is_reached_through_the_edge(issuer: Issuer, shared_platform: Target) -> None:
     nodes = {instance.name for instance in shared_platform.instances("identity")}
     seen = {issuer.http.get("/oauth/v2/keys").headers["x-served-by"] for _ in range(10 * len(nodes))}
@@ -94,7 +86,6 @@ def _metrics(target: Target) -> Iterator[str]:
             yield client.get("/debug/metrics").raise_for_status().text
 
 
-@pytest.mark.usefixtures("stand_in")
 def test_a_login_is_told_event_by_event_with_zitadels_names(
     issuer: Issuer, person: Person, shared_platform: Target
 ) -> None:
