@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from chaosblink.components.alertmanager import Alertmanager
+from chaosblink.components.identity import is_stand_in
 from chaosblink.components.prometheus import Prometheus
 from chaosblink.components.receiver import Receiver
 from chaosblink.instances import Instance
@@ -75,7 +76,9 @@ def test_every_server_is_asked_by_every_prometheus(target: Target, prometheus: P
 
 
 @pytest.mark.parametrize("name", OWNERS)
-def test_a_metric_of_the_owners_document_has_data(prometheus: Prometheus, name: str) -> None:
+def test_a_metric_of_the_owners_document_has_data(prometheus: Prometheus, target: Target, name: str) -> None:
+    if name.startswith("zitadel_") and not is_stand_in(target.settings):
+        pytest.skip("only for the stand-in: ZITADEL has no metric of this name")
     assert prometheus.query(name) != []
 
 
