@@ -200,7 +200,8 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
     if side == "around":
         return max(map(abs, after), default=0.0), 0
     if side == "before":
-        late = sum(op.end > recorded.killed_at(op.server) + recorded.unsure for op in acknowledged)
+        died = {name: recorded.killed_at(name) + recorded.unsure for name in {op.server for op in acknowledged}}
+        late = sum(op.end > died[op.server] for op in acknowledged)
         return max((-ms for ms in after if ms <= 0), default=0.0), late
     return max((ms for ms in after if ms > 0), default=0.0), sum(ms < -IN_FLIGHT_MS for ms in after)
 

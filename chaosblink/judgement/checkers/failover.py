@@ -49,8 +49,9 @@ def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     if kind == "restarted in place":  # or the leader outlasted a fault that did not end it
         kind = "restarted in place, nothing failed over" if only_restarted(recorded) else "nothing failed over"
     told = f"{kind}: {found.new_leader} led after {found.new_leader_ms:g} ms"
+    healed = recorded.reverted or 0
     for both in group.at_once:
-        late = [op for op in both.old_writes if op.start > (recorded.reverted or 0) and not is_plain(op)]
+        late = [op for op in both.old_writes if op.start > healed and not is_plain(op)]
         if both.to_the_end or (returns and late):
             return Finding("fail", changes + 1, f"{told}, but the old leader went on: {both}")
     if why := _open_end(recorded, group):
