@@ -218,10 +218,9 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
 
 
 def _together(found: set[Word]) -> Word:
-    """Return the verdict on all rounds: one that breaks the promise decides, and each must keep it."""
-    if "fail" in found or len(found) == 1:
-        return "fail" if "fail" in found else found.pop()
-    return "not timed" if found == {"pass", "not timed"} else "unknown"
+    """Return the verdict on all rounds: the worst decides, so each must keep the promise."""
+    worst_first: tuple[Word, ...] = ("fail", "unknown", "not timed", "not run", "pass")
+    return min(found, key=worst_first.index, default="unknown")
 
 
 def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
