@@ -11,7 +11,7 @@ from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import FEWEST, Span, covered, joined
+from chaosblink.judgement.checkers.windows import FEWEST, SHORTEST_NS, Span, covered, joined
 
 LOGIN = "login"
 ISSUED_SHARE = 0.80
@@ -63,6 +63,8 @@ def too_thin(recorded: Round, path: str, recovered_at: int | None) -> str:
         return f"only {found.ok_before} operations on {path} succeeded before the fault ({FEWEST} needed)"
     if found.ok_after < FEWEST:
         return f"only {found.ok_after} operations on {path} succeeded after recovery ({FEWEST} needed)"
+    if (watched := client.operations[-1].end - (recorded.t0 or 0)) < SHORTEST_NS:
+        return f"{path} was recorded for only {milliseconds(watched):g} ms after the fault"
     return ""
 
 
