@@ -286,5 +286,5 @@ def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
 
     monkeypatch.setattr(rounds, "load", watched)
     publish(runs / "later")
-    assert len(held) == 2 * 5, "once for the verdicts, once for the figures"
+    assert len(held) == 5, "verdicts and figures come from one reading"
     assert max(held) <= 1
