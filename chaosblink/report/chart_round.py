@@ -248,7 +248,7 @@ def metrics(recorded: Round, view: Window) -> Figure | None:
         for event in told
         if event.kind == "sample"
     ]
-    alerts = [
+    alerts: list[Row] = [
         {"at": seconds(event.at, view.t0), "alert": f"{event.data['alert']} {event.data['status']}"}
         for event in told
         if event.kind == "alert"

@@ -162,6 +162,7 @@ def test_the_details_have_the_stage_of_each_round_and_its_evidence_as_text(run):
 def test_a_long_run_shows_the_faults_that_came_closest_and_sums_up_the_rest(run):
     told = summary.read(run)
     kept = replace(told.faults[-1], verdict="pass", broken=[], caveat="", data=replace(told.faults[0].data, figures={}))
+    kept = replace(kept, two_leaders="")
     faults = [replace(kept, writes=replace(kept.writes, figures={"judged": ms, "promised": 128})) for ms in range(100)]
     faults[0] = replace(faults[0], data=replace(kept.data, figures={"lost": 1}))
     shown = first_page.view(replace(told, faults=faults), None, None, None)

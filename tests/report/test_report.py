@@ -208,7 +208,7 @@ def test_junit_has_one_case_per_verdict(slow: Path) -> None:
     suites = ElementTree.parse(junit(slow)).getroot()
     cases = list(suites.iter("testcase"))
     names = yaml.safe_load((Path(__file__).parents[1] / "released_case_names.yaml").read_text(encoding="utf-8"))
-    released = [names["local"][verdict["promise"]] for verdict in verdicts[:-1]]
+    released = [names["local"].get(verdict["promise"], verdict["sentence"]) for verdict in verdicts[:-1]]
     assert [case.get("name") for case in cases] == [*released, HOSTILE]
     assert {case.get("classname") for case in cases} == {EXPERIMENT}
     words = [verdict["verdict"] for verdict in verdicts]
