@@ -49,6 +49,7 @@ async def run(spec: Spec, sweeper: Sweeper | None = None) -> None:
     async with asyncio.TaskGroup() as group:
         for number, prober in enumerate(probers):
             group.create_task(prober.run(begin + number * spread, stopping))
+        await stopping.wait()  # also without a path: a round takes an early end for a crash
     for chore in chores:
         chore.cancel()
     recorder.flush()
