@@ -34,14 +34,13 @@ BEFORE = [
 ]
 
 
-def judged(events: list[Event], login_ms: float | None = 5200.0) -> Blame:
+def judged(events: list[Event], login_ms: float | None = 5200.0, server: str = "postgresql-1") -> Blame:
     """The blame of a round with these events and one fresh connection every 100 ms from 2 s after t0."""
     bitten: dict[str, Any] = {"event": "bitten", "victims": ["postgresql-0"]}
     ordered = sorted([*BEFORE, Event(T0, "fault", bitten), *events], key=lambda event: event.at)
     starts = range(T0 + 2000 * MS, T0 + 6000 * MS, 100 * MS)
     operations = [
-        Operation("postgresql/fresh", "write", str(at), at, at, at + 20 * MS, "ok", server="postgresql-1")
-        for at in starts
+        Operation("postgresql/fresh", "write", str(at), at, at, at + 20 * MS, "ok", server=server) for at in starts
     ]
     settings = {"component": "postgresql", "selector": "postgresql/primary", "victims": ["postgresql-0"]}
     recorded = Round("postgresql-primary-kill", 1, Path("round-01"), settings, operations, ordered)
@@ -64,13 +63,13 @@ def test_every_stage_is_found_by_its_earlier_bound() -> None:
 
 
 def test_a_leader_that_comes_back_leads_again_in_place() -> None:
-    found = judged([role(50, "postgresql-0", ""), role(3004, "postgresql-0", "primary")])
+    found = judged([role(50, "postgresql-0", ""), role(3004, "postgresql-0", "primary")], server="postgresql-0")
     assert found.kind == "restarted in place"
     assert found.stage("new leader").ms == 3000.0
 
 
 def test_a_victim_that_never_stopped_leading_is_no_new_leader() -> None:
-    found = judged([role(100, "postgresql-0", "primary"), role(200, "postgresql-1", "standby")])
+    found = judged([role(100, "postgresql-0", "primary"), role(200, "postgresql-1", "standby")], server="postgresql-0")
     assert times(found) == [None, None, None, 5200.0]
 
 
