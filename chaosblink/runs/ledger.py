@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
@@ -49,10 +50,17 @@ def add(target: Target, spec: Spec, only: str = "") -> None:
     """Note that these clients are about to write to every store, or `only` to one."""
     for note in notes_of(target, spec):
         if only in ("", note.store):
-            file = _file(target, note)
-            file.parent.mkdir(exist_ok=True)
-            file.with_suffix(".part").write_text(json.dumps(asdict(note)), encoding="utf-8")
-            file.with_suffix(".part").replace(file)
+            _write(_file(target, note), note)
+
+
+def _write(file: Path, note: Note) -> None:
+    """Write a note completely or not at all, even if the node crashes."""
+    file.parent.mkdir(exist_ok=True)
+    with file.with_suffix(".part").open("w", encoding="utf-8") as part:
+        json.dump(asdict(note), part)
+        part.flush()
+        os.fsync(part.fileno())
+    file.with_suffix(".part").replace(file)
 
 
 def strike(target: Target, note: Note) -> None:
