@@ -81,7 +81,7 @@ async def connect_async(**given: Any) -> Connection:
         )
 
 
-def cut(connection: Connection) -> None:
+def cut(connection: psycopg.BaseConnection[Any]) -> None:
     """End a connection under a pending query: the kernel reports end of file and psycopg raises at once.
 
     Cancelling the task instead would make psycopg send a cancel request and wait up to 10 s for a dead server.
