@@ -71,8 +71,8 @@ def gathered(
 
     Operations whose id is in `excused` count as good.
     """
-    probed = {path: [] for path in paths} | _by_path(probes)
-    found = [_probed(path, operations, paths.get(path, {})) for path, operations in probed.items()]
+    probed = _by_path(probes)
+    found = [_probed(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
     found += [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in _by_path(stock).items()]
     load = _by_path(_operation(number, request) for number, request in enumerate(requests))
     pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * paths.get("login", {}).get("interval_ms", 0))

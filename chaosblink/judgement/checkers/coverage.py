@@ -159,10 +159,9 @@ def others_share(recorded: Round) -> float:
 
 
 def sees_others(recorded: Round) -> bool:
-    """Return whether other programs were measured; from a pod, only the time that a hypervisor steals can be seen."""
-    used = [event for event in recorded.events if event.kind == "cpu"]
-    in_a_pod = any("component" in event.data for event in used)  # earlier releases called stolen time `others` there
-    return any(map(_of_others, used)) and not in_a_pod
+    """Return whether other programs could be measured; from a pod, only the time that a hypervisor steals can be seen."""
+    # Earlier releases recorded no STOLEN events, but only in a cluster did their samples name a component.
+    return not any(each.kind == STOLEN or (each.kind == "cpu" and "component" in each.data) for each in recorded.events)
 
 
 def _of_others(event: Event) -> bool:
