@@ -143,7 +143,7 @@ class Setup:
         self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="login", oidcConfiguration=APPLICATION)
         self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="api", apiConfiguration=API)
         if self._order.own_page:
-            own_page = APPLICATION | {"loginVersion": {"loginV2": {}}}
+            own_page: Json = APPLICATION | {"loginVersion": {"loginV2": {}}}
             self._add(f"{APPLICATIONS}/CreateApplication", projectId=NAME, name="video", oidcConfiguration=own_page)
         listed = self._call(f"{APPLICATIONS}/ListApplications", filters=[{"projectIdFilter": {"projectId": NAME}}])
         found = {each["name"]: each for each in listed["applications"]}
