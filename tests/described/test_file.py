@@ -28,7 +28,8 @@ def written(folder: Path, text: str) -> Path:
 
 def test_the_guide_shows_every_kind_and_key(tmp_path: Path) -> None:
     assert platform_file.read(written(tmp_path, blocks("yaml"))).keys() == platform_file.KINDS.keys()
-    first_cells = "".join(re.findall(r"^\| (`.*?) \|", TEXT, re.MULTILINE))
+    table = TEXT.partition("| key | meaning |")[2].partition("\n\n")[0]
+    first_cells = "".join(re.findall(r"^\| (`.*?) \|", table, re.MULTILINE))
     assert set(re.findall(r"\w+", first_cells)) == {*platform_file.KEYS, "keys"}
 
 

@@ -12,10 +12,15 @@ from chaosblink.clients import login, login_forms
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import OpenIdRoute
 from chaosblink.history import read_requests
+from chaosblink.instances import PlatformError
 from chaosblink.load.measure import SCRIPT
+from chaosblink.platforms.kubernetes import described
+from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.platform_file import Part
 from chaosblink.runs import trial
 from chaosblink.waiting import until
 from tests.described.provider import serving
+from tests.kubernetes.fake_api import CONTEXT
 
 HOME = "https://shop.test/back"
 ACCOUNT = {"username": "ann", "password": "a&b =c", "client_id": "7", "client_secret": "s:s", "redirect_uri": HOME}
@@ -138,3 +143,18 @@ def test_locust_goes_the_same_way(zitadel, tmp_path, forms):
     steps = {each["step"]: each["ok"] for each in read_requests(log)}
     assert all(steps.values())
     assert {"name" if forms else "page", "userinfo", "logout"} <= steps.keys()
+
+
+def test_the_platform_file_chooses_the_way(shop):
+    def account(secret, **keys):
+        return described.credentials(of_context(CONTEXT), Part("identity", "shop", "", 80, secret=secret, **keys))
+
+    shop.secret("plain", **ACCOUNT)
+    shop.secret("token", **ACCOUNT, **TOKEN)
+    shop.service("page", {}, {3000: 3000}, address="127.2.0.9")
+    assert account("plain", login="forms")["login"] == "forms"
+    assert account("token", login_service="page:3000")["login_service"] == "127.2.0.9:3000"
+    with pytest.raises(PlatformError, match="but no login_client_token"):
+        account("plain", login_service="page:3000")
+    with pytest.raises(PlatformError, match=r"identity\.login_service=page:80: name a Service"):
+        account("token", login_service="page:80")
