@@ -98,7 +98,7 @@ def _read(store: str, instance: Instance, role: str, reader: Reader, positions: 
         if follows:
             reader.wait(instance, positions[0])
         at, ids = time.monotonic_ns(), reader.ids(instance)
-        removed, why = reader.removed(ids) if isinstance(reader, Store) else ([], "")
+        removed, why = reader.removed_by_policy(ids) if isinstance(reader, Store) else ([], "")
         return FinalRead(store, instance.name, role, at, ids, removed=removed, removed_why=why)
     except Exception as error:
         return _failed(store, instance, role, f"{type(error).__name__}: {error}")

@@ -129,7 +129,7 @@ def renewed(target: Target) -> Iterator[None]:
         spec = routes.clients(target, "renewal", target.state, [])
         for name in set(stores.written_to(spec)) - done:
             with suppress(Exception):  # the store may be under fault
-                if not stores.of(spec, name).renew():
+                if not stores.of(spec, name).renew_credentials():
                     done.add(name)
 
     with _repeated(renew):
@@ -140,7 +140,7 @@ def _watch(target: Target, written: list[Spec]) -> None:
     for spec in (each for each in written[-1:] if each.tidy and Path(each.folder).exists()):
         now = routes.clients(target, spec.run, Path(spec.folder), spec.paths)
         for name in stores.written_to(now):
-            stores.of(now, name).watch()
+            stores.of(now, name).watch_policy()
 
 
 @contextmanager

@@ -5,13 +5,15 @@ import asyncio
 import pytest
 
 from chaosblink.clients.stores import store
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance, PlatformError, Service
 
 LEADER = Instance("list-0", "list", 0, "127.0.0.1", 1, "")
 
 
 class Lists(store.Store):
     """Its own writer. `service_leads_to` names the server that gets the writes; None never answers."""
+
+    service = Service("127.0.0.2", 1)
 
     def __init__(self, service_leads_to):
         super().__init__(None, "list")
@@ -35,7 +37,7 @@ class Lists(store.Store):
         return self.held[instance.name]
 
     def clean(self, leader):
-        self.held[leader.name] = []
+        self.held[leader.name if leader.address == LEADER.address else self.server_name] = []
 
 
 def test_one_write_is_made_and_removed():
@@ -44,9 +46,11 @@ def test_one_write_is_made_and_removed():
     assert (lists.written, lists.held["list-0"]) == (1, [])
 
 
-def test_a_service_of_other_servers_is_refused():
+def test_a_service_of_other_servers_is_refused_and_cleaned():
+    lists = Lists("other")
     with pytest.raises(PlatformError, match="the service does not lead to list-0"):
-        Lists("other").check(LEADER)
+        lists.check(LEADER)
+    assert (lists.written, lists.held["other"]) == (1, [])
 
 
 def test_a_write_without_an_answer_is_refused(monkeypatch):

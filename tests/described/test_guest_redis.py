@@ -37,7 +37,8 @@ def serve(shop, tmp_path, monkeypatch):
     monkeypatch.setattr("chaosblink.clients.redis.ANSWER_WITHIN_S", 30)
 
     def served(settings="", watching=""):
-        ports = {"redis": free_port(), "sentinel": free_port()}
+        ports = {"redis": free_port()}
+        ports["sentinel"] = until(lambda: {free_port()} - {ports["redis"]}, 5, "another port").pop()
         watcher = (
             f"sentinel monitor mymaster {LEADER} {ports['redis']} 1\nsentinel down-after-milliseconds mymaster 5000"
         )
@@ -123,7 +124,7 @@ def test_only_evicted_writes_are_not_called_lost(check, serve, shop, tmp_path, e
     master, entries = serve("maxmemory 50mb\nmaxmemory-policy allkeys-random")
     assert "warning: redis: maxmemory-policy is allkeys-random" in check(0, **entries)
     told, name = routes.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), key("run", PATHS[0].path)
-    stores.of(told, "redis-1").watch()
+    stores.of(told, "redis-1").watch_policy()
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with Companion("clients", command, tmp_path / "log"):
         until(lambda: master.llen(name) > 5, 90, "the writer works")

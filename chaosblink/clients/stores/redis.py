@@ -104,15 +104,15 @@ class Redis(Store):
             needed = self._setting(leader, "min-replicas-to-write")
             yield from redis_check.of_failover(self._watched(sentinel), replicas, needed, demand)
 
-    def watch(self) -> None:
+    def watch_policy(self) -> None:
         for server in self._spec.of("redis"):
             with suppress(redis.RedisError), self._connect(server) as link:
                 redis_eviction.sample(Folder(self._spec.folder), link.info())
 
-    def removed(self, held: list[str]) -> tuple[list[str], str]:
+    def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:
         if not self._spec.tidy:  # our own servers never evict
             return [], ""
-        self.watch()
+        self.watch_policy()
         folder = Folder(self._spec.folder)
         written = [op for op in read_operations(folder / "history.jsonl") if store_of(op.path) == self._store]
         return redis_eviction.evicted(folder, written, set(held))

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from chaosblink.clients.connections import Attempt, Path
@@ -75,14 +77,14 @@ class Store:
         self.clean(leader)  # nothing is written that cannot be read and removed
         return ()
 
-    def renew(self) -> bool:
+    def renew_credentials(self) -> bool:
         """Extend credentials that would expire, and return whether to call this again in a few seconds."""
         return False
 
-    def watch(self) -> None:
-        """Record what `removed` needs as evidence; called every few seconds during a round."""
+    def watch_policy(self) -> None:
+        """Record what `removed_by_policy` needs as evidence; called every few seconds during a round."""
 
-    def removed(self, held: list[str]) -> tuple[list[str], str]:  # noqa: ARG002
+    def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:  # noqa: ARG002
         """Return the acknowledged ids that `held` lacks because of the store's own policy, and the evidence."""
         return [], ""
 
@@ -93,6 +95,8 @@ class Store:
         try:
             asyncio.run(asyncio.wait_for(self._write_one(), WRITE_WITHIN_S))
             if CHECK not in self.ids(leader):
+                with suppress(Exception):  # the id is wherever the Service leads
+                    self.clean(replace(leader, name="service", address=self.service.address, port=self.service.port))
                 raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
         except TimeoutError:
             raise PlatformError(f"a write did not end within {WRITE_WITHIN_S:g} s; check the service") from None

@@ -123,7 +123,7 @@ class Vault(Store):
             seal = link.get("/v1/sys/seal-status").json()
         yield from vault_check.of_failover(seal, len(self._spec.of("vault")), demand)
 
-    def renew(self) -> bool:
+    def renew_credentials(self) -> bool:
         """Renew the user's token through the Service."""
         route = self._spec.vault
         assert route is not None
