@@ -159,7 +159,7 @@ def others_share(recorded: Round) -> float:
 
 
 def sees_others(recorded: Round) -> bool:
-    """Return whether other programs could be measured; from a pod, only the time that a hypervisor steals can be seen."""
+    """Return whether other programs could be measured; a pod sees only the time that a hypervisor steals."""
     # Earlier releases recorded no STOLEN events, but only in a cluster did their samples name a component.
     return not any(each.kind == STOLEN or (each.kind == "cpu" and "component" in each.data) for each in recorded.events)
 
