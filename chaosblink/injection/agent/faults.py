@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, instances_of, pairs
@@ -12,6 +12,7 @@ from chaosblink.faults.isolate import Isolate
 from chaosblink.faults.kill import DEATH_S, Kill
 from chaosblink.injection.agent.node import Node
 from chaosblink.platforms import Instance, processes
+from chaosblink.platforms.interface import Supervised
 from chaosblink.waiting import until
 
 
@@ -28,7 +29,7 @@ class HeldKill(Kill):
     """A kill after which no new container starts until the fault ends."""
 
     def __init__(self, node: Node) -> None:
-        super().__init__(node)
+        super().__init__(cast(Supervised, node))  # a node cannot empty a disk, which a kill never asks for
         self._node = node
 
     def inject(self, victims: list[Victim]) -> Effect:

@@ -27,7 +27,7 @@ def main(mark: str, within: str) -> None:
     """Try all at the same time."""
     places = json.load(sys.stdin)
     with ThreadPoolExecutor(max_workers=len(places)) as pool:
-        asked = {name: pool.submit(answers, *place, int(mark), float(within)) for name, place in places.items()}
+        asked = {name: pool.submit(answers, at, port, int(mark), float(within)) for name, (at, port) in places.items()}
     print(json.dumps([name for name, answer in asked.items() if answer.result()]))
 
 

@@ -82,7 +82,7 @@ class Permission(RunsToken):
             if box["name"] != container and box.get("containerID")
         ]
         pod = Pod(name=name, uid=uid, component=layout.component, namespace=namespace, sidecars=sidecars)
-        server = next((box for box in boxes if box["name"] == container), {})
+        server: dict[str, Any] = next((box for box in boxes if box["name"] == container), {})
         return replace(pod, server=server.get("name", ""), restarts=server.get("restartCount", 0))
 
 
