@@ -68,7 +68,7 @@ def test_cloudnative_pg_is_reached_through_its_own_pooler_for_writes(shop):
     pooler(shop, "pooler-rw", "orders")
     assert shop.describe()["postgresql"]["service"] == "pooler-rw:5432"
     assert "orders-rw:5432" in shop.comment("service")
-    assert shop.used("pooler")[0] == {"pooler-rw-x": "pgbouncer"}
+    assert "# pooler:\n#   namespace: shop\n#   selector: cnpg.io/poolerName=pooler-rw\n" in shop.file.read_text()
     assert shop.used("postgresql")[0] == servers("orders", "postgres")
 
 

@@ -14,6 +14,7 @@ from chaosblink.platforms.kubernetes import inventory_accounts as accounts
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
 from chaosblink.platforms.kubernetes.inventory_services import (
     Surroundings,
+    has_direct_way,
     in_front,
     labels,
     login_page,
@@ -125,7 +126,8 @@ def described(api: Api) -> str:
         if not why:
             taken[each.kind] = each
             if each.kind == "postgresql" and (pooler := _pooler(each)):
-                lines += _paragraph(pooler, _left_out(pooler, pooler.entry(), taken, found))
+                optional = "your applications may not use it; add it if they do" if has_direct_way(each) else ""
+                lines += _paragraph(pooler, optional or _left_out(pooler, pooler.entry(), taken, found))
     return "\n".join(lines)
 
 

@@ -80,6 +80,11 @@ def pooler_of(found: Found) -> tuple[Json, list[Json]] | None:
     return service, _reached(service, found)
 
 
+def has_direct_way(found: Found) -> bool:
+    """Return whether a Service leads to the leader without a pooler."""
+    return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(found))
+
+
 def pooling(service: Json, pod: Json) -> tuple[Json, int]:
     """Return the container of a pooler's pod to which its Service leads, and the port there."""
     wanted = _port(service, pod, POOLER_PORTS)
