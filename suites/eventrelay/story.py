@@ -34,7 +34,11 @@ DATABASES = {"zitadel": "zitadel-password", "chaos": "chaos-password"}
 _WRITTEN = b"""
 SELECT concat_ws('/', instance_id, aggregate_type, aggregate_id, "sequence"), event_type, "position"
 FROM eventstore.events2
-WHERE "position" >= %(since)s AND (creator = %(person)s OR aggregate_id = ANY(%(aggregates)s))
+WHERE "position" >= %(since)s AND (
+    creator = %(person)s OR aggregate_id = ANY(%(aggregates)s)
+    -- ZITADEL itself does not name the user as the creator of this event
+    OR event_type = 'oidc_session.added' AND payload->>'userID' = %(person)s
+)
 ORDER BY "position", in_tx_order
 """
 _DELIVERED = b"""

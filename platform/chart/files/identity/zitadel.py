@@ -50,8 +50,7 @@ def variables(given: Mapping[str, str]) -> dict[str, str]:
         "DATABASE_POSTGRES_HOST": given["DATABASE_HOST"],
         "DATABASE_POSTGRES_PORT": given.get("DATABASE_PORT", "5432"),
         "DATABASE_POSTGRES_USER_PASSWORD": secret("DATABASE_PASSWORD"),
-        "DATABASE_POSTGRES_MAXOPENCONNS": given.get("DATABASE_MAX_OPEN_CONNS", "10"),
-        "DATABASE_POSTGRES_MAXIDLECONNS": given.get("DATABASE_MAX_IDLE_CONNS", "5"),
+        # The pool keeps ZITADEL's size of 10. With the stand-in's 5, a node would update one projection at a time.
         "DATABASE_POSTGRES_MAXCONNLIFETIME": f"{given.get('DATABASE_MAX_CONN_LIFETIME_S', '60')}s",
         "CACHES_CONNECTORS_REDIS_ADDR": f"{given['REDIS_HOST']}:{given.get('REDIS_PORT', '6379')}",
         "CACHES_CONNECTORS_REDIS_PASSWORD": secret("REDIS_PASSWORD"),
