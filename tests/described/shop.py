@@ -84,8 +84,8 @@ class Shop:
         assert result.exit_code == 0, result.output
         assert VALUE not in result.output
         assert {method for method, _ in self.api.asked} == {"GET"}
-        self.file.write_text(result.output)
-        entries = yaml.safe_load(result.output) or {}
+        self.file.write_text(result.stdout)
+        entries = yaml.safe_load(result.stdout) or {}
         assert all(entry.pop("namespace") == "shop" for entry in entries.values())
         return entries
 

@@ -28,7 +28,7 @@ from tests.described.terminal import mine as mine
 from tests.described.terminal import typed
 
 pytestmark = [pytest.mark.kind, pytest.mark.usefixtures("installed")]
-DESCRIBE, BUILD, LABEL, ALLOW, LIST, RUN_ONE, RUN_ALL, DISALLOW = blocks("sh").splitlines()
+DESCRIBE, BUILD, LABEL, ALLOW, LIST, RUN_ONE, RUN_ALL, DISALLOW, ROLLBACK = blocks("sh").splitlines()
 TABLES = "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
 IDS = "SELECT id FROM chaosblink_scratch_ops"
 
@@ -152,6 +152,10 @@ def test_no_fault_stays_open_although_a_killed_pod_was_replaced() -> None:
     statuses = ("sh", "-c", "jq -r .status /var/lib/chaosblink-agent/faults/*.json")
     found = kubectl(names.NAMESPACE, "exec", "daemonset/chaosblink-agent", "--", *statuses).split()
     assert set(found) == {"reverted"}
+
+
+def test_a_rollback_after_a_finished_run_succeeds() -> None:
+    typed(ROLLBACK)
 
 
 def test_no_scratch_data_and_no_secret_is_left() -> None:
