@@ -16,7 +16,7 @@ class Options(argument_parser.LocustArgumentParser):
     def __init__(self, **settings: Any) -> None:
         super().__init__(**{**settings, "default_config_files": ()})
 
-    def parse_known_args(self, *given: Any, **more: Any) -> Any:  # type: ignore[override]
+    def parse_known_args(self, *given: Any, **more: Any) -> Any:
         """Drop Locust's variables each time, because a locustfile may set some when it is imported."""
         for name in [name for name in os.environ if name.startswith("LOCUST_")]:
             del os.environ[name]
