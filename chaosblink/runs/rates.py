@@ -16,8 +16,8 @@ from chaosblink.load.measure import USERS
 
 RATES, LOGIN = "rates", "login"
 """The key in run.json, in the values and in a platform file; and the path of the logins."""
-BUSY_SHARE = 1 / 2
-"""A path may have an operation open for this share of the time. It then takes at most half of one core."""
+BUSY_SHARE = 1 / 3
+"""A path may have an operation open for this share of the time. It then takes at most a third of one core."""
 SLOWEST = 32
 """The largest factor on an interval. Logins are then further apart than their deadline, so they never overlap."""
 FULL, HALF = 1, 2
