@@ -39,8 +39,10 @@ def serving(answer: Callable[[BaseHTTPRequestHandler, str], Reply]) -> Iterator[
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        yield server.server_port
-        server.shutdown()
+        try:
+            yield server.server_port
+        finally:  # a thread that stays would poll the next socket that gets this one's number
+            server.shutdown()
 
 
 @dataclass
