@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from blinkchamber.conformance import job
 from chaosblink import components, scalars
-from chaosblink.conformance import job
 from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
 from chaosblink.runs import experiment, plan
 from chaosblink.runs.options import JUDGING, Options
 from chaosblink.runs.suites import SESSION
 
 if TYPE_CHECKING:
-    from chaosblink.conformance.soak_clients import Sent
+    from blinkchamber.conformance.soak_clients import Sent
     from chaosblink.runs.run import Recording, Session
 
 BAD_INPUT = 2
@@ -223,7 +223,7 @@ def told(request: pytest.FixtureRequest) -> Callable[[str], None]:
 @pytest.fixture(scope="class")
 def sent(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, told: Callable[[str], None]) -> Sent:
     """Send the class's mails or films (`sent_are`) during a series of kills, once for all its tests."""
-    from chaosblink.conformance.soak_clients import soak_clients  # no other run needs its imports
+    from blinkchamber.conformance.soak_clients import soak_clients  # no other run needs its imports
 
     option, folder = request.config.getoption, tmp_path_factory.mktemp("soak")
     target, seed = open_target(option("--platform")), option("--seed") or 1

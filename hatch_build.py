@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import runpy
 import tempfile
+import tomllib
 from pathlib import Path
 from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
+from hatchling.metadata.plugin.interface import MetadataHookInterface
 
+PACKAGES = ("chaosblink", "platform/blinkchamber")
 IN_WHEELS = {
     "conftest.py": "chaosblink/data/conftest.py",
+    "platform/blinkchamber/blinkchamber": "blinkchamber",
     "platform/eventrelay/eventrelay": "eventrelay",
     "platform/identity/zitadel_standin": "zitadel_standin",
     "platform/videoapp/videoapp": "videoapp",
@@ -37,3 +41,14 @@ class Additions(BuildHookInterface):
         file = Path(self._folder.name, "commit.txt")
         file.write_text(commit + "\n")
         build_data["force_include"][str(file)] = "chaosblink/commit.txt"
+
+
+class BothPackages(MetadataHookInterface):
+    """Gives the whole product the entry points of the engine and of the plug-in."""
+
+    def update(self, metadata: dict[str, Any]) -> None:
+        groups = metadata.setdefault("entry-points", {})
+        for folder in PACKAGES:
+            project = tomllib.loads(Path(self.root, folder, "pyproject.toml").read_text())["project"]
+            for group, points in project["entry-points"].items():
+                groups.setdefault(group, {}).update(points)

@@ -13,18 +13,15 @@ from pathlib import Path
 import aiohttp
 from chaoslib.exceptions import ActivityFailed
 
+from blinkchamber.clients import credentials
+from blinkchamber.clients.restore import PORTS as RESTORED_PORTS
+from blinkchamber.clients.restore import Backups
+from blinkchamber.components.receiver import Receiver
 from chaosblink import components
 from chaosblink.arguments import convert_calls
-from chaosblink.clients import credentials
 from chaosblink.clients.final_reads import read_restored, stores
-from chaosblink.clients.login import LoginFailed
-from chaosblink.clients.login_path import login_once
-from chaosblink.clients.openid import OpenIdPath
-from chaosblink.clients.restore import PORTS as RESTORED_PORTS
-from chaosblink.clients.restore import Backups
 from chaosblink.clients.routes import openid_route
 from chaosblink.clients.spec import LoginRoute, OpenIdRoute, read_spec
-from chaosblink.components.receiver import Receiver
 from chaosblink.faults import FaultError
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.history import RESTORED, write_lines
@@ -33,6 +30,9 @@ from chaosblink.injection.journal import ROUND, mark
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target, in_cluster, open_target
 from chaosblink.platforms.selectors import resolve
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.login_path import login_once
+from chaosblink.products.identity.openid import OpenIdPath
 from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")

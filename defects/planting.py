@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
+from blinkchamber.local.bring_up import down, undisturbed
+from blinkchamber.local.target import state_of
 from chaosblink.environment import ROOT, commit, for_tools, usual_umask
 from chaosblink.judgement import verdicts
-from chaosblink.platforms.local.bring_up import down, undisturbed
-from chaosblink.platforms.local.target import state_of
 from defects.catalog import Defect, Patch, patched
 
 FOLDERS = ("chaosblink", "experiments", "loadtests", "platform", "scripts", "suites", "tests")

@@ -16,7 +16,7 @@ from geventhttpclient.client import HTTPClientPool
 from locust import FastHttpUser
 from locust.exception import StopTest
 
-from chaosblink.clients.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
+from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
 
 NETWORK_TIMEOUT_S = 10.0
 T = TypeVar("T")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from identity_user import IdentityUser
 from locust import task
 
-from chaosblink.clients.login import userinfo
+from chaosblink.products.identity.login import userinfo
 
 
 class LoginUser(IdentityUser):

@@ -11,7 +11,7 @@ from locust import task
 from locust.exception import StopUser
 from mix import MIXES
 
-from chaosblink.clients.login import Answer, Tokens, check, userinfo
+from chaosblink.products.identity.login import Answer, Tokens, check, userinfo
 
 
 class MixedUser(IdentityUser):

@@ -12,9 +12,9 @@ import gevent.ssl
 from identity_user import IdentityUser, secret, setting
 from locust import task
 
-from chaosblink.clients import openid
-from chaosblink.clients.login import Answer, Login, LoginFailed, Request
-from chaosblink.clients.login_ledger import Ledger, OpenLogin
+from chaosblink.products.identity import openid
+from chaosblink.products.identity.login import Answer, Login, LoginFailed, Request
+from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
 
 
 class OpenIdUser(IdentityUser):

@@ -10,8 +10,8 @@ from typing import Any
 
 from locust import events
 
+from blinkchamber.load.request_kinds import RequestKinds
 from chaosblink.history import OWN_LOAD, Operation, Outcome, write_lines
-from chaosblink.load.request_kinds import RequestKinds
 
 DEADLINE_MS = 5000
 """A slower request has failed, as a login has. Otherwise a request that hangs would hide an outage."""

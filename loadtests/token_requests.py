@@ -7,7 +7,7 @@ import json
 from typing import Any
 from urllib.parse import quote_plus, urlencode
 
-from chaosblink.clients.login import Answer, LoginFailed, Person, Request, Tokens
+from chaosblink.products.identity.login import Answer, LoginFailed, Person, Request, Tokens
 
 FORM = "application/x-www-form-urlencoded"
 API_CLIENT = "blinkchamber-api"

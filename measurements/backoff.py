@@ -12,10 +12,10 @@ import click
 import psycopg
 
 from chaosblink.cli.options import clear_errors
-from chaosblink.components import libpq
-from chaosblink.components.postgresql import Postgresql
 from chaosblink.injection.timed_faults import switch_over
 from chaosblink.platforms import PlatformError, Target, open_target
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.waiting import Timeout, until
 
 EVERY_S = 1.0

@@ -7,7 +7,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # lib/python3.N/site-packages/chaosblink/data.
 for python in "$root"/.tox/*/bin/python "$root/.venv/bin/python" "$root/../../../../../bin/python" python3; do
   if "$python" -c 'import chaosblink, helm_python, kubernetes' 2>/dev/null; then
-    exec "$python" -m chaosblink.cli.deploy "$@"
+    exec "$python" -m blinkchamber.cli.deploy "$@"
   fi
 done
 echo "no Python has chaosblink: python3 -m venv .venv && .venv/bin/pip install -e ." >&2

@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms import PlatformError, capacity
-from chaosblink.platforms.capacity import PARTS, Machine
-from chaosblink.platforms.kubernetes import release
-from chaosblink.platforms.local.layout import load_values
-from chaosblink.runs import platform_life
+from blinkchamber.chart import capacity
+from blinkchamber.chart.capacity import PARTS, Machine
+from blinkchamber.cluster import release
+from blinkchamber.local.layout import load_values
+from blinkchamber.runs import platform_life
+from chaosblink.platforms import PlatformError
 
 GIB = 2**30
 

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms.local.layout import Layout, load_values
-from chaosblink.platforms.local.target import write_record
+from blinkchamber.local.layout import Layout, load_values
+from blinkchamber.local.target import write_record
 
 CHAOSBLINK = str(Path(sys.executable).parent / "chaosblink")
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.conformance import coverage
+from blinkchamber.conformance import coverage
 
 FINDINGS = 20
 """Contradictions in the owner's document."""

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.cli import doctor
-from chaosblink.cli.doctor import KIND, LOCAL, PARTITIONS, Check
+from blinkchamber.cli import doctor
+from blinkchamber.cli.doctor import KIND, LOCAL, PARTITIONS, Check
 
 
 def test_a_missing_requirement_blocks_what_needs_it() -> None:

@@ -12,9 +12,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from chaosblink.cli import main, platform_commands
+from blinkchamber.cli import platform_commands
+from blinkchamber.local.layout import Layout, environment, load_values
+from chaosblink.cli import main
 from chaosblink.environment import PLATFORM
-from chaosblink.platforms.local.layout import Layout, environment, load_values
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ TYPED = [
     "examples/etcd",
     "loadtests",
     "measurements",
+    "platform/blinkchamber/blinkchamber",
     "platform/identity/zitadel_standin",
     "platform/eventrelay/eventrelay",
     "platform/videoapp/videoapp",

@@ -3,8 +3,9 @@
 import pytest
 from click.testing import CliRunner
 
+from blinkchamber.cli import deploy
 from chaosblink import scalars, text_files
-from chaosblink.cli import deploy, main
+from chaosblink.cli import main
 from chaosblink.platforms.kubernetes import platform_file
 
 

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.local import bring_up
+from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.local import bring_up
-from chaosblink.platforms.local.layout import load_values
 from tests.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
 from track_record.trial import Trial

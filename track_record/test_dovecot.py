@@ -7,10 +7,10 @@ import smtplib
 
 import pytest
 
-from chaosblink.components import libpq
 from chaosblink.environment import CHART
 from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.finding import Finding
+from chaosblink.products.postgresql import libpq
 from chaosblink.waiting import until
 from track_record.trial import WITHIN_S, Trial, watch
 

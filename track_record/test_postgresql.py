@@ -9,15 +9,15 @@ from contextlib import ExitStack
 import psycopg
 import pytest
 
-from chaosblink.clients import postgresql
 from chaosblink.clients.spec import LAST_ANSWER, PathSpec
-from chaosblink.components import libpq
 from chaosblink.history import DIRECT, PROMOTING, Operation, Outcome, read_events, write_lines
 from chaosblink.injection.stages import Failover
 from chaosblink.instances import Instance, name_at
 from chaosblink.judgement.checkers.durability import says_it_leads
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql import writer as postgresql
 from chaosblink.waiting import until
 from track_record.trial import WITHIN_S, Trial, watch
 

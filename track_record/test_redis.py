@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.conformance.scratch import Process
+from blinkchamber.conformance.scratch import Process
 from chaosblink.environment import minimal
 from chaosblink.instances import Instance
 from chaosblink.waiting import until

@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.local.target import LocalTarget
 from chaosblink import components, faults
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.final_reads import read_all
@@ -21,7 +22,6 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker, rounds
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
-from chaosblink.platforms.local.target import LocalTarget
 from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 90.0

@@ -7,17 +7,9 @@ from pathlib import Path
 
 import click
 
+from blinkchamber.cli import doctor, hunt_command, platform_commands
 from chaosblink import __version__, environment
-from chaosblink.cli import (
-    cluster_commands,
-    combine_command,
-    completion,
-    doctor,
-    hunt_command,
-    platform_commands,
-    run_commands,
-    signoff_commands,
-)
+from chaosblink.cli import cluster_commands, combine_command, completion, run_commands, signoff_commands
 from chaosblink.cli.help_page import ByTask
 from chaosblink.environment import ROOT, RUNS, UNKNOWN, commit, give_back_at_exit
 

@@ -38,7 +38,8 @@ def allow(
     An agent has root's rights on its node. It acts only on pods of labelled namespaces, only for the run that holds the
     cluster's lease, and undoes everything when that run is lost. With --platform, it lists all rights and asks first.
     """
-    from chaosblink.platforms.kubernetes import allowing, described_rights, platform_file, values
+    from blinkchamber.cluster import values
+    from chaosblink.platforms.kubernetes import allowing, described_rights, platform_file
     from chaosblink.platforms.kubernetes.api import connect
 
     if (pull_secret or also) and not file:
@@ -83,10 +84,10 @@ def describe(name: str, own: bool = False) -> None:
     It changes nothing and needs the right to list pods and services in all namespaces. If it may also list Secrets and
     EndpointSlices, it guesses less. It prints the names and keys of Secrets, never their values.
     """
-    from chaosblink.platforms import description
+    from blinkchamber.chart import description
+    from blinkchamber.local.target import standing
     from chaosblink.platforms.kubernetes.api import connect
     from chaosblink.platforms.kubernetes.inventory import described
-    from chaosblink.platforms.local.target import standing
 
     own = own or (os.environ.get(TARGET, "local") == "local" and name in standing())
     click.echo(description.printed(open_target(name)) if own else described(connect(name)))
@@ -115,9 +116,8 @@ def check(name: str, file: Path | None) -> None:
 @clear_errors
 def fetch(name: str, image: str) -> None:
     """Download all run folders left in a cluster: of nightly runs, and of runs whose command was interrupted."""
-    from chaosblink.platforms.kubernetes import values
+    from blinkchamber.cluster import cluster_life, values
     from chaosblink.platforms.kubernetes.api import connect
-    from chaosblink.runs import cluster_life
 
     api = connect(name)
     cluster_life.fetch(api, image or values.suite_image(values.of_release(api)), "", progress())

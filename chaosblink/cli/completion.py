@@ -5,8 +5,8 @@ from __future__ import annotations
 import click
 from click.shell_completion import CompletionItem, get_completion_class
 
+from blinkchamber.local.target import DEFAULT_NAME, read_record, standing
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.local.target import DEFAULT_NAME, read_record, standing
 
 VARIABLE = "_CHAOSBLINK_COMPLETE"
 SHELLS = ("bash", "zsh", "fish")
@@ -45,7 +45,7 @@ def experiments(_context: click.Context, _parameter: click.Parameter, begun: str
 
 def values(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
     """Return the chart's keys with their defaults, also after a comma."""
-    from chaosblink.platforms import chart_values
+    from blinkchamber.chart import chart_values
 
     before, comma, key = begun.rpartition(",")
     known = [f"{name}={default}" for name, default in chart_values.defaults().items()]

@@ -19,12 +19,12 @@ from typing import Any, NoReturn
 
 import click
 
+from blinkchamber.local.preflight import nearest
+from blinkchamber.local.target import state_root
 from chaosblink import __version__
 from chaosblink.environment import RUNS, commit
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.local.preflight import nearest
-from chaosblink.platforms.local.target import state_root
 from chaosblink.text_files import FULL, REMEDIES, unwritten
 from chaosblink.waiting import Timeout
 
@@ -181,7 +181,7 @@ def without_secrets(text: str) -> str:
 
 def _secrets() -> Iterator[bytes]:
     """Yield every secret that this process may have read, in all its encodings."""
-    from chaosblink.conformance.exposure import ways_to_write, writings_in
+    from blinkchamber.conformance.exposure import ways_to_write, writings_in
 
     for folder in (names.MOUNTED / "secrets", *state_root().glob("*/secrets")):
         with contextlib.suppress(OSError, ValueError):  # another user's, or half written

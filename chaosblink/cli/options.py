@@ -191,9 +191,9 @@ def _overrides(
     files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...], own_network: bool
 ) -> tuple[str, ...]:
     """Check the given values and return them as one override; `own_network`: a local platform may have one."""
-    from chaosblink.platforms import chart_values
-    from chaosblink.platforms.local import network
-    from chaosblink.platforms.local.layout import load_values
+    from blinkchamber.chart import chart_values
+    from blinkchamber.local import network
+    from blinkchamber.local.layout import load_values
 
     chosen = chart_values.given(files, sets, texts)
     overrides = (json.dumps(chosen),) if chosen else ()
@@ -220,7 +220,7 @@ def progress() -> Callable[[str], None]:
 
 def or_in_cluster(name: str, *arguments: str) -> None:
     """If the platform is in a cluster, run the same command there and exit with its exit code."""
-    from chaosblink.runs import cluster_life
+    from blinkchamber.cluster import cluster_life
 
     if cluster := cluster_life.of(name):
         sys.exit(cluster.carry_out([*arguments]))

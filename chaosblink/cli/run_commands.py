@@ -118,7 +118,7 @@ def conformance(name: str, **options: Any) -> None:
     Uses the running platform if there is one; otherwise starts one and removes it at the end.
     Exit code 0 when everything holds (or is not run here), 1 when something does not, 2 when no run was possible.
     """
-    from chaosblink.conformance.job import run_conformance
+    from blinkchamber.conformance.job import run_conformance
     from chaosblink.signoff.signature import check_unsigned
 
     if options["into"]:
@@ -140,7 +140,7 @@ def soak(name: str, events: int | None, mails: int | None, films: int | None, **
 
     Exit code 0 when each arrived once (events also in order), 1 when not, 2 when no run was possible.
     """
-    from chaosblink.conformance.job import run_soak
+    from blinkchamber.conformance.job import run_soak
 
     chosen = {what: number for what, number in (("events", events), ("mails", mails), ("films", films)) if number}
     if len(chosen) > 1:
@@ -159,7 +159,7 @@ def procedures(name: str, only: str) -> None:
     Needs kubectl. Exit code 0 when each did what it should (or is not run here), 1 when one did not, 2 when no run was
     possible.
     """
-    from chaosblink.conformance.job import run_procedures
+    from blinkchamber.conformance.job import run_procedures
 
     sys.exit(run_procedures(name, only))
 
@@ -183,7 +183,7 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
 
     All other options are Locust's; --shape is steady, step or spike.
     """
-    from chaosblink.load import measure
+    from blinkchamber.load import measure
 
     if mix not in measure.mixes():
         raise PlatformError(f"no mix {mix!r}; there are {', '.join(measure.mixes())}")
@@ -192,7 +192,7 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
     if workers:
         if find_knee or options:
             raise PlatformError("--workers sets its own load; leave out all options except --mix")
-        from chaosblink.runs import cluster_life
+        from blinkchamber.cluster import cluster_life
 
         if not (cluster := cluster_life.of(name)):
             raise PlatformError("--workers needs a cluster: --target kind, or --context NAME")
@@ -202,8 +202,7 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
     or_in_cluster(name, "load", *(["--find-knee"] if find_knee else []), *chosen)
     target = open_target(name)
     if find_knee:
-        from chaosblink.load import measure
-        from chaosblink.report import load_page
+        from blinkchamber.load import load_page, measure
         from chaosblink.runs import run_folder
 
         run_folder.check_parent()
@@ -231,9 +230,9 @@ def report(run: Path, promises: Path | None, baseline: Path | None, history: Pat
     A run is judged by the promises stored with it; `--promises platform/promises.yaml` uses today's instead.
     Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when the folder has no run.
     """
+    from blinkchamber.load import load_page
     from chaosblink.judgement.promises import ask
     from chaosblink.judgement.recorded_run import check_folder
-    from chaosblink.report import load_page
     from chaosblink.report.earlier import Earlier, check_distinct
     from chaosblink.report.publish import kept, print_table, publish, writable
     from chaosblink.signoff.signature import is_signed

@@ -22,7 +22,7 @@ from chaosblink.clients.paths import path_of as path_of
 from chaosblink.clients.patient import PatientProber
 from chaosblink.clients.prober import Prober, Recorder, watchdog
 from chaosblink.clients.spec import Spec, follow, read_spec, update_instances
-from chaosblink.clients.sweeper import Sweeper
+from chaosblink.products.postgresql.sweeper import Sweeper
 
 FLUSH_S = 0.2
 """At most this much of a history is lost when the process is killed."""

@@ -30,18 +30,18 @@ from redis.sentinel import Sentinel
 from chaosblink.clients import stores
 from chaosblink.clients.companion import watch
 from chaosblink.clients.connections import Refused
-from chaosblink.clients.postgresql import TABLE
 from chaosblink.clients.prober import Recorder
-from chaosblink.clients.redis import key
 from chaosblink.clients.spec import Spec, follow, read_spec, secret, update_instances
-from chaosblink.clients.sweeper import HAS_ROOM, Sweeper
-from chaosblink.clients.vault import folder
 from chaosblink.components.https import Named
-from chaosblink.components.libpq import secured
-from chaosblink.components.postgresql import IDENTITY
 from chaosblink.components.tls import for_libpq, for_redis
 from chaosblink.history import APPLICATIONS, Operation, Outcome, store_of
 from chaosblink.instances import authority
+from chaosblink.products.postgresql.libpq import secured
+from chaosblink.products.postgresql.server import IDENTITY
+from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper
+from chaosblink.products.postgresql.writer import TABLE
+from chaosblink.products.redis.writer import key
+from chaosblink.products.vault.writer import folder
 
 Write = Callable[[], object]
 """One write; any exception means that it failed."""

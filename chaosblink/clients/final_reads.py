@@ -7,16 +7,16 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Protocol
 
+from blinkchamber.clients.mail import Mailboxes
+from blinkchamber.clients.videoapp import Uploads
 from chaosblink import components
 from chaosblink._moved import moved_names
-from chaosblink.clients.mail import Mailboxes
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Postgresql as Rows
 from chaosblink.clients.stores import Redis as Lists
 from chaosblink.clients.stores import Store
 from chaosblink.clients.stores import Vault as Secrets
 from chaosblink.clients.stores import of as store_named
-from chaosblink.clients.videoapp import Uploads
 from chaosblink.components import asking
 from chaosblink.history import OWN_PATH, FinalRead, store_of
 from chaosblink.instances import Instance
@@ -117,4 +117,4 @@ READERS: dict[str, Callable[[Spec, str], Reader]] = {
 }
 
 
-__getattr__ = moved_names(__name__, LIST_WITHIN_S="clients.stores.vault")
+__getattr__ = moved_names(__name__, LIST_WITHIN_S="products.vault.store")

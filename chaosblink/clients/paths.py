@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+from blinkchamber.clients.events import EventrelayPath
+from blinkchamber.clients.mail import MailPath
+from blinkchamber.clients.videoapp import VideoappPath
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Path
-from chaosblink.clients.events import EventrelayPath
 from chaosblink.clients.http_path import HttpPath
-from chaosblink.clients.login_path import LoginPath
-from chaosblink.clients.mail import MailPath
-from chaosblink.clients.openid import OpenIdPath
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.sweeper import Sweeper
-from chaosblink.clients.videoapp import VideoappPath
 from chaosblink.history import store_of
+from chaosblink.products.identity.login_path import LoginPath
+from chaosblink.products.identity.openid import OpenIdPath
+from chaosblink.products.postgresql.sweeper import Sweeper
 
 PATHS: dict[str, type[Path]] = {
     "http": HttpPath,

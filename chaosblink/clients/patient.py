@@ -15,15 +15,15 @@ import aiohttp
 from redis.asyncio import Connection as RedisConnection
 
 from chaosblink.clients.connections import Attempt, Kept, Refused
-from chaosblink.clients.postgresql import PostgresqlPath
 from chaosblink.clients.prober import Prober
-from chaosblink.clients.redis import RedisPath
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.sweeper import Sweeper
-from chaosblink.clients.vault import VaultPath, url
 from chaosblink.components.asking import command
-from chaosblink.components.libpq import Connection, connect_async
 from chaosblink.history import DIRECT, PLAIN, kind_of
+from chaosblink.products.postgresql.libpq import Connection, connect_async
+from chaosblink.products.postgresql.sweeper import Sweeper
+from chaosblink.products.postgresql.writer import PostgresqlPath
+from chaosblink.products.redis.writer import RedisPath
+from chaosblink.products.vault.writer import VaultPath, url
 
 RETRY_AFTER_S = 0.5
 """Seconds between two attempts to connect during an outage, so that logins take no CPU from the failover."""

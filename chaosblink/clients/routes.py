@@ -6,9 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.clients import credentials
+from blinkchamber.clients.events import read_both_sides
 from chaosblink import scalars
-from chaosblink.clients import credentials, stores
-from chaosblink.clients.events import read_both_sides
+from chaosblink.clients import stores
 from chaosblink.clients.spec import (
     BYSTANDER,
     LOGIN_DEADLINE,

@@ -11,10 +11,11 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink._moved import moved_names
-from chaosblink.components import libpq, tls
+from chaosblink.components import tls
 from chaosblink.components.server import Known
 from chaosblink.history import BEHIND, DIRECT, EDGE_REDIS, PATIENT_KINDS, PLAIN, THROUGH_EDGE, kind_of, store_of
 from chaosblink.instances import Instance, Service, Services, name_at
+from chaosblink.products.postgresql import libpq
 
 LOOK_EVERY_S = 0.2
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from importlib import import_module
 
 from chaosblink.components import plugins
 from chaosblink.components.deployment import Deployment
@@ -11,30 +10,48 @@ from chaosblink.components.foreign import Foreign, Pooler
 from chaosblink.components.server import Bound, Component, Group, Redundancy, Server
 from chaosblink.environment import CHART
 from chaosblink.instances import PlatformError, is_ours
+from chaosblink.plugins import load
 
 NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component, with a module and a class of the same name."""
 
-ALL: dict[str, type[Server]] = {
-    name: getattr(import_module(f"chaosblink.components.{name}"), name.capitalize()) for name in NAMES
-}
-LEADING = frozenset(kind.leading for kind in ALL.values()) - {""}
-"""Roles that only one instance may have (in Redis: one of a set)."""
+
+class _Deployed(Mapping[str, type[Server]]):
+    """Imports a component only when it is needed."""
+
+    def __getitem__(self, name: str) -> type[Server]:
+        if name not in NAMES:
+            raise KeyError(name)
+        return load("components", name)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(NAMES)
+
+    def __len__(self) -> int:
+        return len(NAMES)
+
+
+ALL = _Deployed()
+
+
+def __getattr__(name: str) -> frozenset[str]:
+    """Return `LEADING`, the roles that only one instance may have (in Redis: one of a set)."""
+    if name != "LEADING":
+        raise AttributeError(name)
+    return frozenset(kind.leading for kind in ALL.values()) - {""}
 
 
 class _Every(Mapping[str, type[Server]]):
     """Loads another package's store only when it is needed."""
 
-    _shipped = ALL | {Pooler.name: Pooler}
-
     def __getitem__(self, name: str) -> type[Server]:
-        return self._shipped.get(name) or plugins.store(name).server
+        return Pooler if name == Pooler.name else ALL.get(name) or plugins.store(name).server
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._shipped | plugins.installed())
+        return iter(dict.fromkeys([*ALL, Pooler.name, *plugins.installed()]))
 
     def __len__(self) -> int:
-        return len(self._shipped | plugins.installed())
+        return sum(1 for _ in self)
 
 
 KNOWN = _Every()
@@ -48,4 +65,4 @@ def of(target: Deployment, name: str) -> Component:
     return KNOWN[name](target) if is_ours(target) else Foreign(target, KNOWN[name])
 
 
-__all__ = ["ALL", "KNOWN", "LEADING", "Bound", "Component", "Group", "Redundancy", "Server", "of"]
+__all__ = ["ALL", "KNOWN", "Bound", "Component", "Group", "Redundancy", "Server", "of"]

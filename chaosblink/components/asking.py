@@ -15,10 +15,10 @@ from redis.asyncio import SSLConnection
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from chaosblink.components.libpq import Connection, connect_async, cut, parameters, secured
 from chaosblink.components.server import Answer, Commands, Http, Known, Line, Page, Question, Sql
 from chaosblink.components.tls import for_redis, trust
 from chaosblink.instances import Instance, authority
+from chaosblink.products.postgresql.libpq import Connection, connect_async, cut, parameters, secured
 
 if TYPE_CHECKING:
     from chaosblink.components.server import Server

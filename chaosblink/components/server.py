@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
+from chaosblink import plugins
 from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.instances import Instance, PlatformError, Service, name_at
 
@@ -199,12 +200,9 @@ class Server:
     uses_edge: bool = False
     """Whether its start script gets the addresses of PostgreSQL, Redis and Vault behind the edge."""
 
-    _kinds: ClassVar[dict[str, type[Server]]] = {}
-
     def __init_subclass__(cls) -> None:
         cls.groups = cls.groups or (Group(cls.name, user="nobody"),)
         cls.title = cls.title or cls.name
-        cls._kinds[cls.name] = cls
 
     def __init__(self, target: Deployment) -> None:
         self._target = target
@@ -244,7 +242,7 @@ class Server:
 
     def neighbour(self, name: str) -> Any:
         """Another component of the same platform, for two modules that cannot import each other."""
-        return self._kinds[name](self._target)
+        return plugins.load("components", name)(self._target)
 
     def instances(self) -> list[Instance]:
         """Its servers, in order of name."""

@@ -7,6 +7,7 @@ import inspect
 from collections.abc import Callable
 from typing import Any
 
+from chaosblink import plugins
 from chaosblink.faults.effect import Fault, FaultError
 from chaosblink.instances import is_ours
 from chaosblink.platforms import WHOLE_NODE
@@ -51,6 +52,8 @@ def refusal(name: str, target: Any) -> str:
 
 
 def _class(name: str) -> Any:
+    if name in plugins.installed("faults"):
+        return plugins.load("faults", name)
     module = importlib.import_module(f"chaosblink.faults.{MODULES.get(name, name.replace('-', '_'))}")
     return getattr(module, name.title().replace("-", ""))
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import time
 
+from blinkchamber.local import network
 from chaosblink.faults.effect import Effect, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
-from chaosblink.platforms.local import network
 
 
 class DiskFault:

@@ -12,7 +12,7 @@ from chaosblink.platforms.interface import Breakable
 from chaosblink.waiting import Timeout, until
 
 if TYPE_CHECKING:
-    from chaosblink.platforms.local.target import LocalTarget
+    from blinkchamber.local.target import LocalTarget
 
 FIRST_DROP_S = 10.0
 """Every server contacts its peers at least once in this time; a partition that drops nothing is not a fault."""

@@ -16,11 +16,11 @@ from pathlib import Path
 
 import psutil
 
+from blinkchamber.local import network
 from chaosblink.environment import minimal
 from chaosblink.faults.effect import FaultError
 from chaosblink.platforms import Instance, processes
 from chaosblink.platforms.interface import Breakable
-from chaosblink.platforms.local import network
 
 READY_S = 20.0
 """Under load, every store writes to its disk many times within this time."""
@@ -29,7 +29,7 @@ ENDS_S = 10.0
 
 @dataclass(frozen=True, slots=True)
 class Sidecar:
-    """A program in `sidecars/`. It prints one line: `ok` and its evidence, or why it failed."""
+    """A program in `sidecars/`, or at an absolute path. It prints one line: `ok` and its evidence, or why it failed."""
 
     target: Breakable
     program: str
@@ -54,13 +54,13 @@ class Sidecar:
                 raise FaultError(f"no effect on {instance.name} within {READY_S:g} s: is it under load?")
             line = process.stdout.readline().strip()
         if not line.startswith("ok"):
-            raise FaultError(f"{self.program} failed beside {instance.name}: {line}")
+            raise FaultError(f"{Path(self.program).name} failed beside {instance.name}: {line}")
         return line.removeprefix("ok").strip()
 
     def running(self, instance: Instance) -> dict[int, int]:
         """Return pid and start tick of this program beside an instance."""
         found = []
-        signs = [f"/sidecars/{self.program}\0", *[f"\0-Xfor={instance.name}\0"] * self._in_pod]
+        signs = [f"/{Path(self.program).name}\0", *[f"\0-Xfor={instance.name}\0"] * self._in_pod]
         for pid in psutil.pids() if self._in_pod else self.target.processes(instance):
             with contextlib.suppress(OSError):
                 command = Path(f"/proc/{pid}/cmdline").read_bytes()

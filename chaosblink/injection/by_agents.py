@@ -10,10 +10,10 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
+from blinkchamber.faults.replace_ca import replaced
 from chaosblink import faults
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.kill import BACK_OFF_S
-from chaosblink.faults.replace_ca import replaced
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places, own_addresses
 from chaosblink.platforms import PlatformError

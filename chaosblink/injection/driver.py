@@ -23,7 +23,7 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
     `ttl` (s) tells an agent on another machine when to undo the fault by itself.
     """
     if target.kind == "nodes":
-        from chaosblink.injection.node_driver.faults import of_node
+        from blinkchamber.node_driver.faults import of_node
 
         return of_node(name, target, arguments)
     if target.kind == "node":

@@ -119,7 +119,7 @@ def watch(place: Path) -> None:
 def _opened(name: str) -> Platform:
     if os.environ.get(TARGET) != "nodes":
         return open_target(name)
-    from chaosblink.injection.node_driver.nodes import open_nodes
+    from blinkchamber.node_driver.nodes import open_nodes
 
     return open_nodes(name)
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from blinkchamber.local.target import LocalTarget
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, snapshot
 from chaosblink.history import DETECTED, ELAPSED, PROMOTING, STAGE
@@ -19,7 +20,6 @@ from chaosblink.injection.injection import carry_out, inject
 from chaosblink.injection.stages import Failover, Sighting, electors_of, peers_of, promoted
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
-from chaosblink.platforms.local.target import LocalTarget
 from chaosblink.platforms.selectors import SEED, name_of, resolve
 
 NEEDS_LOCAL = "a fault at a stage of a failover needs a local platform"

@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
 
+from blinkchamber.local.target import LocalTarget
 from chaosblink import components
 from chaosblink.history import DETECTED, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
-from chaosblink.platforms.local.target import LocalTarget
 from chaosblink.waiting import Timeout, until
 
 POLL_S = 0.002

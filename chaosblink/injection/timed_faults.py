@@ -6,10 +6,10 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from blinkchamber.clients import mid_batch
+from blinkchamber.faults.switchover import check_successor
 from chaosblink import components
 from chaosblink._moved import moved_names
-from chaosblink.clients import mid_batch
-from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.injection.journal import mark
@@ -77,5 +77,6 @@ def redundant_again(target: Target, selector: str) -> None:
 
 
 __getattr__ = moved_names(
-    __name__, **dict.fromkeys(("WITHIN_S", "HOLD", "WAITS", "IN_HAND", "EVENTS_DATABASE"), "clients.mid_batch")
+    __name__,
+    **dict.fromkeys(("WITHIN_S", "HOLD", "WAITS", "IN_HAND", "EVENTS_DATABASE"), "blinkchamber.clients.mid_batch"),
 )

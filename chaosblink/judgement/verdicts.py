@@ -34,7 +34,7 @@ COMPARES = "cheaper_than"
 
 Both come from the same machine, so a slow one excuses nothing."""
 CONFORMANCE = "conformance.json"
-"""Verdicts of the conformance suites (chaosblink/conformance), beside the rounds of a run."""
+"""Verdicts of the conformance suites (platform/blinkchamber/blinkchamber/conformance), beside the rounds of a run."""
 
 
 @dataclass(frozen=True, slots=True)

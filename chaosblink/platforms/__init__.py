@@ -39,7 +39,7 @@ def open_target(name: str | None = None) -> Target:
     Raises PlatformError if it does not exist, never came up completely or has a dead supervisor, and if a cluster was
     not named, cannot be reached or does not allow chaos.
     """
-    from chaosblink.platforms.local.target import LocalTarget
+    from blinkchamber.local.target import LocalTarget
 
     chosen = name or os.environ.get("CHAOSBLINK_PLATFORM") or DEFAULT_NAME
     if os.environ.get(TARGET, "local") != "local":

@@ -19,8 +19,8 @@ from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
+from chaosblink.products.redis.redis_writes import Tally, only_confirmed_count, redis_writes
 from chaosblink.report.recovery import MEANINGS, NO_LEADER, STAGES, Blame, Stage, blame, has_leader, victims_of
-from chaosblink.report.redis_writes import Tally, only_confirmed_count, redis_writes
 from chaosblink.report.served import Served, served
 from chaosblink.report.staged import Hit, hits
 from chaosblink.report.verdict_view import title

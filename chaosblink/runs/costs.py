@@ -15,6 +15,8 @@ from statistics import median
 
 import psutil
 
+from blinkchamber.chart import capacity
+from blinkchamber.local.bring_up import undisturbed
 from chaosblink.clients import routes, spec, stores
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
@@ -22,8 +24,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, kind_of, read_operations, store_of
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.observer import machine
-from chaosblink.platforms import Target, capacity, in_cluster
-from chaosblink.platforms.local.bring_up import undisturbed
+from chaosblink.platforms import Target, in_cluster
 from chaosblink.runs import ledger, rates, scratch
 from chaosblink.runs.rates import Cost, Rates
 

@@ -17,6 +17,7 @@ from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
 
+from blinkchamber.chart import capacity
 from chaosblink import actions, arguments, components, scalars, text_files
 from chaosblink.clients.spec import usable_paths
 from chaosblink.environment import EXPERIMENTS, ROOT
@@ -25,7 +26,7 @@ from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
 from chaosblink.judgement import promises
-from chaosblink.platforms import PlatformError, Target, capacity, selectors
+from chaosblink.platforms import PlatformError, Target, selectors
 from chaosblink.platforms.kubernetes.names import selects_kind
 from chaosblink.runs.given import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options

@@ -11,6 +11,9 @@ from pathlib import Path
 
 import click
 
+from blinkchamber.cluster import cluster_life
+from blinkchamber.cluster.cluster_life import Progress
+from blinkchamber.local.bring_up import undisturbed
 from chaosblink import components, text_files
 from chaosblink.history import BEHIND
 from chaosblink.instances import PlatformError
@@ -21,20 +24,8 @@ from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, DescribedTarget, refusal
 from chaosblink.platforms.kubernetes.platform_file import KINDS, Part, Parts, seconds
-from chaosblink.platforms.local.bring_up import undisturbed
 from chaosblink.report.earlier import Earlier
-from chaosblink.runs import (
-    catalogue,
-    cluster_life,
-    experiment,
-    leftovers,
-    locustfiles,
-    preflight,
-    run_folder,
-    scratch,
-    subjects,
-)
-from chaosblink.runs.cluster_life import Progress
+from chaosblink.runs import catalogue, experiment, leftovers, locustfiles, preflight, run_folder, scratch, subjects
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import Terms, brought_back, check_options, on

@@ -11,10 +11,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.load import measure
 from chaosblink import text_files
 from chaosblink.clients.companion import Companion
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.load import measure
 from chaosblink.platforms.kubernetes.described_target import GRANTED
 from chaosblink.runs.streams import LOCUSTFILE
 from chaosblink.text_files import FileError

@@ -9,10 +9,10 @@ from typing import Any
 
 import msgspec
 
+from blinkchamber.load.measure import USERS
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import kind_of, store_of
 from chaosblink.judgement.recorded_run import RUN, read_object
-from chaosblink.load.measure import USERS
 
 RATES, LOGIN = "rates", "login"
 """The key in run.json, in the values and in a platform file; and the path of the logins."""

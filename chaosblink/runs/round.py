@@ -17,12 +17,13 @@ from typing import Any
 import aiohttp
 import psutil
 
+from blinkchamber.runs import cache_watch
+from blinkchamber.runs.monitored import monitored
 from chaosblink import components
 from chaosblink._moved import moved_names, present_name
-from chaosblink.clients import routes, sessions, spec, stores
+from chaosblink.clients import routes, spec, stores
 from chaosblink.clients.companion import Companion, what_went_wrong
 from chaosblink.clients.final_reads import read_all
-from chaosblink.clients.login import LoginFailed
 from chaosblink.components.foreign import one_line
 from chaosblink.history import METRICS, OWN_LOAD, PATIENT, SESSIONS, Event, read_events, read_operations, write_lines
 from chaosblink.injection.journal import GO, awaited
@@ -31,10 +32,11 @@ from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Instance, PlatformError, Target
-from chaosblink.runs import cache_watch, false_start, ledger, scratch, specs, storm_plan
+from chaosblink.products.identity import sessions
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.runs import false_start, ledger, scratch, specs, storm_plan
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.given import for_commands
-from chaosblink.runs.monitored import monitored
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
 from chaosblink.runs.watch import Unwell
@@ -46,7 +48,7 @@ EXPERIMENT_WITHIN = 600.0
 """Seconds for one run of an experiment's file, its waits for redundancy included; twice its own estimate if longer."""
 ENDED_WITHIN = 60.0
 """Seconds for the toolkit's rollbacks when it is ended."""
-MOVER = "chaosblink.runs.move_to_worker"
+MOVER = "blinkchamber.cluster.move_to_worker"
 """The control that moves victims away from the control plane."""
 
 

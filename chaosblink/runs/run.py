@@ -13,6 +13,9 @@ from typing import Any
 import click
 import pytest
 
+from blinkchamber.cluster import cluster_life
+from blinkchamber.runs import cache_watch
+from blinkchamber.runs.platform_life import at_hand
 from chaosblink import components
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
@@ -25,11 +28,10 @@ from chaosblink.report.earlier import Earlier
 from chaosblink.report.junit import add_failure, excuse_failures
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import cache_watch, cluster_life, costs, experiment, false_start, plan, rates, run_folder, suites
+from chaosblink.runs import costs, experiment, false_start, plan, rates, run_folder, suites
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
-from chaosblink.runs.platform_life import at_hand
 from chaosblink.runs.round import run_rounds, write_round
 from chaosblink.runs.streams import Interlude
 from chaosblink.runs.watch import Unwell

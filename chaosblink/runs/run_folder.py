@@ -19,17 +19,18 @@ from typing import TYPE_CHECKING, Any
 import click
 import psutil
 
+from blinkchamber.chart import stand_ins
+from blinkchamber.chart.stand_ins import STAND_INS as STAND_INS
+from blinkchamber.local import preflight
 from chaosblink import __version__, text_files
 from chaosblink._moved import moved_names
-from chaosblink.components.identity import runs_program
 from chaosblink.environment import RUNS, commit
 from chaosblink.history import CACHE_USE
 from chaosblink.instances import is_ours
 from chaosblink.judgement.checkers.rounds import ADDED
-from chaosblink.platforms import PlatformError, Target, stand_ins
+from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.local import preflight
-from chaosblink.platforms.stand_ins import STAND_INS as STAND_INS
+from chaosblink.products.identity.server import runs_program
 
 if TYPE_CHECKING:
     from chaosblink.report.earlier import Earlier
@@ -166,4 +167,6 @@ def _machine() -> dict[str, Any]:
     }
 
 
-__getattr__ = moved_names(__name__, LOCAL_STAND_INS="platforms.stand_ins", OPTIONAL_STAND_INS="platforms.stand_ins")
+__getattr__ = moved_names(
+    __name__, LOCAL_STAND_INS="blinkchamber.chart.stand_ins", OPTIONAL_STAND_INS="blinkchamber.chart.stand_ins"
+)

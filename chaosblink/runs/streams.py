@@ -18,6 +18,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.load import measure
 from chaosblink._moved import moved_names
 from chaosblink.clients import spec, stores
 from chaosblink.clients.companion import Companion
@@ -25,7 +26,6 @@ from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, BEHIND
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
-from chaosblink.load import measure
 from chaosblink.platforms import Target
 from chaosblink.runs import ledger, rates, specs
 from chaosblink.runs.experiment import Experiment

@@ -11,13 +11,13 @@ import aiohttp
 from chaosblink.clients import routes
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.http_path import HttpPath
-from chaosblink.clients.login import LoginFailed, Request, check
-from chaosblink.clients.openid import OpenIdPath
 from chaosblink.clients.spec import OpenIdRoute, PathSpec, Spec
-from chaosblink.components.identity import discovery
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.platforms.kubernetes.platform_file import seconds
+from chaosblink.products.identity.login import LoginFailed, Request, check
+from chaosblink.products.identity.openid import OpenIdPath
+from chaosblink.products.identity.server import discovery
 from chaosblink.runs import locustfiles
 from chaosblink.runs.streams import own_locustfile
 

@@ -9,7 +9,7 @@ runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod
 controls:
   - {name: chaosblink, provider: {type: python, module: chaosblink.controls}}
   - name: the PostgreSQL primary leads on a worker
-    provider: {type: python, module: chaosblink.runs.move_to_worker, arguments: {victim: postgresql/primary}}
+    provider: {type: python, module: blinkchamber.cluster.move_to_worker, arguments: {victim: postgresql/primary}}
 
 steady-state-hypothesis:
   title: Every store is redundant, the PostgreSQL primary is on a worker, logins succeed

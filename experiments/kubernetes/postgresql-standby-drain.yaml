@@ -9,11 +9,11 @@ runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod
 controls: # among three nodes, these leave the control plane free of all three
   - {name: chaosblink, provider: {type: python, module: chaosblink.controls}}
   - name: the PostgreSQL primary leads on a worker
-    provider: {type: python, module: chaosblink.runs.move_to_worker, arguments: {victim: postgresql/primary}}
+    provider: {type: python, module: blinkchamber.cluster.move_to_worker, arguments: {victim: postgresql/primary}}
   - name: every PgPool is on a worker
-    provider: {type: python, module: chaosblink.runs.move_to_worker, arguments: {victim: pgpool/*, fault: pod-delete}}
+    provider: {type: python, module: blinkchamber.cluster.move_to_worker, arguments: {victim: pgpool/*, fault: pod-delete}}
   - name: every edge is on a worker
-    provider: {type: python, module: chaosblink.runs.move_to_worker, arguments: {victim: edge/*, fault: pod-delete}}
+    provider: {type: python, module: blinkchamber.cluster.move_to_worker, arguments: {victim: edge/*, fault: pod-delete}}
 
 steady-state-hypothesis:
   title: Every store is redundant, logins succeed

@@ -16,4 +16,4 @@ resources:
   redis: {requests: {cpu: 40m}}
   server: {requests: {cpu: 20m}}
   eventrelay: {requests: {cpu: 12m}}
-# The machine's size determines which components are deployed (chaosblink/platforms/capacity.py).
+# The machine's size determines which components are deployed (platform/blinkchamber/blinkchamber/chart/capacity.py).

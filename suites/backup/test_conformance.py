@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from chaosblink.clients.restore import PORTS
-from chaosblink.clients.restore_drill import restore_drill
-from chaosblink.components.backup import Backup
-from chaosblink.components.postgresql import Postgresql
+from blinkchamber.clients.restore import PORTS
+from blinkchamber.clients.restore_drill import restore_drill
+from blinkchamber.components.backup import Backup
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
+from chaosblink.products.postgresql.server import Postgresql
 
 
 @pytest.fixture

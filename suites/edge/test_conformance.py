@@ -13,13 +13,13 @@ import httpx
 import psycopg
 import pytest
 
+from blinkchamber.components.edge import HOST, METRICS_PORT
+from blinkchamber.conformance.wire import can_speak, version
 from chaosblink.components import https
-from chaosblink.components.edge import HOST, METRICS_PORT
-from chaosblink.components.redis import Redis
-from chaosblink.components.sentinel import Sentinel
-from chaosblink.components.vault import HOST as VAULT_HOST
-from chaosblink.conformance.wire import can_speak, version
 from chaosblink.platforms import Instance, Target, name_at
+from chaosblink.products.redis.sentinel import Sentinel
+from chaosblink.products.redis.server import Redis
+from chaosblink.products.vault.server import HOST as VAULT_HOST
 
 BACKENDS = ("identity", "vault", "pgpool")
 UNUSED = "MAINT (resolution)"

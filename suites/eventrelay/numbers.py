@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from chaosblink.components.eventrelay import Eventrelay
-from chaosblink.conformance import wire
+from blinkchamber.components.eventrelay import Eventrelay
+from blinkchamber.conformance import wire
 from chaosblink.platforms import Instance, Target
 from suites.eventrelay.queues import QUEUES
 

@@ -8,9 +8,9 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
-from chaosblink.components.eventrelay import Eventrelay
-from chaosblink.components.redis import Redis
+from blinkchamber.components.eventrelay import Eventrelay
 from chaosblink.platforms import Target
+from chaosblink.products.redis.server import Redis
 from chaosblink.waiting import until
 
 QUEUES = ("high", "normal", "low")

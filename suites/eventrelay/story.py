@@ -15,12 +15,12 @@ import psycopg
 
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import trust
-from chaosblink.clients.login import Person
-from chaosblink.clients.login_path import log_in, people
 from chaosblink.clients.spec import secret
 from chaosblink.components import https
-from chaosblink.components.identity import HOST
 from chaosblink.platforms import Target
+from chaosblink.products.identity.login import Person
+from chaosblink.products.identity.login_path import log_in, people
+from chaosblink.products.identity.server import HOST
 from chaosblink.runs import specs
 from chaosblink.waiting import Timeout, until
 

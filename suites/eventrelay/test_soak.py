@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from chaosblink.conformance.soak import Soaked, soak
+from blinkchamber.conformance.soak import Soaked, soak
 from chaosblink.judgement.checkers import events_delivered, events_in_order, events_once
 from chaosblink.platforms import open_target
 

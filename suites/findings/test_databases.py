@@ -14,17 +14,17 @@ import pytest
 from psycopg import errors
 from redis.exceptions import AuthenticationError, ResponseError
 
-from chaosblink.clients.login_path import login_once
-from chaosblink.components.pgpool import Pgpool
-from chaosblink.components.postgresql import Postgresql
-from chaosblink.components.redis import Redis, connection
-from chaosblink.components.sentinel import Sentinel
+from blinkchamber.components.pgpool import Pgpool
+from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.scratch import Process, address
+from blinkchamber.local.layout import pg_bin
+from blinkchamber.local.secret_files import write_private
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.conformance.exposure import deployed
-from chaosblink.conformance.scratch import Process, address
 from chaosblink.platforms import Instance, Target
-from chaosblink.platforms.local.layout import pg_bin
-from chaosblink.platforms.local.secret_files import write_private
+from chaosblink.products.identity.login_path import login_once
+from chaosblink.products.postgresql.server import Postgresql
+from chaosblink.products.redis.sentinel import Sentinel
+from chaosblink.products.redis.server import Redis, connection
 from chaosblink.runs import specs
 from chaosblink.waiting import until
 from suites.eventrelay.queues import EVERY_KEY, held, without_relay

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 import pytest
 
-from chaosblink.conformance import cluster
+from blinkchamber.conformance import cluster
 from chaosblink.environment import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names

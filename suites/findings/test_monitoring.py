@@ -11,15 +11,15 @@ from pathlib import Path
 import httpx
 import pytest
 
+from blinkchamber.components.prometheus import Prometheus
+from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.scratch import Process, ScratchVault, address, vaults
+from blinkchamber.conformance.wire import fires, names, samples
+from blinkchamber.local.secret_files import write_private
 from chaosblink.components import https
-from chaosblink.components.prometheus import Prometheus
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.components.vault import HOST, Vault
-from chaosblink.conformance.exposure import deployed
-from chaosblink.conformance.scratch import Process, ScratchVault, address, vaults
-from chaosblink.conformance.wire import fires, names, samples
 from chaosblink.platforms import Instance, Target
-from chaosblink.platforms.local.secret_files import write_private
+from chaosblink.products.vault.server import HOST, Vault
 from chaosblink.waiting import until
 
 pytestmark = pytest.mark.xdist_group("monitoring")

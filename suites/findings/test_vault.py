@@ -10,15 +10,15 @@ from pathlib import Path
 import httpx
 import pytest
 
+from blinkchamber.conformance.exposure import deployed, inside
+from blinkchamber.conformance.fresh_vault import vault_as
+from blinkchamber.conformance.scratch import NOBODY, ScratchVault, Vaults, vaults
+from blinkchamber.conformance.wire import wire
+from blinkchamber.local import preflight
+from blinkchamber.local.secret_files import write_private
 from chaosblink.components import https
-from chaosblink.components.vault import HOST, Vault
-from chaosblink.conformance.exposure import deployed, inside
-from chaosblink.conformance.fresh_vault import vault_as
-from chaosblink.conformance.scratch import NOBODY, ScratchVault, Vaults, vaults
-from chaosblink.conformance.wire import wire
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms.local import preflight
-from chaosblink.platforms.local.secret_files import write_private
+from chaosblink.products.vault.server import HOST, Vault
 from chaosblink.waiting import Timeout, until
 
 lone_server = pytest.mark.xdist_group("lone-vault")

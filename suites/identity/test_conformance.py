@@ -8,8 +8,8 @@ import psycopg
 import pytest
 from psycopg.rows import dict_row
 
+from blinkchamber.clients.credentials import from_vault
 from chaosblink import components
-from chaosblink.clients.credentials import from_vault
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 from suites.identity.contract_logins import *  # noqa: F403

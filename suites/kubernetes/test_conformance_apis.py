@@ -8,8 +8,8 @@ import helm_python as helm
 import httpx
 import pytest
 
+from blinkchamber.conformance import cluster
 from chaosblink import text_files
-from chaosblink.conformance import cluster
 from chaosblink.environment import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from chaosblink.conformance.cluster import budgets, covered
+from blinkchamber.conformance.cluster import budgets, covered
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.listing import PORTS
 

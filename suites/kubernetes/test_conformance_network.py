@@ -7,8 +7,8 @@ import socket
 
 import pytest
 
-from chaosblink.conformance import cluster
-from chaosblink.conformance.exposure import deployed, inside
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.exposure import deployed, inside
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.conformance import cluster
-from chaosblink.conformance.exposure import deployed
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.listing import COMPONENT, PORTS

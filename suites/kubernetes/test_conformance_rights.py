@@ -7,11 +7,12 @@ from typing import Any
 import httpx
 import pytest
 
-from chaosblink.conformance import cluster
-from chaosblink.conformance.exposure import each, inspect
+from blinkchamber.cluster import cert_manager
+from blinkchamber.cluster.generated import CERTIFICATES, HOLDERS, SERVERS
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.exposure import each, inspect
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms.kubernetes import cert_manager, names
-from chaosblink.platforms.kubernetes.generated import CERTIFICATES, HOLDERS, SERVERS
+from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.listing import PART_OF, PORTS
 
 pytestmark = pytest.mark.only_on("kubernetes", "service accounts and roles are objects of Kubernetes")

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.conformance import cluster, exposure
-from chaosblink.conformance.fresh_vault import APPLICATIONS, vault_as
+from blinkchamber.conformance import cluster, exposure
+from blinkchamber.conformance.fresh_vault import APPLICATIONS, vault_as
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of

@@ -14,11 +14,12 @@ from pathlib import Path
 import psutil
 import pytest
 
-from chaosblink.clients.mail import CLIENT, compose, name, recognise, trust
-from chaosblink.components import https, libpq
-from chaosblink.components.mailfront import HOST, IMAP, POP3, STARTTLS, SUBMISSION
-from chaosblink.conformance.exposure import deployed
+from blinkchamber.clients.mail import CLIENT, compose, name, recognise, trust
+from blinkchamber.components.mailfront import HOST, IMAP, POP3, STARTTLS, SUBMISSION
+from blinkchamber.conformance.exposure import deployed
+from chaosblink.components import https
 from chaosblink.platforms import Instance, Target
+from chaosblink.products.postgresql import libpq
 from chaosblink.waiting import until
 from suites.mail.webmail import Webmail
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from chaosblink.conformance import cluster
-from chaosblink.conformance.cluster import Kubectl
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.cluster import Kubectl
 from chaosblink.platforms import Target
 
 

@@ -6,7 +6,7 @@ import secrets
 
 import pytest
 
-from chaosblink.conformance.cluster import Kubectl
+from blinkchamber.conformance.cluster import Kubectl
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

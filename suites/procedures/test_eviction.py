@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 import httpx
 import pytest
 
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.cluster import BUDGETS, budgets, covered
 from chaosblink import components
-from chaosblink.conformance import cluster
-from chaosblink.conformance.cluster import BUDGETS, budgets, covered
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Target

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from chaosblink.conformance import cluster
-from chaosblink.conformance.cluster import Kubectl
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.cluster import Kubectl
 from chaosblink.platforms import Target
 
 pytestmark = pytest.mark.only_on("kubernetes", "the owner's commands are kubectl's and Helm's")
@@ -66,7 +66,7 @@ def test_redis_answers_ping_to_whoever_knows_the_password(kubectl: Kubectl) -> N
 
 def test_deploy_umbrella_status_says_that_all_is_ready(target: Target) -> None:
     """Uses the library behind the script, which prints the same."""
-    from chaosblink.platforms.kubernetes.release import Release
+    from blinkchamber.cluster.release import Release
 
     release = Release(cluster.of(target).api.cluster, lambda _: None)
     assert release.helm_status() == "deployed"

@@ -5,13 +5,13 @@ from __future__ import annotations
 import helm_python as helm
 import pytest
 
-from chaosblink.components.identity import Identity
-from chaosblink.conformance import cluster
-from chaosblink.conformance.cluster import Kubectl
+from blinkchamber.cluster.release import NAMESPACE, Release
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.cluster import Kubectl
 from chaosblink.environment import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.release import NAMESPACE, Release
+from chaosblink.products.identity.server import Identity
 from chaosblink.waiting import until
 
 pytestmark = pytest.mark.only_on("kubernetes", "the owner's commands are kubectl's and Helm's")

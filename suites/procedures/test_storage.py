@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from chaosblink.conformance import cluster
-from chaosblink.conformance.cluster import Kubectl
+from blinkchamber.cluster.values import of_release, suite_image
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.cluster import Kubectl
 from chaosblink.platforms import Target
-from chaosblink.platforms.kubernetes.values import of_release, suite_image
 from chaosblink.waiting import until
 
 pytestmark = pytest.mark.only_on("kubernetes", "a StorageClass is an object of Kubernetes")

@@ -10,9 +10,9 @@ from functools import partial
 
 import pytest
 
-from chaosblink.conformance import cluster
-from chaosblink.conformance.cluster import Kubectl, Where, executing, with_secret
-from chaosblink.conformance.fresh_vault import fresh_vault, initialise
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.cluster import Kubectl, Where, executing, with_secret
+from blinkchamber.conformance.fresh_vault import fresh_vault, initialise
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from redis.exceptions import AuthenticationError, ReadOnlyError, ResponseError
 
-from chaosblink.components.redis import Redis, connection
-from chaosblink.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target, name_at
+from chaosblink.products.redis.server import Redis, connection
 from chaosblink.waiting import until
 
 DISTURBED = 3

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.conformance import exposure
-from chaosblink.conformance.exposure import deployed, each, inside, inspect
-from chaosblink.conformance.fresh_vault import vault_as
+from blinkchamber.conformance import exposure
+from blinkchamber.conformance.exposure import deployed, each, inside, inspect
+from blinkchamber.conformance.fresh_vault import vault_as
 from chaosblink.platforms import Target
 
 COMPONENTS = ("vault", "postgresql", "pgpool", "redis", "sentinel", "identity", "edge", "eventrelay")

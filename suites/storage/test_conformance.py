@@ -11,9 +11,9 @@ from contextlib import ExitStack
 import httpx
 import pytest
 
-from chaosblink.components.fileservice import Fileservice
-from chaosblink.components.replica import Replica
-from chaosblink.components.volume import Volume
+from blinkchamber.components.fileservice import Fileservice
+from blinkchamber.components.replica import Replica
+from blinkchamber.components.volume import Volume
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

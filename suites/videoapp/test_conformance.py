@@ -10,10 +10,10 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
-from chaosblink.clients.film import FILM, box
-from chaosblink.clients.mail import trust
-from chaosblink.components.mailfront import IMAP
-from chaosblink.components.videoapp import Videoapp
+from blinkchamber.clients.film import FILM, box
+from blinkchamber.clients.mail import trust
+from blinkchamber.components.mailfront import IMAP
+from blinkchamber.components.videoapp import Videoapp
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 from suites.videoapp.person import Person

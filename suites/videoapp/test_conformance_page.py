@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.clients.film import FILM, box
-from chaosblink.components.videoapp import HOST, Videoapp
+from blinkchamber.clients.film import FILM, box
+from blinkchamber.components.videoapp import HOST, Videoapp
 from chaosblink.platforms import Target
 from suites.videoapp.browser import PROGRAM, Browser
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from chaosblink.conformance.soak_clients import Sent
+from blinkchamber.conformance.soak_clients import Sent
 from chaosblink.judgement.checkers.durability import durability
 
 

@@ -12,10 +12,10 @@ import helm_python as helm
 import pytest
 from kubernetes import client
 
+from blinkchamber.cluster.release import NAMESPACE, RELEASE
 from chaosblink import text_files
 from chaosblink.environment import CHART
 from chaosblink.platforms.kubernetes.api import Api
-from chaosblink.platforms.kubernetes.release import NAMESPACE, RELEASE
 from tests.chart.kept import Kept
 
 Objects = list[dict[str, Any]]

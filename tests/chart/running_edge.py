@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from blinkchamber.local.certificates import Authority
 from chaosblink.environment import CHART
-from chaosblink.platforms.local.certificates import Authority
 from tests.clients.conftest import free_port
 
 FILES = CHART / "files" / "edge"

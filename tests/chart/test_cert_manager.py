@@ -6,10 +6,10 @@ import base64
 
 from cloudcoil.models.cert_manager.v1 import Certificate, Issuer
 
-from chaosblink.platforms.kubernetes import cert_manager, generated
+from blinkchamber.cluster import cert_manager, generated
+from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.names import VAULT_INIT
-from chaosblink.servers.certificate_secrets import Secrets
 from tests.chart.conftest import Objects, Render, named, of_kind
 from tests.chart.kept import Kept
 

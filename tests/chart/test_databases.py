@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.local.layout import Layout, load_values
 from chaosblink.environment import CHART
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.local.layout import Layout, load_values
 from tests.chart.conftest import Render, pod_templates
 
 ADDED = "postgresql-ha.databases={mail,videoapp,notes}"

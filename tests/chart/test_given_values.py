@@ -5,12 +5,12 @@ import socket
 
 import pytest
 
+from blinkchamber.chart.chart_values import complete, defaults, given, means_itself, webhook_host
+from blinkchamber.cluster.release import values as for_cluster
+from blinkchamber.local.layout import Layout, environment, load_values
+from blinkchamber.runs.platform_life import unreachable_webhook
 from chaosblink.environment import CHART
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.chart_values import complete, defaults, given, means_itself, webhook_host
-from chaosblink.platforms.kubernetes.release import values as for_cluster
-from chaosblink.platforms.local.layout import Layout, environment, load_values
-from chaosblink.runs.platform_life import unreachable_webhook
 
 
 def refused(*sets):

@@ -12,14 +12,14 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from kubernetes.config import kube_config
 
+from blinkchamber.cluster import generated
+from blinkchamber.cluster.images import unused as left_out
+from blinkchamber.cluster.release import Release, images, values
+from blinkchamber.local.certificates import Authority
+from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import generated
 from chaosblink.platforms.kubernetes.api import Api, of_context
-from chaosblink.platforms.kubernetes.images import unused as left_out
 from chaosblink.platforms.kubernetes.names import VAULT_INIT
-from chaosblink.platforms.kubernetes.release import Release, images, values
-from chaosblink.platforms.local.certificates import Authority
-from chaosblink.servers.certificate_secrets import Secrets
 from tests.chart.kept import Kept
 
 

@@ -18,8 +18,8 @@ from typing import Any
 import pytest
 import redis
 
-from chaosblink.components.redis import connection
 from chaosblink.environment import CHART
+from chaosblink.products.redis.server import connection
 from chaosblink.waiting import Timeout, until
 
 PASSWORD = "swordfish"

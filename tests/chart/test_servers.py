@@ -5,9 +5,9 @@ from __future__ import annotations
 import helm_python as helm
 import pytest
 
+from blinkchamber.chart.chart_values import complete
+from blinkchamber.cluster import cert_manager, generated
 from chaosblink import components
-from chaosblink.platforms.chart_values import complete
-from chaosblink.platforms.kubernetes import cert_manager, generated
 from tests.chart.conftest import Objects, Render, container, env, named, of_kind, pod_templates
 
 LINE = "servers.thing.port=9999,servers.thing.replicaCount=2"

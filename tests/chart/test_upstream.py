@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 import yaml
 
+from blinkchamber.chart.chart_values import complete, merged
+from blinkchamber.clients.zitadel_setup import BCRYPT_COST
+from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from chaosblink import text_files
-from chaosblink.clients.zitadel_setup import BCRYPT_COST
-from chaosblink.platforms.chart_values import complete, merged
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.upstream import UPSTREAM, releases, replaced, values_of
 from tests.chart.conftest import Objects, env, of_kind, pod_templates
 from tests.chart.pod_security import refused
 

@@ -12,13 +12,13 @@ import httpx
 import pytest
 from click.testing import CliRunner
 
+from blinkchamber.chart.chart_values import complete
+from blinkchamber.cli import deploy
+from blinkchamber.clients.zitadel_setup import Order
+from blinkchamber.cluster import generated, release, upstream, zitadel
 from chaosblink import text_files
-from chaosblink.cli import deploy
 from chaosblink.clients.spec import LoginRoute
-from chaosblink.clients.zitadel_setup import Order
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.chart_values import complete
-from chaosblink.platforms.kubernetes import generated, release, upstream, zitadel
 from chaosblink.platforms.kubernetes.api import Api, Missing
 from tests.chart.kept import Kept
 from tests.chart.pod_security import refused

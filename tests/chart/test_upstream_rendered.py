@@ -14,10 +14,11 @@ from typing import Any
 import helm_python as helm
 import pytest
 
+from blinkchamber.chart.chart_values import merged
+from blinkchamber.cluster import generated, zitadel
+from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from chaosblink import text_files
-from chaosblink.platforms.chart_values import merged
-from chaosblink.platforms.kubernetes import generated, layouts, names, zitadel
-from chaosblink.platforms.kubernetes.upstream import UPSTREAM, releases, replaced, values_of
+from chaosblink.platforms.kubernetes import layouts, names
 from tests.chart.conftest import Objects, pod_templates
 from tests.chart.pod_security import refused
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.checkers.cache import cache_in_use
 from chaosblink.history import CACHE_USE, Event, write_lines
-from chaosblink.judgement.checkers.cache import cache_in_use
 from chaosblink.judgement.checkers.rounds import Round
 
 SECOND = 1_000_000_000

@@ -9,7 +9,7 @@ import pytest
 
 from chaosblink.history import FinalRead, Operation
 from chaosblink.judgement.checkers import durability, rounds, single_leader
-from chaosblink.report.redis_writes import Tally, redis_writes
+from chaosblink.products.redis.redis_writes import Tally, redis_writes
 from tests.synthetic_history import SECOND, T0, a_round
 
 DIRECT, PLAIN = "redis-1/patient-direct", "redis-1/patient-plain"

@@ -20,12 +20,12 @@ from chaosblink.clients import stores
 from chaosblink.clients.__main__ import PATHS, path_of
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.final_reads import read_all
-from chaosblink.clients.login_path import login_once
 from chaosblink.clients.spec import LoginRoute, MailRoute, PathSpec, PostgresqlRoute, RedisRoute, Spec, VaultRoute
 from chaosblink.components.asking import link
 from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.platforms import Instance
+from chaosblink.products.identity.login_path import login_once
 
 PORT = 17480
 WITHIN_S = 1.0

@@ -19,10 +19,10 @@ import uvloop
 
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import Addresses
-from chaosblink.clients.postgresql import Connection, cut_off
-from chaosblink.clients.redis import ANSWER_WITHIN_S, RedisPath, RedisReadPath
 from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, update_instances
 from chaosblink.platforms import Instance
+from chaosblink.products.postgresql.writer import Connection, cut_off
+from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath, RedisReadPath
 
 LOADTESTS = Path(__file__).parents[2] / "loadtests"
 DEAD, ALIVE = "127.0.0.2", "127.0.0.1"

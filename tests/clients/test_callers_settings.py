@@ -17,9 +17,9 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.local.certificates import Authority
 from chaosblink import components
 from chaosblink.components.server import CA
-from chaosblink.platforms.local.certificates import Authority
 from tests.clients.every_client import PORT, clients
 
 MINE = "callers-own"

@@ -14,8 +14,10 @@ from redis.exceptions import (
     ResponseError,
 )
 
-from chaosblink.clients import postgresql, redis, vault
 from chaosblink.clients.connections import Attempt, judge
+from chaosblink.products.postgresql import writer as postgresql
+from chaosblink.products.redis import writer as redis
+from chaosblink.products.vault import writer as vault
 
 LOST = psycopg.OperationalError("consuming input failed: server closed the connection unexpectedly")
 

@@ -13,8 +13,8 @@ from typing import Any
 import psycopg
 import pytest
 
+from blinkchamber.clients.events import read_both_sides
 from chaosblink.clients.__main__ import path_of
-from chaosblink.clients.events import read_both_sides
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import EventsRoute, LoginRoute, PathSpec, PostgresqlRoute, Spec
 from chaosblink.history import EventRead, Operation, read_operations

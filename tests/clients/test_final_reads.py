@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 import redis
 
+from blinkchamber.conformance.scratch import ScratchVault, vaults
 from chaosblink.clients.final_reads import Secrets, read_all
-from chaosblink.clients.redis import key
 from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, VaultRoute
-from chaosblink.clients.vault import folder
-from chaosblink.components.vault import HOST
-from chaosblink.conformance.scratch import ScratchVault, vaults
 from chaosblink.instances import Instance
+from chaosblink.products.redis.writer import key
+from chaosblink.products.vault.server import HOST
+from chaosblink.products.vault.writer import folder
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD, start_redis
 

@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from chaosblink.clients.prober import Recorder
-from chaosblink.clients.redis import MasterOfSet
 from chaosblink.clients.spec import Spec, current, follow, read_book, update_instances
 from chaosblink.history import read_events
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.observer.watches import Watches
 from chaosblink.platforms import Instance, PlatformError
+from chaosblink.products.redis.writer import MasterOfSet
 from chaosblink.runs import specs
 from chaosblink.runs.specs import address_book
 from chaosblink.waiting import until

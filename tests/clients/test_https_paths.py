@@ -14,10 +14,10 @@ from pathlib import Path
 import pytest
 
 from chaosblink.clients.__main__ import path_of
-from chaosblink.clients.login_path import login_once
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import LoginRoute, PathSpec, Spec, VaultRoute
 from chaosblink.history import Operation, read_operations
+from chaosblink.products.identity.login_path import login_once
 from loadtests import shapes
 from tests.clients import fake_identity
 

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.clients.mail import MailPath, compose, recognise
+from blinkchamber.local.certificates import Authority
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.mail import MailPath, compose, recognise
 from chaosblink.clients.spec import MailRoute, PathSpec, Spec
-from chaosblink.platforms.local.certificates import Authority
 
 HOST = "mail.blinkchamber.test"
 ANSWERS = {b"EHLO": b"250-here\r\n250 AUTH PLAIN", b"AUTH": b"235 yes", b"DATA": b"354 go on", b"QUIT": b"221 bye"}

@@ -12,11 +12,11 @@ import redis
 
 from chaosblink.clients.__main__ import path_of
 from chaosblink.clients.patient import PatientProber
-from chaosblink.clients.postgresql import TABLE
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, RedisRoute, Spec, focus_paths, patient_paths
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms import Instance
+from chaosblink.products.postgresql.writer import TABLE
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD
 

@@ -21,9 +21,9 @@ from psycopg.rows import dict_row
 
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
-from chaosblink.components.libpq import connect, cut, parameters
 from chaosblink.environment import CHART
 from chaosblink.platforms import Instance
+from chaosblink.products.postgresql.libpq import connect, cut, parameters
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD, Server, free_port
 

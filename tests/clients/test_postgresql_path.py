@@ -13,15 +13,15 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from chaosblink.clients import postgresql as client
 from chaosblink.clients.__main__ import path_of
-from chaosblink.clients.postgresql import TABLE
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
 from chaosblink.history import TRANSFERS, Operation, read_operations, read_transfers
 from chaosblink.judgement.checkers.register import contradiction
 from chaosblink.judgement.checkers.transfers import accesses, not_one_by_one
 from chaosblink.platforms import Instance
+from chaosblink.products.postgresql import writer as client
+from chaosblink.products.postgresql.writer import TABLE
 
 HERE = "127.0.0.1"
 

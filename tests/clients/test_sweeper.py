@@ -16,10 +16,10 @@ import pytest
 
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
-from chaosblink.clients.sweeper import WAITING_LIMIT
-from chaosblink.components.libpq import connect, parameters
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms import Instance
+from chaosblink.products.postgresql.libpq import connect, parameters
+from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD
 from tests.clients.test_pgpool import no_standby

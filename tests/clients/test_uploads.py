@@ -9,8 +9,8 @@ from typing import Any
 import httpx
 import pytest
 
-from chaosblink.clients.film import box, identity_of
-from chaosblink.clients.videoapp import _chunks
+from blinkchamber.clients.film import box, identity_of
+from blinkchamber.clients.videoapp import _chunks
 from chaosblink.history import FinalRead, Operation
 from chaosblink.judgement.checkers.durability import durability
 

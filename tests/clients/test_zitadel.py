@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.clients import credentials
-from chaosblink.clients.sessions import Sessions
+from blinkchamber.clients import credentials
 from chaosblink.clients.spec import LoginRoute, secret
+from chaosblink.products.identity.sessions import Sessions
 from tests.clients.conftest import HERE
 from tests.clients.fake_identity import Fake, serving
 

@@ -11,10 +11,10 @@ from typing import Any
 import httpx
 import pytest
 
-from chaosblink.clients import zitadel_setup
-from chaosblink.clients.credentials import IDS, PATH, SECRETS
-from chaosblink.clients.zitadel_setup import Order, Setup
-from chaosblink.conformance.scratch import ScratchVault, vaults
+from blinkchamber.clients import zitadel_setup
+from blinkchamber.clients.credentials import IDS, PATH, SECRETS
+from blinkchamber.clients.zitadel_setup import Order, Setup
+from blinkchamber.conformance.scratch import ScratchVault, vaults
 from chaosblink.environment import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.waiting import until

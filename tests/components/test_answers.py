@@ -7,9 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.components import edge
 from chaosblink import components
-from chaosblink.components import edge, postgresql, vault
 from chaosblink.platforms import Instance, PlatformError
+from chaosblink.products.postgresql import server as postgresql
+from chaosblink.products.vault import server as vault
 from tests.faults.process_target import ProcessTarget
 
 HAPROXY = Path(__file__).parents[2] / "platform" / "chart" / "files" / "edge" / "haproxy.cfg"

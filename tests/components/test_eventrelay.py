@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.components.eventrelay import DELIVERY_MS, RESTART_MS
 from chaosblink import components
-from chaosblink.components.eventrelay import DELIVERY_MS, RESTART_MS
 from chaosblink.platforms import Instance, PlatformError
 from tests.faults.process_target import ProcessTarget
 from tests.kubernetes.fake_api import STOPS_WITHIN_S

@@ -16,9 +16,9 @@ import psycopg
 import pytest
 import redis
 
+from blinkchamber.local import preflight
 from chaosblink.clients import applications
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.postgresql import PostgresqlPath
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
 from chaosblink.components import KNOWN, foreign, tls
 from chaosblink.components.asking import reply_or_raise
@@ -26,7 +26,7 @@ from chaosblink.components.foreign import Foreign
 from chaosblink.components.server import Known
 from chaosblink.instances import Instance, Service
 from chaosblink.observer.watches import Watch
-from chaosblink.platforms.local import preflight
+from chaosblink.products.postgresql.writer import PostgresqlPath
 from chaosblink.waiting import until
 from tests.clients.conftest import _as_postgres, free_port
 

@@ -65,7 +65,7 @@ def test_a_selector_without_a_match_lists_the_choices(redis_set: ProcessTarget, 
 
 
 def test_a_set_with_two_masters_yields_no_victim(redis_set: ProcessTarget, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("chaosblink.components.redis.Redis.role", lambda *_: "master")
+    monkeypatch.setattr("chaosblink.products.redis.server.Redis.role", lambda *_: "master")
     with pytest.raises(SelectorError, match="both claim"):
         resolve(redis_set, "redis/master@1")
 

@@ -14,9 +14,10 @@ import psycopg
 import pytest
 from redis.exceptions import ConnectionError as NoConnection
 
-from chaosblink.components import libpq, redis
+from blinkchamber.local.certificates import Authority
 from chaosblink.components.tls import TRUSTED_CA, trust
-from chaosblink.platforms.local.certificates import Authority
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.redis import server as redis
 
 HERE = "127.0.0.1"
 SSL_REQUEST_LENGTH = 8

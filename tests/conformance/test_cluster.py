@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.conformance import cluster, exposure
+from blinkchamber.conformance import cluster, exposure
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context

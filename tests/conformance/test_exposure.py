@@ -12,7 +12,7 @@ from typing import cast
 
 import pytest
 
-from chaosblink.conformance import exposure
+from blinkchamber.conformance import exposure
 from chaosblink.platforms import Target
 
 SECRET = "s3cr3t/with+marks=and-some-length"

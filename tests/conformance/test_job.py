@@ -28,7 +28,7 @@ JOB = """
 import sys
 from pathlib import Path
 from types import SimpleNamespace
-from chaosblink.conformance import job
+from blinkchamber.conformance import job
 
 job.versions = lambda _: {}
 job.run_folder.place = lambda _: Path(sys.argv[1])

@@ -11,7 +11,7 @@ from typing import Any, cast
 import psutil
 import pytest
 
-from chaosblink.conformance.exposure import inspect
+from blinkchamber.conformance.exposure import inspect
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import until

@@ -14,12 +14,12 @@ from typing import cast
 import filelock
 import pytest
 
-from chaosblink.conformance import job, tls
-from chaosblink.conformance.verdict_list import VerdictList, by_pytest
-from chaosblink.conformance.wire import fires, names, samples, wire
+from blinkchamber.conformance import job, tls
+from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
+from blinkchamber.conformance.wire import fires, names, samples, wire
+from blinkchamber.local.certificates import Authority
 from chaosblink.judgement.verdicts import CONFORMANCE, judge
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms.local.certificates import Authority
 from chaosblink.waiting import Timeout
 
 

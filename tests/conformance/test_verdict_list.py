@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.conformance.verdict_list import sentence
+from blinkchamber.conformance.verdict_list import sentence
 
 SUITE = """
 import os
@@ -46,7 +46,7 @@ PROGRAM = """
 import json, sys
 from dataclasses import asdict
 import pytest
-from chaosblink.conformance.verdict_list import VerdictList, by_pytest
+from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 listed = VerdictList()
 pytest.main([*sys.argv[1:], "-q", "-p", "no:cacheprovider", "--import-mode=importlib"], plugins=[listed])
 found = listed.verdicts({b"hunter2hunter2hunter2": "redis-password"}, by_pytest)

@@ -13,8 +13,8 @@ from typing import Any
 
 import helm_python as helm
 
+from blinkchamber.chart.chart_values import merged
 from chaosblink import text_files
-from chaosblink.platforms.chart_values import merged
 from chaosblink.platforms.kubernetes import names
 from chaosblink.waiting import until
 from tests.chart.test_upstream_rendered import CHARTS

@@ -18,20 +18,20 @@ import redis
 import yaml
 from click.testing import CliRunner
 
+from blinkchamber.local import preflight
 from chaosblink.cli import main
 from chaosblink.clients import applications, routes, spec, stores
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.redis import RedisPath
 from chaosblink.components import https, tls
 from chaosblink.components.server import Known, Page
-from chaosblink.components.vault import Vault
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms.kubernetes import allowing, lease, names, platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
-from chaosblink.platforms.local import preflight
+from chaosblink.products.redis.writer import RedisPath
+from chaosblink.products.vault.server import Vault
 from chaosblink.runs import from_file, scratch
 from chaosblink.runs import preflight as tried
 from chaosblink.waiting import until
@@ -200,7 +200,7 @@ def cache(shop, redis_ha):
 def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
     check, cache, shop, redis_ha, tmp_path, monkeypatch
 ):
-    monkeypatch.setattr("chaosblink.clients.redis.ANSWER_WITHIN_S", 30)
+    monkeypatch.setattr("chaosblink.products.redis.writer.ANSWER_WITHIN_S", 30)
     assert "down-after-milliseconds 60000" in check(0, **cache)
     assert redis_ha[0].dbsize() == 0
     target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)

@@ -14,12 +14,12 @@ from chaosblink.clients import routes, spec, stores
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.final_reads import read_all
-from chaosblink.clients.redis import RedisPath, key
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.platforms.kubernetes import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.products.redis.writer import RedisPath, key
 from chaosblink.runs import from_file, ledger, scratch
 from chaosblink.waiting import until
 from tests.clients.conftest import free_port
@@ -34,7 +34,7 @@ PATHS = [spec.PathSpec("redis-1/persistent", 10, 5000)]
 @pytest.fixture
 def serve(shop, tmp_path, monkeypatch):
     """Yield a function that starts a master with some settings and a Sentinel; it returns a client and the entries."""
-    monkeypatch.setattr("chaosblink.clients.redis.ANSWER_WITHIN_S", 30)
+    monkeypatch.setattr("chaosblink.products.redis.writer.ANSWER_WITHIN_S", 30)
 
     def served(settings="", watching=""):
         ports = {"redis": free_port()}

@@ -9,10 +9,10 @@ from contextlib import ExitStack
 import httpx
 import pytest
 
+from blinkchamber.local import preflight
 from chaosblink.clients import applications, routes, spec, stores
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.vault import VaultPath
-from chaosblink.platforms.local import preflight
+from chaosblink.products.vault.writer import VaultPath
 from chaosblink.runs import scratch
 from chaosblink.waiting import until
 from tests.clients.conftest import free_port

@@ -8,12 +8,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.clients import login_ledger, openid
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.login import LoginFailed
-from chaosblink.clients.sessions import OpenIdSessions
 from chaosblink.clients.spec import OpenIdRoute
 from chaosblink.judgement.checkers import sessions
+from chaosblink.products.identity import login_ledger, openid
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.sessions import OpenIdSessions
 from chaosblink.runs import trial
 from chaosblink.waiting import until
 from tests.described.provider import ISSUER, Provider, serving

@@ -8,15 +8,15 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
-from chaosblink.clients import login, login_forms
+from blinkchamber.load.measure import SCRIPT
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import OpenIdRoute
 from chaosblink.history import read_requests
 from chaosblink.instances import PlatformError
-from chaosblink.load.measure import SCRIPT
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.platform_file import Part
+from chaosblink.products.identity import login, login_forms
 from chaosblink.runs import trial
 from chaosblink.waiting import until
 from tests.described.provider import serving

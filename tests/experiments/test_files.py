@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
+from blinkchamber.local.layout import Layout, load_values
+from blinkchamber.local.target import LocalTarget
 from chaosblink import components, faults
 from chaosblink.clients.spec import bystander_paths, focus_paths
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.local.layout import Layout, load_values
-from chaosblink.platforms.local.target import LocalTarget
 from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
 from chaosblink.runs import experiment
 from chaosblink.runs.experiment import Experiment
@@ -34,7 +34,7 @@ def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert one.seconds > 0
     first, *others = [control["provider"]["module"] for control in one.content["controls"]]
     assert first == "chaosblink.controls"
-    assert set(others) <= {"chaosblink.runs.move_to_worker"}
+    assert set(others) <= {"blinkchamber.cluster.move_to_worker"}
     assert one.faults <= {*faults.NAMES, *faults.BY_CLUSTER}
     assert one.faults or one.storm_s
     local_servers = {*one.tags} & {"backup", "volume"}

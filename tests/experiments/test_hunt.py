@@ -9,9 +9,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from blinkchamber.runs import hunt
+from blinkchamber.runs.hunt import Attempt, Outcome
 from chaosblink.instances import PlatformError
-from chaosblink.runs import experiment, hunt
-from chaosblink.runs.hunt import Attempt, Outcome
+from chaosblink.runs import experiment
 
 
 @pytest.mark.parametrize("store", ["postgresql", "redis", "vault"])

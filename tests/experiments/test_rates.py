@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.chart import chart_values
 from chaosblink.clients import routes, spec
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import PlatformError, Service
 from chaosblink.judgement import reruns
-from chaosblink.platforms import chart_values
 from chaosblink.platforms.kubernetes import platform_file
 from chaosblink.runs import costs, rates, run
 from chaosblink.runs.rates import Cost, Rates

@@ -9,7 +9,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.platforms import PlatformError, stand_ins
+from blinkchamber.chart import stand_ins
+from chaosblink.platforms import PlatformError
 from chaosblink.runs import run_folder
 
 

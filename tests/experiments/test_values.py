@@ -10,8 +10,8 @@ from chaoslib.configuration import load_configuration
 from chaoslib.exceptions import ActivityFailed, InterruptExecution
 from chaoslib.secret import load_secrets
 
+from blinkchamber.faults.switchover import check_successor
 from chaosblink import actions, arguments, components, controls, environment, probes
-from chaosblink.faults.switchover import check_successor
 from chaosblink.instances import PlatformError
 from chaosblink.runs import experiment, variables
 from chaosblink.runs.options import Options

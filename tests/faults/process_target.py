@@ -18,9 +18,9 @@ from typing import Any, cast
 
 import psutil
 
+from blinkchamber.local.target import LocalTarget
 from chaosblink.injection import guardian
 from chaosblink.platforms import Instance, Lifetime, PlatformError, Target
-from chaosblink.platforms.local.target import LocalTarget
 from chaosblink.waiting import until
 
 TREE = ["sh", "-c", "sleep 600 & sleep 600 & wait"]

@@ -15,18 +15,19 @@ from types import SimpleNamespace
 import pytest
 import redis
 
+from blinkchamber.faults import vdso
+from blinkchamber.faults.clock_jump import _patch
+from blinkchamber.faults.delay import round_trip_ms
+from blinkchamber.local import network
+from blinkchamber.local.target import LocalTarget, processes_of
 from chaosblink import faults
-from chaosblink.components.redis import connection
 from chaosblink.components.tls import TRUSTED_CA
-from chaosblink.faults import FaultError, sidecar, vdso
-from chaosblink.faults.clock_jump import _patch
-from chaosblink.faults.delay import round_trip_ms
+from chaosblink.faults import FaultError, sidecar
 from chaosblink.faults.effect import snapshot
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import carry_out, inject
 from chaosblink.platforms import Instance
-from chaosblink.platforms.local import network
-from chaosblink.platforms.local.target import LocalTarget, processes_of
+from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
 from tests.faults.process_target import ProcessTarget
 

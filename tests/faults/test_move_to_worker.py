@@ -11,10 +11,11 @@ from typing import Any
 import pytest
 from chaoslib.exceptions import InterruptExecution
 
+from blinkchamber.cluster import move_to_worker
 from chaosblink import probes
 from chaosblink.injection.journal import ROUND
 from chaosblink.platforms import PlatformError
-from chaosblink.runs import experiment, move_to_worker
+from chaosblink.runs import experiment
 from chaosblink.runs import round as rounds
 from chaosblink.runs.options import Options
 

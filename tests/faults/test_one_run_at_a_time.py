@@ -14,13 +14,14 @@ from chaoslib.exceptions import ActivityFailed
 from chaoslib.experiment import run_experiment
 from click.testing import CliRunner
 
+from blinkchamber.cli import platform_commands
+from blinkchamber.runs import platform_life
 from chaosblink import actions, controls
-from chaosblink.cli import main, platform_commands
+from chaosblink.cli import main
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.holding import HOLDER, holding, refuse_while_held
-from chaosblink.runs import platform_life
 from tests.faults.process_target import ProcessTarget
 
 RUN = """

@@ -19,17 +19,17 @@ from typing import Any
 import psutil
 import pytest
 
+from blinkchamber.local.secret_files import write_private
+from blinkchamber.node_driver.nodes import Nodes
+from blinkchamber.node_driver.verbs import Admission, HostVerbs
 from chaosblink.injection.agent.node import Cgroups, Node
 from chaosblink.injection.agent.partition import Partition, Uplink
 from chaosblink.injection.agent.server import Permission, RunsToken, application, serve
 from chaosblink.injection.agent.verbs import PodVerbs, Verbs
 from chaosblink.injection.guardian import Guardian
-from chaosblink.injection.node_driver.nodes import Nodes
-from chaosblink.injection.node_driver.verbs import Admission, HostVerbs
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials, digest
-from chaosblink.platforms.local.secret_files import write_private
 from chaosblink.waiting import until
 from tests.injection.fake_engine import FakeEngine
 

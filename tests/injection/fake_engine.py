@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import psutil
 
-from chaosblink.injection.node_driver.nodes import Container
+from blinkchamber.node_driver.nodes import Container
 from chaosblink.platforms import PlatformError
 
 HOME = {"cp": "198.19.0.3", "worker": "198.19.0.5", "suite": "198.19.0.2"}

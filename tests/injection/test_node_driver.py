@@ -12,13 +12,13 @@ from typing import Any
 import psutil
 import pytest
 
+from blinkchamber.node_driver import launch, nodes
+from blinkchamber.node_driver.nodes import Container, Engine, of_cluster
 from chaosblink.faults import OF_NODES
 from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import inject
-from chaosblink.injection.node_driver import launch, nodes
-from chaosblink.injection.node_driver.nodes import Container, Engine, of_cluster
 from chaosblink.platforms import Instance, PlatformError
 from chaosblink.platforms.kubernetes import agent_client, names
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
@@ -81,7 +81,7 @@ def test_a_node_that_cannot_be_frozen_at_once_is_frozen_at_the_next_attempt(driv
 
 
 def test_a_kill_without_effect_is_an_error_and_leaves_nothing(driver: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr("chaosblink.injection.node_driver.faults.DEATH_S", 0.2)
+    monkeypatch.setattr("blinkchamber.node_driver.faults.DEATH_S", 0.2)
     driver.engine.broken = True
     with pytest.raises(PlatformError, match="is still there"):
         driver.client().ask("kill", _body(_victims(driver, name="worker"), "kill"))

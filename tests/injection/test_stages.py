@@ -7,11 +7,11 @@ import time
 
 import pytest
 
+from blinkchamber.local.layout import Layout, load_values
+from blinkchamber.local.target import LocalTarget
 from chaosblink.injection.staged import Staging
 from chaosblink.injection.stages import Failover, logged_at
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.local.layout import Layout, load_values
-from chaosblink.platforms.local.target import LocalTarget
 
 
 @pytest.fixture

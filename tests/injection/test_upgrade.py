@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.node_driver import faults
 from chaosblink.injection import journal
 from chaosblink.injection.guardian import Guardian
-from chaosblink.injection.node_driver import faults
 from chaosblink.platforms import PlatformError
 from chaosblink.waiting import until
 

@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster import cluster_life, values
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import execution, job, values
+from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.execution import Reader
 from chaosblink.platforms.kubernetes.manifests import render
-from chaosblink.runs import cluster_life
 from tests.kubernetes import fake_api
 
 PODS = "/api/v1/namespaces/chaosblink/pods"

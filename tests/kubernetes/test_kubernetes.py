@@ -14,11 +14,12 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from blinkchamber.cluster import values
 from chaosblink.cli import main
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.platforms import CONTEXT as CONTEXT_VARIABLE
 from chaosblink.platforms import TARGET, Instance, PlatformError, open_target
-from chaosblink.platforms.kubernetes import allowing, listing, names, values
+from chaosblink.platforms.kubernetes import allowing, listing, names
 from chaosblink.platforms.kubernetes import api as api_calls
 from chaosblink.platforms.kubernetes.api import Api, Away, connect
 from chaosblink.platforms.kubernetes.listing import NOWHERE

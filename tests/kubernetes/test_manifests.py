@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 import yaml
 
+from blinkchamber.cluster.values import settle
 from chaosblink import text_files
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.manifests import Applier, config_map, render
-from chaosblink.platforms.kubernetes.values import settle
 from tests.kubernetes.fake_api import CONTEXT
 
 

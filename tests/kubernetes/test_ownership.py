@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from chaosblink.platforms.kubernetes.values import settled
+from blinkchamber.cluster.values import settled
 
 
 def entry(manager: str, operation: str, fields: dict[str, Any], **more: str) -> dict[str, Any]:

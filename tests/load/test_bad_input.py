@@ -7,8 +7,8 @@ import socket
 import pytest
 from click.testing import CliRunner
 
+from blinkchamber.load import measure
 from chaosblink.cli import main
-from chaosblink.load import measure
 from chaosblink.platforms import PlatformError
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
+from blinkchamber.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
 
 SECOND = 1_000_000_000
 IDLE_MS = 10.0

@@ -13,7 +13,7 @@ from types import ModuleType
 
 import pytest
 
-from chaosblink.clients.login import Answer, LoginFailed, Person, Tokens
+from chaosblink.products.identity.login import Answer, LoginFailed, Person, Tokens
 
 
 def _load(name: str) -> ModuleType:

@@ -9,8 +9,8 @@ from typing import Any, cast
 
 import pytest
 
-from chaosblink.load import workers
-from chaosblink.load.workers import Load, drive
+from blinkchamber.load import workers
+from blinkchamber.load.workers import Load, drive
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms.local import bring_up
+from blinkchamber.local import bring_up
 
 
 def test_files_are_copied_and_compiled_ones_are_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms.local import bring_up
-from chaosblink.platforms.local.layout import load_values
-from chaosblink.platforms.local.target import LocalTarget, state_of
+from blinkchamber.local import bring_up
+from blinkchamber.local.layout import load_values
+from blinkchamber.local.target import LocalTarget, state_of
 from chaosblink.waiting import until
 
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.platforms.local import bring_up
-from chaosblink.platforms.local.layout import load_values
+from blinkchamber.local import bring_up
+from blinkchamber.local.layout import load_values
 
 
 def test_a_record_that_does_not_fit_leaves_no_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,9 +12,10 @@ from pathlib import Path
 import httpx
 import pytest
 
+from blinkchamber.chart import vault_program
+from blinkchamber.local.layout import load_values
 from chaosblink.environment import CHART, minimal
-from chaosblink.platforms import PlatformError, vault_program
-from chaosblink.platforms.local.layout import load_values
+from chaosblink.platforms import PlatformError
 
 
 def program(folder: Path, version: str) -> Path:

@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from chaosblink.platforms.local import network
-from chaosblink.platforms.local.layout import Layout, load_values
+from blinkchamber.local import network
+from blinkchamber.local.layout import Layout, load_values
 
 USUAL = [
     {"dst": "default", "gateway": "10.0.0.1", "dev": "eth0"},

@@ -15,9 +15,9 @@ from typing import Any
 
 import pytest
 
-from chaosblink.cli import doctor
+from blinkchamber.cli import doctor
+from blinkchamber.local import preflight
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.local import preflight
 
 NOBODY = pwd.getpwnam("nobody").pw_uid
 NAMELESS = 54321

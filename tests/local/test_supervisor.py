@@ -6,8 +6,8 @@ import os
 import subprocess
 from pathlib import Path
 
-from chaosblink.platforms.local.layout import Layout, load_values
-from chaosblink.platforms.local.supervisor import Supervisor, configure
+from blinkchamber.local.layout import Layout, load_values
+from blinkchamber.local.supervisor import Supervisor, configure
 from chaosblink.platforms.processes import started
 from chaosblink.waiting import until
 

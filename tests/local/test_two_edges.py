@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.platforms.local import network
-from chaosblink.platforms.local.layout import EDGE_HOST, REDIS_HOST, Layout, enter, environment, hosts, load_values
+from blinkchamber.local import network
+from blinkchamber.local.layout import EDGE_HOST, REDIS_HOST, Layout, enter, environment, hosts, load_values
 
 HERE = Layout("two", load_values(), "198.18.7", namespaces=True)
 LOOPBACK = Layout("two", load_values(), "127.18.7", namespaces=False)

@@ -12,10 +12,11 @@ from pathlib import Path
 import pytest
 import yaml
 
+from blinkchamber.chart import zitadel_program
+from blinkchamber.local import zitadel
+from blinkchamber.local.layout import Layout, environment, load_values
 from chaosblink.environment import CHART, PLATFORM, minimal
-from chaosblink.platforms import PlatformError, zitadel_program
-from chaosblink.platforms.local import zitadel
-from chaosblink.platforms.local.layout import Layout, environment, load_values
+from chaosblink.platforms import PlatformError
 
 SECRETS = {f"{name}_FILE": name for name in ("MASTERKEY", "DATABASE_PASSWORD", "REDIS_PASSWORD")}
 CALLING_OUT = ("MACHINE_IDENTIFICATION_WEBHOOK", "SERVICEPING", "TELEMETRY")

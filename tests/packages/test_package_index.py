@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.local.certificates import Authority
 from chaosblink import environment
-from chaosblink.platforms.local.certificates import Authority
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = next((p.parent for p in (ROOT / ".venv/bin/uv", Path(sys.executable).parent / "uv") if p.exists()), None)

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.local import unpacked
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.local import unpacked
 from tests.synthetic_machine import Machine
 
 pytestmark = pytest.mark.skipif(not shutil.which("apt-get"), reason="packages are unpacked on Debian only")

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.conformance.scratch import ScratchVault, vaults
+from blinkchamber.conformance.scratch import ScratchVault, vaults
+from blinkchamber.local import secret_files
 from chaosblink.environment import CHART, minimal
-from chaosblink.platforms.local import secret_files
 from chaosblink.waiting import until
 
 FILES = CHART / "files" / "vault"

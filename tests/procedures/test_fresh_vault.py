@@ -7,8 +7,8 @@ from typing import Any, cast
 
 import pytest
 
+from blinkchamber.conformance import fresh_vault
 from chaosblink import text_files
-from chaosblink.conformance import fresh_vault
 from chaosblink.environment import CHART
 from chaosblink.platforms.kubernetes.api import Api
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.conformance.cluster import Kubectl, executing, with_secret
+from blinkchamber.conformance.cluster import Kubectl, executing, with_secret
 from chaosblink.platforms import PlatformError
 
 PROGRAM = """#!/bin/sh

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
+from blinkchamber.load import load_page
+from blinkchamber.load.steps import Operation, Step, knee
 from chaosblink.cli import main
-from chaosblink.load.steps import Operation, Step, knee
-from chaosblink.report import load_page
 from chaosblink.text_files import FileError
 from tests.rendered_page import read
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.clients.login import LoginFailed
+from blinkchamber.servers import canary
 from chaosblink.clients.spec import LoginRoute
-from chaosblink.servers import canary
+from chaosblink.products.identity.login import LoginFailed
 
 
 @pytest.mark.parametrize(("error", "succeeded"), [(None, 1), (LoginFailed("token:500"), 0), (TimeoutError(), 0)])

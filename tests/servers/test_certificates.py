@@ -11,8 +11,8 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from chaosblink.platforms.local.certificates import Authority
-from chaosblink.servers.certificates import Folders, Renewal, due, signed
+from blinkchamber.local.certificates import Authority
+from blinkchamber.servers.certificates import Folders, Renewal, due, signed
 
 SERVERS = ("edge-0", "vault-0")
 
@@ -106,7 +106,7 @@ def test_an_externally_created_ca_waits_until_it_is_trusted(signer: Signer, tmp_
 
 ASKED_WHILE_SERVING = """
 import os, signal, sys, threading, types
-from chaosblink.servers import certificates
+from blinkchamber.servers import certificates
 
 def serve():
     # The kernel gives a signal to any thread that does not block it.

@@ -55,7 +55,7 @@ def _quick_reports(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(promises, "read", read_once)
         patch.setattr("chaosblink.report.experiment_view._in_full", lambda _: None)
-        patch.setattr("chaosblink.report.svg._svg", lambda *_: "")
+        patch.setattr("blinkchamber.load.svg._svg", lambda *_: "")
         patch.setattr("tempfile.tempdir", str(tmp_path_factory.mktemp("temporary")))
         patch.delenv("SSH_AUTH_SOCK", raising=False)
         yield
@@ -248,7 +248,7 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
         file.unlink()
     edit(old / "figures.json", lambda it: it["figures"][f"{EXPERIMENT}/vault-writes-back"].update(rounds=[100] * 99))
     cluster = SimpleNamespace(run=lambda *_: (0, [new]))
-    monkeypatch.setattr("chaosblink.runs.cluster_life.of", lambda _: in_cluster and cluster)
+    monkeypatch.setattr("blinkchamber.cluster.cluster_life.of", lambda _: in_cluster and cluster)
     monkeypatch.setattr("chaosblink.runs.run.at_hand", lambda *_: nullcontext())
     monkeypatch.setattr("chaosblink.runs.run.opened", lambda *_: nullcontext(SimpleNamespace(experiments=[])))
     monkeypatch.setattr("chaosblink.runs.suites.try_own", lambda _: 0)

@@ -16,7 +16,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from chaosblink.components.volume import GIVEN_UP_S, PING_S
+from blinkchamber.components.volume import GIVEN_UP_S, PING_S
 from chaosblink.environment import CHART
 from chaosblink.waiting import until
 

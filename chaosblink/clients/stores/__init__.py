@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
-from chaosblink.clients.stores.postgresql import Postgresql
-from chaosblink.clients.stores.redis import Redis
 from chaosblink.clients.stores.store import Settings, Store
-from chaosblink.clients.stores.vault import Vault
 from chaosblink.components import plugins
+from chaosblink.products.postgresql.store import Postgresql
+from chaosblink.products.redis.store import Redis
+from chaosblink.products.vault.store import Vault
 
 __all__ = [
     "SHIPPED",

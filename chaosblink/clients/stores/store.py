@@ -12,9 +12,9 @@ from typing import Any, ClassVar
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.concerns import Concern, Demand
-from chaosblink.clients.sweeper import Sweeper
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, PlatformError, Service
+from chaosblink.products.postgresql.sweeper import Sweeper
 
 CHECK = "check"
 WRITE_WITHIN_S = 15.0

@@ -11,6 +11,7 @@ from functools import cache
 from importlib import import_module
 from pkgutil import iter_modules
 
+from chaosblink import plugins
 from chaosblink.judgement.checkers.finding import Checker
 
 
@@ -21,11 +22,11 @@ class UnknownChecker(LookupError):
 @cache
 def _known() -> dict[str, Checker]:
     found: dict[str, Checker] = {}
-    for each in iter_modules(__path__):
-        module = import_module(f"{__name__}.{each.name}")
+    shipped = {each.name: import_module(f"{__name__}.{each.name}") for each in iter_modules(__path__)}
+    for module_name, module in (shipped | plugins.every("checkers")).items():
         found |= {name: thing for name, thing in vars(module).items() if isinstance(thing, Checker)}
         if check := found.pop("check", getattr(module, "check", None)):
-            found[each.name] = check if isinstance(check, Checker) else Checker(check, module.NEEDS, module.TIMING)
+            found[module_name] = check if isinstance(check, Checker) else Checker(check, module.NEEDS, module.TIMING)
     return found
 
 

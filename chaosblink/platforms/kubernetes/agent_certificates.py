@@ -9,8 +9,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from blinkchamber.local.certificates import builder, private_pem
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME
-from chaosblink.platforms.local.certificates import builder, private_pem
 
 LIFETIME = datetime.timedelta(days=90)
 """`chaosblink allow` renews the certificates; without that, chaos is no longer allowed after 90 days."""

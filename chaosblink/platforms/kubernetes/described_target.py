@@ -10,6 +10,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.local.secret_files import write_private
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import Instance, PlatformError, Service, Services
@@ -20,7 +21,6 @@ from chaosblink.platforms.kubernetes.described import credentials, entrance, mem
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
 from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, Part, Parts
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
-from chaosblink.platforms.local.secret_files import write_private
 
 TABLES = "chaosblink_scratch_"
 BY_AGENTS = ("isolate", "kill", "pause", "slow-disk")

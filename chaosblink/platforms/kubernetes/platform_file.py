@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from blinkchamber.chart import chart_values
 from chaosblink import components, scalars, text_files
 from chaosblink.components import plugins
-from chaosblink.platforms import chart_values
 from chaosblink.platforms.kubernetes import label_selectors
 from chaosblink.text_files import FileError, Schema
 

@@ -13,18 +13,19 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, NoReturn
 
+from blinkchamber.chart import description
+from blinkchamber.cluster import values
+from blinkchamber.local.secret_files import write_private
+from blinkchamber.local.target import state_root
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, Lifetime, PlatformError, Services
-from chaosblink.platforms import description
 from chaosblink.platforms.holding import handed_on
 from chaosblink.platforms.interface import FROM_HOST
-from chaosblink.platforms.kubernetes import lease, names, values
+from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
 from chaosblink.platforms.kubernetes.api import CORE, Api
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
-from chaosblink.platforms.local.secret_files import write_private
-from chaosblink.platforms.local.target import state_root
 
 ENDPOINTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
 

@@ -15,11 +15,11 @@ from typing import Any
 import httpx
 import pytest
 
-from chaosblink.clients.credentials import PATH
-from chaosblink.clients.zitadel_setup import Order, Setup
-from chaosblink.conformance.scratch import ScratchVault, vaults
+from blinkchamber.clients.credentials import PATH
+from blinkchamber.clients.zitadel_setup import Order, Setup
+from blinkchamber.conformance.scratch import ScratchVault, vaults
+from blinkchamber.local import secret_files
 from chaosblink.environment import CHART, minimal
-from chaosblink.platforms.local import secret_files
 from suites.identity import sdk
 from suites.identity.contract_parties import Issuer
 

@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster.values import settled
+from blinkchamber.faults.scale import Scale
 from chaosblink.faults.effect import FaultError
-from chaosblink.faults.scale import Scale
 from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, rollback, undo
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
-from chaosblink.platforms.kubernetes.values import settled
 from chaosblink.waiting import Timeout
 from tests.faults.by_api.conftest import CONTEXT
 from tests.kubernetes.fake_deployment import FakeDeployment
@@ -49,7 +49,7 @@ def test_an_upgrade_resets_a_scaled_number(identity: FakeDeployment, target: Kub
 def test_scaling_that_creates_no_pod_fails(
     identity: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch, broken: dict[str, Any]
 ) -> None:
-    monkeypatch.setattr("chaosblink.faults.scale.SCALED_S", 2.0)
+    monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
     monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.5)
     for name, value in broken.items():
         setattr(identity, name, value)
@@ -62,7 +62,7 @@ def test_a_replacement_does_not_count_as_the_added_pod(
     identity: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Three are ready in the end, and one of them took the place of one that was there before."""
-    monkeypatch.setattr("chaosblink.faults.scale.SCALED_S", 2.0)
+    monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
     monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.5)
     fault = Scale(target)
     victims = fault.victims("identity/*")
@@ -76,7 +76,7 @@ def test_a_number_that_is_not_restored_is_residue(
     identity: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     inject(target, "scale", "identity/*")
-    monkeypatch.setattr("chaosblink.faults.scale.SCALED_S", 2.0)
+    monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
     identity.obeys = False
     with pytest.raises(FaultError, match="zitadel is set to 3 pods instead of 2"):
         rollback(target)

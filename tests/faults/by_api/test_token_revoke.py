@@ -7,7 +7,7 @@ from typing import Any
 import hvac
 import pytest
 
-from chaosblink.faults import token_revoke
+from blinkchamber.faults import token_revoke
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.driver import residue, rollback
@@ -24,8 +24,8 @@ from tests.kubernetes.fake_deployment import FakeDeployment
 def account(identity: FakeDeployment, monkeypatch: pytest.MonkeyPatch) -> FakeAccount:
     made = FakeAccount(identity.api, identity)
     monkeypatch.setattr(token_revoke, "admits", made.admits)
-    monkeypatch.setattr("chaosblink.faults.token_revoke.REFUSED_S", 3.0)
-    monkeypatch.setattr("chaosblink.faults.token_revoke.RESTARTED_S", 3.0)
+    monkeypatch.setattr("blinkchamber.faults.token_revoke.REFUSED_S", 3.0)
+    monkeypatch.setattr("blinkchamber.faults.token_revoke.RESTARTED_S", 3.0)
     return made
 
 
@@ -58,7 +58,7 @@ def test_no_token_reaches_the_journal(account: FakeAccount, target: KubernetesTa
 def test_the_fault_fails_if_vault_still_accepts_the_tokens(
     identity: FakeDeployment, account: FakeAccount, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("chaosblink.faults.token_revoke.REFUSED_S", 0.7)
+    monkeypatch.setattr("blinkchamber.faults.token_revoke.REFUSED_S", 0.7)
     account.forgetful, old = True, identity.uids()
     with pytest.raises(FaultError, match=r"Vault refuses every revoked token: not within.*undone, nothing is left"):
         inject(target, "token-revoke", "identity/*")
@@ -123,7 +123,7 @@ def test_only_a_403_is_a_refusal(
         return status, {"auth": {"client_token": "x"}} if status == 200 else {"errors": ["the-token is bad"]}
 
     cluster.api.acts["POST", "/v1/auth/kubernetes/login"] = answer
-    monkeypatch.setattr("chaosblink.components.vault.Vault.client", lambda _: hvac.Client(cluster.api.address))
+    monkeypatch.setattr("chaosblink.products.vault.server.Vault.client", lambda _: hvac.Client(cluster.api.address))
     if admitted is None:
         with pytest.raises(PlatformError, match="neither accepted nor refused") as raised:
             token_revoke.admits(target, "the-token")

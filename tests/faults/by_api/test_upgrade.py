@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.faults import pods, upgrade
+from blinkchamber.faults import upgrade
+from chaosblink.faults import pods
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject

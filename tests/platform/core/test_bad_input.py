@@ -57,8 +57,8 @@ def test_values_of_a_platform_that_is_up_do_not_change(cli: Cli, platform: str) 
 
 def test_a_platform_whose_supervisor_died_can_still_be_removed(cli: Cli, tmp_path: Path) -> None:
     """Half dead: what is left of a `chaosblink up` that was killed. Made by hand, without servers."""
-    from chaosblink.platforms.local.layout import Layout, load_values
-    from chaosblink.platforms.local.target import state_of, write_record
+    from blinkchamber.local.layout import Layout, load_values
+    from blinkchamber.local.target import state_of, write_record
 
     name = f"half-dead-{tmp_path.name[-3:]}".replace("_", "-")
     state_of(name).mkdir(parents=True)

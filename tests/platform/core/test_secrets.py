@@ -8,9 +8,9 @@ from pathlib import Path
 
 import psutil
 
-from chaosblink.conformance import exposure
+from blinkchamber.conformance import exposure
+from blinkchamber.local.target import state_of
 from chaosblink.platforms import open_target
-from chaosblink.platforms.local.target import state_of
 from chaosblink.runs.run_folder import RUNS
 
 TOKEN = re.compile(rb"eyJ[\w-]{10,}\.eyJ|[?&]code=[\w-]{8,}")

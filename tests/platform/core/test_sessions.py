@@ -7,13 +7,13 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from chaosblink.clients import sessions
-from chaosblink.clients.sessions import Sessions
 from chaosblink.components.tls import for_libpq
 from chaosblink.judgement.checkers import sessions as checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import entrance, open_target
+from chaosblink.products.identity import sessions
+from chaosblink.products.identity.sessions import Sessions
 from chaosblink.runs import specs
 from tests.platform.conftest import Cli
 

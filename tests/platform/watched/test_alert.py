@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import time
 
-from chaosblink.components.receiver import Receiver
-from chaosblink.components.vault import Vault
+from blinkchamber.components.receiver import Receiver
 from chaosblink.platforms import open_target
+from chaosblink.products.vault.server import Vault
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
 

@@ -7,5 +7,5 @@ set -eu
 umask 077
 mkdir -p "$DATA"
 cd "$DATA"
-# chaosblink/servers/canary.py, by the name that images of earlier releases know too.
+# platform/blinkchamber/blinkchamber/servers/canary.py, by the name that images of earlier releases know too.
 exec "${PYTHON:-python3}" -m chaosblink.clients.canary

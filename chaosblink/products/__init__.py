@@ -1,0 +1,1 @@
+"""Products: one folder each, with its roles, clients, settings and formula."""

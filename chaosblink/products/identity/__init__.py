@@ -1,0 +1,1 @@
+"""ZITADEL and other OpenID providers."""

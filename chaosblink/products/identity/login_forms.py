@@ -1,0 +1,142 @@
+"""A login through the forms of ZITADEL's login v1, as a browser does it, described without any I/O like `login`."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from dataclasses import dataclass, field, replace
+from html.parser import HTMLParser
+from urllib.parse import urlencode, urlsplit
+
+from chaosblink.products.identity.login import (
+    ABOUT_THE_PASSWORD,
+    FORM,
+    Answer,
+    Authorization,
+    Login,
+    LoginFailed,
+    Opened,
+    Person,
+    Request,
+    WrongPassword,
+    check,
+    check_available,
+)
+
+FORMS = "the forms of login v1"
+MOST_REQUESTS = 12
+"""Pages and redirects of one login; it needs about six."""
+
+
+@dataclass(slots=True)
+class Form:
+    """A page's form: where it goes, its hidden values, and the names of its other fields and buttons."""
+
+    action: str = ""
+    hidden: dict[str, str] = field(default_factory=dict)
+    fields: set[str] = field(default_factory=set)
+
+
+class Page(HTMLParser):
+    """The first form of a page, its heading and its error message."""
+
+    def __init__(self, body: bytes) -> None:
+        super().__init__()
+        self.form, self.texts, self._reading = Form(), {"heading": "", "error": ""}, ""
+        self.feed(body.decode(errors="replace").partition("</form>")[0])
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        told = {name: value or "" for name, value in attrs}
+        if tag == "form":
+            self.form.action = told.get("action", "")
+        elif tag == "input" and told.get("type") == "hidden":
+            self.form.hidden[told.get("name", "")] = told.get("value", "")
+        elif tag in ("input", "button"):
+            self.form.fields.add(told.get("name", ""))
+        elif tag == "h1" or "lgn-error-message" in told.get("class", ""):
+            self._reading = "heading" if tag == "h1" else "error"
+
+    def handle_data(self, data: str) -> None:
+        if self._reading:
+            self.texts[self._reading] += data.strip()
+
+    def handle_endtag(self, tag: str) -> None:  # noqa: ARG002
+        self._reading = ""
+
+
+class Browser:
+    """The cookies of one login. They all come from the provider, and return to it whatever their attributes say."""
+
+    def __init__(self) -> None:
+        self._cookies: dict[str, str] = {}
+
+    def with_cookies(self, request: Request) -> Request:
+        """Return a request as this browser sends it."""
+        cookies = {"cookie": "; ".join(self._cookies.values())} if self._cookies else {}
+        return replace(request, headers=request.headers | cookies | {"accept-language": "en"})
+
+    def send(self, request: Request) -> Generator[Request, Answer, Answer]:
+        """Send a request, and keep the cookies of its answer."""
+        answer = yield self.with_cookies(request)
+        self._cookies |= {each.partition("=")[0]: each.partition(";")[0] for each in answer.cookies}
+        return answer
+
+
+def leads_to_forms(answer: Answer) -> bool:
+    """Whether the answer to an authorization request sends a browser to login v1."""
+    return "authRequestID=" in answer.headers.get("location", "")
+
+
+def login(person: Person, opened: Opened = lambda _: None) -> Login:
+    """authorize, the forms for name and password, token, userinfo; LoginFailed at the first step that goes wrong."""
+    browser, asked = Browser(), Authorization(person)
+    answer = yield from browser.send(asked.request())
+    check("authorize", answer)
+    if not leads_to_forms(answer):
+        raise LoginFailed("authorize:no-forms")
+    address = yield from _through_the_pages(person, browser, answer, opened)
+    tokens = yield from asked.finish(address)
+    return replace(tokens, way=FORMS)
+
+
+def _through_the_pages(
+    person: Person, browser: Browser, answer: Answer, opened: Opened
+) -> Generator[Request, Answer, str]:
+    """Follow redirects and fill in each form once; return the address at the application."""
+    filled: set[str] = set()
+    step = "forms"
+    for _ in range(MOST_REQUESTS):
+        if address := answer.headers.get("location", ""):
+            if address.startswith(person.redirect_uri):
+                return address
+            request = Request("forms", "GET", _on_this_server(address))
+        else:
+            request = _filled_in(person, step, answer, filled)
+        if request.step == "password":
+            opened(browser.with_cookies(Request("logout", "GET", "/oidc/v1/end_session")))
+        step, answer = request.step, (yield from browser.send(request))
+        check_available(step, answer)
+    raise LoginFailed("forms:endless")
+
+
+def _filled_in(person: Person, step: str, answer: Answer, filled: set[str]) -> Request:
+    """Return a page's form with the person's entry; LoginFailed if the page shows an error or asks for more."""
+    page = Page(answer.body)
+    if said := page.texts["error"]:
+        kind = WrongPassword if step == "password" and ABOUT_THE_PASSWORD.search(said) else LoginFailed
+        raise kind(f"{step}:refused", said)
+    check(step, answer)
+    form, entries = page.form, {"password": person.password, "skip": "true", "loginName": person.login_name}
+    if "id" in form.hidden and not form.fields - {""}:  # the last page of a native application's login
+        return Request("forms", "GET", f"{urlsplit(form.action).path}?{urlencode({'id': form.hidden['id']})}")
+    name = next((name for name in entries if name in form.fields), "")
+    if not name or name in filled:
+        raise LoginFailed("forms:another-step", page.texts["heading"])
+    filled.add(name)
+    body = urlencode(form.hidden | {name: entries[name]}).encode()
+    return Request({"loginName": "name"}.get(name, name), "POST", _on_this_server(form.action), FORM, body)
+
+
+def _on_this_server(address: str) -> str:
+    """Return path and query, so that no page can send the password to another server."""
+    parts = urlsplit(address)
+    return parts._replace(scheme="", netloc="", path=f"/{parts.path.lstrip('/')}", fragment="").geturl()

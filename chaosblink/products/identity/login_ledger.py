@@ -1,0 +1,108 @@
+"""What all processes of a run know about its test users: which logins are open, and whose password was refused.
+
+The files are beside the accounts, in a private folder that no report includes.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import secrets
+import time
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from chaosblink.products.identity.login import LoginFailed, Request
+
+PAUSES_S = (2.0, 20.0)
+"""Seconds without a login after the first and second refusal of a password in a row. The third is final."""
+
+
+@dataclass(frozen=True, slots=True)
+class OpenLogin:
+    """A login at the provider, and the request that ends it; None if the provider offers none."""
+
+    id: str
+    ending: Request | None
+
+
+class Ledger:
+    """The notes on the users of one file of accounts."""
+
+    def __init__(self, account_file: str) -> None:
+        self._accounts = Path(account_file)
+        self._file = Path(f"{account_file}.logins")
+
+    def opened(self, user: str, ending: Request | None, renews: OpenLogin | None = None) -> OpenLogin:
+        """Note a new login, or the new way to end one that was renewed."""
+        login = OpenLogin(renews.id if renews else secrets.token_hex(8), ending)
+        request = asdict(ending) | {"body": ending.body.decode()} if ending else None
+        _append(self._file, json.dumps({"id": login.id, "user": user, "ending": request}))
+        return login
+
+    def ended(self, login: OpenLogin) -> None:
+        """Note that the provider has ended a login."""
+        _append(self._file, json.dumps({"id": login.id}))
+
+    def remaining(self) -> list[OpenLogin]:
+        """Return the logins that are still open."""
+        last = {line["id"]: line for line in self._lines()}
+        return [OpenLogin(name, _request(line["ending"])) for name, line in last.items() if "user" in line]
+
+    def most_beside(self, login: OpenLogin, user: str, until: OpenLogin) -> int:
+        """Return the most logins of its user that began between it and `until`, and were open at the same time."""
+        later: set[str] = set()
+        most, begun = 0, False
+        for line in self._lines():
+            if line["id"] == until.id:
+                break
+            if line["id"] == login.id:
+                begun = True
+            elif begun and line.get("user") == user:
+                later.add(line["id"])
+            else:
+                later.discard(line["id"])
+            most = max(most, len(later))
+        return most
+
+    def clear(self) -> None:
+        """Forget all logins."""
+        self._file.unlink(missing_ok=True)
+
+    def admit(self, user: str) -> int:
+        """Return how often a user's password was refused in a row; LoginFailed if another try could lock them out."""
+        file = self._refusals(user)
+        try:
+            count, since = len(set(file.read_text().split())), time.time() - file.stat().st_mtime
+            if count > len(PAUSES_S) or since < PAUSES_S[count - 1]:
+                raise LoginFailed("password:refused-before", "no further try, which could lock the user out")
+            os.utime(file)  # other logins wait for the answer to this one
+        except FileNotFoundError:
+            return 0
+        return count
+
+    def refused(self, user: str, before: int) -> None:
+        """Note a refusal; `before` is what `admit` returned. Logins that overlap count as one."""
+        _append(self._refusals(user), str(before))
+
+    def accepted(self, user: str) -> None:
+        """Note that a user's password works."""
+        self._refusals(user).unlink(missing_ok=True)
+
+    def _refusals(self, user: str) -> Path:
+        return Path(f"{self._accounts}.refused-{hashlib.sha256(user.encode()).hexdigest()[:16]}")
+
+    def _lines(self) -> list[dict[str, Any]]:
+        lines = self._file.read_text().splitlines(keepends=True) if self._file.exists() else []
+        return [json.loads(line) for line in lines if line.endswith("\n")]
+
+
+def _request(told: dict[str, Any] | None) -> Request | None:
+    return Request(**told | {"body": told["body"].encode()}) if told else None
+
+
+def _append(file: Path, line: str) -> None:
+    with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "wb", buffering=0) as end:
+        end.write(f"{line}\n".encode())

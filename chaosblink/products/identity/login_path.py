@@ -1,0 +1,125 @@
+"""Performs a complete login on a new TLS connection five times a second."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import ssl
+from collections.abc import Iterator
+
+import aiohttp
+
+from chaosblink.clients.connections import Attempt, turns
+from chaosblink.clients.https import session
+from chaosblink.clients.spec import LoginRoute, PathSpec, Spec, secret
+from chaosblink.history import Outcome
+from chaosblink.products.identity import login_forms
+from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
+
+
+class LoginPath:
+    """`login`: logs in all users in turn."""
+
+    op = "login"
+
+    def __init__(self, spec: Spec, path: PathSpec) -> None:
+        """ValueError when the spec has no route to the identity."""
+        if spec.login is None:
+            raise ValueError(f"{path.path} needs a login route")
+        self._route = spec.login
+        self._context, self._turns = spec.login.trust(), turns(spec.login.address)
+        self._people = itertools.cycle(people(spec.login))
+
+    async def open(self) -> None:
+        """Do nothing: a login needs no preparation."""
+
+    async def operate(self, attempt: Attempt) -> None:
+        """One whole login; LoginFailed names the step."""
+        attempt.sent = True
+        person = next(self._people)
+        steps = login_forms.login(person) if self._route.forms else login(person)
+        await drive(self._route, self._turns, self._context, steps, attempt)
+
+    async def close(self) -> None:
+        """Nothing is kept."""
+
+    def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
+        """A login that missed its deadline has failed, because it leaves nothing that could appear later."""
+        step = attempt.step or "connect"
+        if isinstance(error, LoginFailed):
+            return "fail", str(error)
+        if isinstance(error, TimeoutError):
+            return "fail", f"{step}:deadline"
+        if isinstance(error, aiohttp.ClientConnectorError):
+            return "fail", f"{step}:{'refused' if isinstance(error.os_error, ConnectionRefusedError) else 'connect'}"
+        if isinstance(error, aiohttp.ClientError | OSError):
+            return "fail", f"{step}:connection-lost"
+        return "fail", f"{step}:{type(error).__name__}"
+
+
+def people(route: LoginRoute) -> list[Person]:
+    """All users of a route; OSError when a secret file cannot be read."""
+    password, token = secret(route.password_file), secret(route.login_client_token_file)
+    names = (f"user-{number}@{route.user_domain}" for number in range(route.users))
+    return [
+        Person(name, password, token, route.client_id, route.redirect_uri, login_client_id=route.login_client_id)
+        for name in names
+    ]
+
+
+async def log_in(
+    route: LoginRoute,
+    edges: Iterator[list[str]],
+    context: ssl.SSLContext,
+    person: Person,
+    attempt: Attempt,
+    earlier: Tokens | None = None,
+) -> Tokens:
+    """Log a person in through the session API, as `drive` does."""
+    return await drive(route, edges, context, login(person, earlier), attempt)
+
+
+async def drive(
+    route: LoginRoute, edges: Iterator[list[str]], context: ssl.SSLContext, steps: Login, attempt: Attempt
+) -> Tokens:
+    """Drive one login over one new connection; LoginFailed or an aiohttp error, with the step in `attempt`.
+
+    A connection that ends between two requests is reopened, as in a browser, possibly to the other edge.
+    """
+    async with session(edges, context, limit=1) as client:
+        request = next(steps)
+        while True:
+            attempt.step = request.step
+            answer = await send(client, route, request)
+            attempt.server = answer.headers.get("x-served-by", "")
+            try:
+                request = steps.send(answer)
+            except StopIteration as done:
+                tokens: Tokens = done.value
+                return tokens
+
+
+def login_once(route: LoginRoute, within_s: float = 5.0) -> Tokens:
+    """One login of the first user, for a probe. LoginFailed, aiohttp.ClientError, OSError or TimeoutError."""
+
+    async def bounded() -> Tokens:
+        async with asyncio.timeout(within_s):
+            attempt = Attempt("probe", 0, 0, within_s)
+            return await log_in(route, turns(route.address), route.trust(), people(route)[0], attempt)
+
+    return asyncio.run(bounded())
+
+
+async def send(client: aiohttp.ClientSession, route: LoginRoute, request: Request) -> Answer:
+    """Send one request of a login and return what came back; redirects are not followed."""
+    address = f"https://{route.host}:{route.port}{request.target}"
+    async with client.request(
+        request.method, address, headers=request.headers, data=request.body or None, allow_redirects=False
+    ) as answer:
+        return await read(answer)
+
+
+async def read(got: aiohttp.ClientResponse) -> Answer:
+    """Return a whole response."""
+    headers = {name.lower(): value for name, value in got.headers.items()}
+    return Answer(got.status, headers, await got.read(), tuple(got.headers.getall("set-cookie", ())))

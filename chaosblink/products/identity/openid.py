@@ -1,0 +1,302 @@
+"""Logs test users in at any OpenID provider, and out again: with the password grant, or in one of ZITADEL's ways."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from collections import deque
+from collections.abc import Generator
+from contextlib import suppress
+from dataclasses import replace
+from urllib.parse import urlencode, urlsplit
+
+import aiohttp
+
+from chaosblink.clients import quotes
+from chaosblink.clients.connections import Attempt
+from chaosblink.clients.https import session, trust
+from chaosblink.clients.spec import OpenIdRoute, secret
+from chaosblink.components.asking import NO_TLS
+from chaosblink.instances import authority
+from chaosblink.products.identity import login_forms
+from chaosblink.products.identity.login import (
+    ABOUT_THE_PASSWORD,
+    FORM,
+    Answer,
+    Authorization,
+    IdentityAway,
+    Login,
+    Opened,
+    Person,
+    Request,
+    Tokens,
+    WrongPassword,
+    check,
+    check_available,
+    lasts_s,
+    login,
+    value_of,
+)
+from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
+from chaosblink.products.identity.login_path import LoginPath, read
+from chaosblink.products.identity.server import discovery
+
+CLIENT = {"client_id", "client_secret"}
+REVOKERS = 8
+REVOKE_WITHIN_S = 3.0
+"""Seconds for ending a client's last logins, well within the time that it gets to stop."""
+ENDING_WITHIN_S = 5.0
+"""Seconds for the request that ends one login."""
+END_WITHIN_S = 20.0
+"""Seconds for ending the logins that the clients have left."""
+SESSION_S = 3600
+"""The lifetime of a session at ZITADEL, in case nothing ends it: twice the longest storm."""
+PASSWORD_GRANT = "the password grant, without a login page"
+REFUSED_GRANT = re.compile(f"^$|invalid_grant|{ABOUT_THE_PASSWORD.pattern}", re.IGNORECASE)
+"""The words with which a token endpoint may refuse a password."""
+
+
+def password_grant(issuer: str, account: dict[str, str], opened: Opened = lambda _: None) -> Login:
+    """Find the endpoints, exchange the password for a token, and fetch the user's subject with it."""
+    found = yield Request("discovery", "GET", discovery(issuer))
+    token, userinfo = (urlsplit(value_of("discovery", found, f"{name}_endpoint")) for name in ("token", "userinfo"))
+    places = {"revoke_at": urlsplit(json.loads(found.body).get("revocation_endpoint") or "").path}
+    places |= {"token_at": token.path, "userinfo_at": userinfo.path}
+    user = {key: account[key] for key in account.keys() & {"username", "password"}}
+    granted = yield as_client("token", token.path, account, **user, grant_type="password", scope="openid")
+    if granted.status in (400, 401, 403) and REFUSED_GRANT.search(said := quotes.reason(granted.body)):
+        raise WrongPassword(f"token:{granted.status}", said)
+    tokens = with_grant("token", Tokens("", "", session=places, way=PASSWORD_GRANT), granted)
+    opened(revocation(account, tokens))
+    answer = yield Request("userinfo", "GET", userinfo.path, {"authorization": f"Bearer {tokens.access_token}"})
+    return replace(tokens, subject=value_of("userinfo", answer, "sub"))
+
+
+def with_grant(step: str, before: Tokens, granted: Answer) -> Tokens:
+    """Return a login with the tokens of an answer; a refresh token stays unless the provider replaces it."""
+    access = value_of(step, granted, "access_token")
+    fresh = json.loads(granted.body).get("refresh_token")
+    lasts = lasts_s(granted) if fresh or not before.refresh_token else 0
+    return replace(before, access_token=access, refresh_token=fresh or before.refresh_token, lasts_s=lasts)
+
+
+def accounts(held: dict[str, str]) -> list[dict[str, str]]:
+    """Return one account for each line of `username`; `password` has a line for each user, or is the same for all."""
+    users, passwords = held["username"].splitlines() or [""], held["password"].splitlines()
+    if len(passwords) != len(users) or len(users) == 1:
+        passwords = [held["password"]] * len(users)
+    return [held | {"username": user, "password": password} for user, password in zip(users, passwords, strict=True)]
+
+
+def shared_out(every: list[dict[str, str]]) -> tuple[list[dict[str, str]], list[dict[str, str]]]:
+    """Return the accounts of the prober and those of Locust, which are separate ones if there are four or more.
+
+    The first of several users is left to the watched session, so that no other login can push that session out.
+    """
+    others = every[1:] or every
+    return (others[:-2], others[-2:]) if len(every) >= 4 else (others, others)
+
+
+def steps(issuer: str, account: dict[str, str], opened: Opened = lambda _: None) -> Login:
+    """Return the login that fits an account."""
+    if "login_client_token" not in account and account.get("login") != "forms":
+        return password_grant(issuer, account, opened)
+    return _at_zitadel(account, opened)
+
+
+def _at_zitadel(account: dict[str, str], opened: Opened) -> Login:
+    """Log in as the application's users do. The first login finds out how, and notes that in the account."""
+    client = {key: account.get(key, "") for key in (*CLIENT, "redirect_uri", "login_client_id", "login_client_token")}
+    person = Person(account["username"], account["password"], session_s=SESSION_S, **client)
+    if "login" not in account:
+        account["login"] = "forms" if (yield from _has_forms(person)) else "page"
+    if account["login"] == "forms":
+        return (yield from login_forms.login(person, opened))
+    page_at = account.get("login_service", "") if account["login"] == "page" else ""
+    return (yield from login(replace(person, page_at=page_at), opened=opened))
+
+
+def _has_forms(person: Person) -> Generator[Request, Answer, bool]:
+    answer = yield Authorization(person).request()
+    check("authorize", answer)
+    return login_forms.leads_to_forms(answer)
+
+
+def guarded(ledger: Ledger, user: str, pending: Login) -> Login:
+    """Return a login that is not sent if the user's password has been refused too often or too recently."""
+    before = ledger.admit(user)
+    try:
+        tokens = yield from pending
+    except WrongPassword:
+        ledger.refused(user, before)
+        raise
+    ledger.accepted(user)
+    return tokens
+
+
+def as_client(step: str, path: str, account: dict[str, str], **form: str) -> Request:
+    """Return a request that the account's client sends."""
+    return Request(
+        step, "POST", path, FORM, urlencode({k: account[k] for k in account.keys() & CLIENT} | form).encode()
+    )
+
+
+def revocation(account: dict[str, str], tokens: Tokens) -> Request | None:
+    """Return the request that ends a login by the password grant; None if the provider offers none."""
+    if not (path := tokens.session.get("revoke_at")):
+        return None
+    hint = "refresh_token" if tokens.refresh_token else "access_token"
+    return as_client("revoke", path, account, token=tokens.refresh_token or tokens.access_token, token_type_hint=hint)
+
+
+def has_ended(answer: Answer) -> bool:
+    """Whether the answer to a login's ending leaves nothing to try again: it is done, unknown, or not supported."""
+    try:
+        check_available("logout", answer)
+    except IdentityAway:
+        return False
+    if answer.status == 400:
+        return bool(re.search(b"invalid_token|invalid_grant|unsupported_token_type", answer.body))
+    return 200 <= answer.status < 400 or answer.status == 404
+
+
+def end_remaining(route: OpenIdRoute) -> list[str]:
+    """End the logins that the run's clients have left open; return a line about those that stay."""
+    provider = OpenIdPath(route)
+    asyncio.run(provider.end(provider.ledger.remaining(), END_WITHIN_S))
+    if left := [each for each in provider.ledger.remaining() if each.ending]:
+        return [f"{len(left)} sessions of the test users in identity"]
+    provider.ledger.clear()
+    return []
+
+
+class OpenIdPath(LoginPath):
+    """`login` of the test users. Every request goes to the route's address, with the issuer as its host.
+
+    Each login is ended once it has been timed, so that sessions neither pile up nor reach the provider's limit.
+    """
+
+    def __init__(self, route: OpenIdRoute) -> None:
+        self._to, self.accounts = route, accounts(json.loads(secret(route.account_file)))
+        self._tls = trust(route.ca_file) if route.ca_file else NO_TLS
+        self._mine = shared_out(self.accounts)[0]
+        self._busy = dict.fromkeys(range(len(self._mine)), 0)
+        """Each user's logins under way; the user who waited longest is first."""
+        self._used: deque[OpenLogin] = deque()
+        self._ending: asyncio.Task[None] | None = None
+        self.ledger = Ledger(route.account_file)
+        self.way = ""
+        """What the last login went through."""
+
+    async def operate(self, attempt: Attempt) -> None:
+        """Log in over a new connection; LoginFailed names the step.
+
+        An idle user is preferred, because Keycloak's brute-force detection refuses overlapping logins of one user.
+        """
+        user = min(self._busy, key=self._busy.__getitem__)
+        self._busy[user] = self._busy.pop(user) + 1
+        try:
+            await self.log_in_and_out(self._mine[user], attempt)
+        finally:
+            self._busy[user] -= 1
+
+    async def try_each(self, within_s: float, most: int | None = None) -> None:
+        """Log each user in, or `most` of those who have no watched session, one after the other."""
+        try:
+            for account in self._mine[:most] if most else self.accounts:
+                await asyncio.wait_for(self.log_in_and_out(account, Attempt("check", 0, 0, 0)), within_s)
+        finally:
+            await self.close()
+
+    async def close(self) -> None:
+        """End the logins that are still open. The ledger keeps those that cannot be ended now."""
+        if self._ending:
+            self._ending.cancel()
+            await asyncio.wait([self._ending])
+        used, self._used, self._ending = list(self._used), deque(), None
+        await self.end(used, REVOKE_WITHIN_S)
+
+    async def log_in_and_out(self, account: dict[str, str], attempt: Attempt) -> None:
+        """Log one user in, and end that login in the background."""
+        opened: list[OpenLogin] = []
+        try:
+            await self.log_in(account, attempt, opened)
+        finally:
+            self._used += [each for each in opened if each.ending]
+        if self._used and (self._ending is None or self._ending.done()):
+            self._ending = asyncio.create_task(self._end_used())
+
+    async def log_in(self, account: dict[str, str], attempt: Attempt, opened: list[OpenLogin] | None = None) -> Tokens:
+        """Log one user in. `opened` gets the session, even if a later step fails; without it, `close` ends that."""
+
+        def note(ending: Request | None) -> None:
+            (self._used if opened is None else opened).append(self.ledger.opened(account["username"], ending))
+
+        pending = guarded(self.ledger, account["username"], steps(self._to.issuer, account, note))
+        attempt.sent, request = True, next(pending)
+        async with session(self._to.address, self._tls, limit=2) as client:
+            while True:
+                attempt.step = request.step
+                answer = await self._send(client, request)
+                try:
+                    request = pending.send(answer)
+                except StopIteration as done:
+                    tokens: Tokens = done.value
+                    self.way = tokens.way
+                    return tokens
+
+    async def end(self, logins: list[OpenLogin], within_s: float) -> None:
+        """End these logins, and retry until the time is over."""
+        waiting = deque(each for each in logins if each.ending)
+
+        async def work(link: aiohttp.ClientSession) -> None:
+            while waiting:
+                if not await self._ended(link, this := waiting.popleft()):
+                    waiting.append(this)
+                    await asyncio.sleep(1)
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(within_s), session(self._to.address, self._tls, REVOKERS) as link:
+                await asyncio.gather(*(work(link) for _ in range(REVOKERS)))
+
+    async def _end_used(self) -> None:
+        """End logins until one fails. The next successful login starts this again, so an outage gets no more load."""
+        async with session(self._to.address, self._tls, limit=1) as link:
+            while self._used:
+                if not await self._ended(link, self._used[0]):
+                    self._used.rotate(-1)
+                    return
+                self._used.popleft()
+
+    async def _ended(self, link: aiohttp.ClientSession, this: OpenLogin) -> bool:
+        with suppress(aiohttp.ClientError, OSError):
+            async with asyncio.timeout(ENDING_WITHIN_S):  # `wait_for` can swallow the caller's cancellation
+                done = not this.ending or has_ended(await self._send(link, this.ending))
+            if done:
+                self.ledger.ended(this)
+                return True
+        return False
+
+    async def ask(self, request: Request) -> Answer:
+        """Send one request over a new connection."""
+        async with session(self._to.address, self._tls, limit=1) as client:
+            return await self._send(client, request)
+
+    def without_secrets(self, said: str) -> str:
+        """Return the provider's words, fit to be printed."""
+        hidden = ("password", "client_secret", "login_client_token")
+        return quotes.safe(said, (account.get(key, "") for account in self.accounts for key in hidden))
+
+    async def _send(self, client: aiohttp.ClientSession, request: Request) -> Answer:
+        issuer, secured = urlsplit(self._to.issuer), bool(self._to.ca_file and not request.to)
+        async with client.request(
+            request.method,
+            f"{'https' if secured else 'http'}://{request.to or authority(self._to.address, self._to.port)}"
+            + request.target,
+            headers={"host": issuer.netloc, "x-forwarded-proto": issuer.scheme, **request.headers},
+            data=request.body or None,
+            allow_redirects=False,
+            server_hostname=issuer.hostname if secured else None,
+        ) as got:
+            return await read(got)

@@ -1,0 +1,169 @@
+"""One login that is held through a fault, and the test of whether the provider would have ended it anyway."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import threading
+import time
+from contextlib import suppress
+from dataclasses import replace
+
+import aiohttp
+
+from chaosblink.clients.connections import Attempt
+from chaosblink.judgement.checkers.sessions import OWN_RULE
+from chaosblink.products.identity import openid
+from chaosblink.products.identity.login import Answer, IdentityAway, LoginFailed, Tokens, check, userinfo
+from chaosblink.products.identity.login_ledger import OpenLogin
+
+WITHIN_S = 10.0
+"""Seconds for one login or request: as long as an application waits."""
+ROUNDING_S = 1.0
+"""Providers count lifetimes in whole seconds."""
+MOST_LOGINS, LONGEST_WAIT_S = 200, 300.0
+"""Limits of the comparison without a fault."""
+NO_ANSWER = (IdentityAway, aiohttp.ClientError, OSError)
+
+
+class EndedAnyway(IdentityAway):
+    """A login has ended for a reason that says nothing about the fault."""
+
+
+class WatchedLogin:
+    """A login of the first test user, which is renewed before it expires, as an application does."""
+
+    def __init__(self, provider: openid.OpenIdPath) -> None:
+        self._provider, self._account = provider, provider.accounts[0]
+        self.tokens, self.revoked = Tokens("", ""), False
+        self.opened: list[OpenLogin] = []
+        self._began = self._renewed = 0.0
+        self._over, self._renewer = threading.Event(), threading.Thread(target=self._renew_in_time, daemon=True)
+        self._refusal: LoginFailed | None = None
+        self._refused_at = 0.0
+        self._maybe_spent = False
+        """Whether a renewal may have reached the provider without an answer."""
+
+    async def log_in(self) -> None:
+        """Log in; LoginFailed, aiohttp.ClientError, OSError or TimeoutError on failure."""
+        self._began = self._renewed = time.monotonic()
+        pending = self._provider.log_in(self._account, Attempt("session", 0, 0, 0), self.opened)
+        self.tokens = await asyncio.wait_for(pending, WITHIN_S)
+
+    async def revoke(self) -> None:
+        """Revoke the refresh token, if there is one and the provider allows that."""
+        if self.tokens.refresh_token and (request := self.opened[0].ending):
+            check(request.step, await self._provider.ask(request))
+            self._provider.ledger.ended(self.opened.pop())
+            self.revoked = True
+
+    async def refresh(self) -> Answer:
+        """Send the refresh token."""
+        form = {"grant_type": "refresh_token", "refresh_token": self.tokens.refresh_token}
+        request = openid.as_client("refresh", self.tokens.session["token_at"], self._account, **form)
+        return await asyncio.wait_for(self._provider.ask(request), WITHIN_S)
+
+    def keep_alive(self) -> None:
+        """Renew the login in the background, if the provider has said when it expires."""
+        if self.tokens.refresh_token and self.tokens.lasts_s:
+            self._renewer.start()
+
+    async def must_work(self) -> None:
+        """LoginFailed if the login was lost; EndedAnyway if the provider has ended it by its own rules."""
+        self._over.set()
+        if self._renewer.is_alive():
+            await asyncio.to_thread(self._renewer.join)
+        await self._use()
+        if not self._refusal:
+            return
+        if why := self._expired() or await self._compared():
+            raise EndedAnyway(OWN_RULE + why)
+        said = self._provider.without_secrets(self._refusal.said)
+        raise LoginFailed(f'{self._refusal} "{said}"' if said else str(self._refusal))
+
+    @property
+    def _expires(self) -> float:
+        return self._renewed + self.tokens.lasts_s - ROUNDING_S if self.tokens.lasts_s else math.inf
+
+    def _renew_in_time(self) -> None:
+        while time.monotonic() < self._expires < math.inf:
+            if self._over.wait(max(1.0, (self._expires - time.monotonic()) / 2)):
+                return
+            with suppress(*NO_ANSWER):
+                asyncio.run(self._use())
+
+    async def _use(self) -> None:
+        """Renew the login and fetch the profile. Note a refusal; raise one of NO_ANSWER if there is no decision."""
+        try:
+            if self.tokens.refresh_token:  # the access token may have expired meanwhile
+                await self._renew()
+            request = userinfo(self.tokens)
+            request = replace(request, target=self.tokens.session.get("userinfo_at", request.target))
+            check(request.step, await asyncio.wait_for(self._provider.ask(request), WITHIN_S))
+        except IdentityAway:
+            raise
+        except LoginFailed as refusal:
+            if str(refusal).endswith((":408", ":429")):
+                raise IdentityAway(str(refusal)) from None
+            if not self._refusal:
+                self._refusal, self._refused_at = refusal, time.monotonic()
+        else:
+            self._refusal = None
+
+    async def _renew(self) -> None:
+        asked, before = time.monotonic(), self.tokens
+        try:
+            self.tokens = openid.with_grant("refresh", before, await self.refresh())
+        except NO_ANSWER as error:
+            if not isinstance(error, aiohttp.ClientConnectorError) and str(error) != "refresh:503":
+                self._maybe_spent = True
+            raise
+        self._renewed, self._maybe_spent = asked, False
+        ending = openid.revocation(self._account, self.tokens)
+        self.opened[:] = [self._provider.ledger.opened(self._account["username"], ending, self.opened[0])]
+
+    def _expired(self) -> str:
+        if self._refused_at < self._expires:
+            return ""
+        what = "session" if self.tokens.refresh_token else "access token"
+        age = self._renewed + self.tokens.lasts_s - self._began
+        return f"the {what} reached the lifetime that the provider had stated, after {age:.0f} s; raise that lifetime"
+
+    async def _compared(self) -> str:
+        """Return the provider's rule that also ends a second login without a fault; empty if there is none."""
+        twin = WatchedLogin(self._provider)
+        try:
+            await twin.log_in()
+            others = self._provider.ledger.most_beside(self.opened[0], self._account["username"], until=twin.opened[0])
+            if others and await twin._pushed_out(min(MOST_LOGINS, others)):
+                return f"the provider's limit of sessions ends one after {others} more logins, fault or not; add a user"
+            age = min(LONGEST_WAIT_S, self._refused_at - self._began)
+            if not self.tokens.lasts_s and await twin._ends_within(age):
+                return f"the provider also ends a session within {age:.0f} s without a fault; raise its lifetime"
+            if self._maybe_spent and await twin._is_accepted_once():
+                return "a renewal got no answer, and the provider accepts each refresh token only once"
+        except (LoginFailed, *NO_ANSWER):
+            pass  # nothing excuses the loss
+        finally:
+            await self._provider.end(twin.opened, openid.REVOKE_WITHIN_S)
+        return ""
+
+    async def _pushed_out(self, others: int) -> bool:
+        crowd = WatchedLogin(self._provider)
+        try:
+            for _ in range(others):
+                await crowd.log_in()
+        finally:
+            await self._provider.end(crowd.opened, WITHIN_S)
+        return await self._ends_within(0)
+
+    async def _ends_within(self, seconds: float) -> bool:
+        await asyncio.sleep(seconds)  # the time itself is what is tested
+        await self._use()
+        return bool(self._refusal) and not self._expired()
+
+    async def _is_accepted_once(self) -> bool:
+        spent = self.tokens
+        await self._renew()
+        self.tokens = spent
+        return await self._ends_within(0)

@@ -1,0 +1,205 @@
+"""Asks PostgreSQL what the suite's tables and sessions would do there. It commits nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from typing import Any
+
+import psycopg
+
+from chaosblink.clients.spec import PostgresqlRoute
+from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
+from chaosblink.components.foreign import one_line
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
+from chaosblink.products.postgresql.writer import ACCOUNTS, OPEN_ACCOUNTS, TABLE
+
+Link = psycopg.Connection[Any]
+
+THROUGH_SERVICE = 16
+"""Sessions that the clients hold through the Service at once: kept, new and patient ones, and the stock clients'."""
+SESSIONS = THROUGH_SERVICE + 8
+"""Those, and the direct ones of patient writers, observer and sweepers."""
+ANSWER_WITHIN_S = 5.0
+SHORTEST_TIMEOUT_MS = 1000
+"""A shorter timeout may end a write, or a session between two writes, without any fault."""
+ELSEWHERE = "set dbname to a database of its own on these servers"
+
+PUBLICATIONS = (
+    "SELECT DISTINCT pubname FROM pg_publication_tables WHERE schemaname = current_schema() AND tablename ^@ %s"
+)
+WHOLE_DATABASE = "SELECT pubname FROM pg_publication WHERE puballtables"
+WHOLE_SCHEMA = """
+SELECT pubname FROM pg_publication_namespace JOIN pg_publication ON pg_publication.oid = pnpubid
+JOIN pg_namespace ON pg_namespace.oid = pnnspid WHERE nspname = current_schema()
+"""
+SLOTS = """
+SELECT slot_name, plugin FROM pg_replication_slots
+WHERE database = current_database() AND plugin NOT IN ('pgoutput', 'pglogical_output', 'pglogical', 'spock_output')
+"""
+"""The excepted plug-ins send only the tables of a publication or replication set."""
+EVENT_TRIGGERS = """
+SELECT evtname FROM pg_event_trigger WHERE evtenabled IN ('O', 'A') AND evtevent NOT IN ('table_rewrite', 'login')
+AND (evttags IS NULL OR evttags && '{CREATE TABLE,DROP TABLE}') ORDER BY 1
+"""
+CHANGED_TABLES = """
+SELECT relid::regclass::text FROM pg_stat_xact_user_tables
+WHERE n_tup_ins + n_tup_upd + n_tup_del > 0 AND NOT relname ^@ %s ORDER BY 1
+"""
+TIMEOUTS = """
+SELECT name, current_setting(name) FROM pg_settings WHERE CASE WHEN name IN (
+  'statement_timeout', 'idle_session_timeout', 'transaction_timeout'
+) THEN setting::int BETWEEN 1 AND %s - 1 END
+"""
+PASSWORD = """
+SELECT rolvaliduntil::text FROM pg_roles
+WHERE rolname = session_user AND rolvaliduntil < now() + make_interval(secs => %s)
+"""
+FREE_SESSIONS = """
+WITH others AS (
+  SELECT * FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL AND pid <> pg_backend_pid()
+)
+SELECT 'max_connections', current_setting('max_connections')::int, current_setting('max_connections')::int
+  - current_setting('superuser_reserved_connections')::int
+  - coalesce(current_setting('reserved_connections', true)::int, 0) - (SELECT count(*) FROM others)
+UNION ALL
+SELECT 'the connection limit of role ' || rolname, rolconnlimit,
+  rolconnlimit - (SELECT count(*) FROM others WHERE usename = rolname)
+FROM pg_roles WHERE rolname = session_user AND rolconnlimit >= 0 AND NOT rolsuper
+UNION ALL
+SELECT 'the connection limit of database ' || datname, datconnlimit,
+  datconnlimit - (SELECT count(*) FROM others WHERE others.datname = current_database())
+FROM pg_database WHERE datname = current_database() AND datconnlimit >= 0 AND current_setting('is_superuser') = 'off'
+ORDER BY 3 LIMIT 1
+"""
+
+
+def concerns(route: PostgresqlRoute, leader: Instance, servers: list[Instance], demand: Demand) -> Iterator[Concern]:
+    """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
+    found: list[Concern] = []
+    for server in servers:  # a standby has its own slots, and may lead next
+        with libpq.connect(**route.options(server.address, server.port)) as link:
+            found += _slots(link)
+    with libpq.connect(**route.options(leader.address, leader.port)) as link:
+        found += _timeouts(link)
+        link.execute("SET statement_timeout = 0")
+        found += [*_publications(link), *_transactions(link), *_password(link, demand), *_free_sessions(link)]
+        if not any(isinstance(each, Obstacle) for each in found):
+            found += [*_rehearsal(link, route), *_service(route)]
+    yield from found
+
+
+def _names(link: Link, query: str, *values: object) -> str:
+    return ", ".join(row[0] for row in link.execute(query.encode(), values or None))
+
+
+def _publications(link: Link) -> Iterator[Concern]:
+    harm = "would publish the scratch tables, and a subscriber that lacks them stops"
+    if names := _names(link, WHOLE_DATABASE):
+        yield Obstacle(f"the publication {names} is FOR ALL TABLES: it {harm}; {ELSEWHERE}")
+    if link.info.server_version >= 150000 and (names := _names(link, WHOLE_SCHEMA)):
+        schema = _names(link, "SELECT current_schema()")
+        remedy = "put another schema first in the account's search_path"
+        yield Obstacle(f"the publication {names} is FOR TABLES IN SCHEMA {schema}: it {harm}; {remedy}")
+
+
+def _slots(link: Link) -> Iterator[Concern]:
+    for slot, plugin in link.execute(SLOTS):
+        decodes = f"the logical replication slot {slot} decodes every table with {plugin}"
+        yield Obstacle(f"{decodes}, so its consumer would get the scratch rows; {ELSEWHERE}")
+
+
+def _transactions(link: Link) -> Iterator[Concern]:
+    for name, needed, effect in (
+        ("default_transaction_read_only", "off", "every write would fail"),
+        ("default_transaction_isolation", "read committed", "concurrent writes would fail without a fault"),
+    ):
+        if (value := _names(link, f"SHOW {name}")) != needed:
+            yield Obstacle(
+                f"{name} is {value}, so {effect}; use an account with ALTER ROLE ... SET {name} = '{needed}'"
+            )
+
+
+def _timeouts(link: Link) -> Iterator[Concern]:
+    for name, value in link.execute(TIMEOUTS, [SHORTEST_TIMEOUT_MS]):
+        remedy = f"use an account with ALTER ROLE ... SET {name} = '2s' or more"
+        yield Obstacle(f"{name} is {value}, so writes could fail without a fault; {remedy}")
+
+
+def _password(link: Link, demand: Demand) -> Iterator[Concern]:
+    if link.pgconn.used_password and (end := _names(link, PASSWORD, demand.run_s)):
+        lasts = f"the run may last {demand.run_s:.0f} s"
+        yield Obstacle(f"the account's password expires at {end}, and {lasts}; extend its VALID UNTIL")
+
+
+def _free_sessions(link: Link) -> Iterator[Concern]:
+    [(name, limit, free)] = link.execute(FREE_SESSIONS)
+    told = f"{name} is {limit}, which leaves {max(free, 0)} connections"
+    if free < SESSIONS:
+        yield Obstacle(f"{told}; the clients need {SESSIONS} and would lock your applications out, so raise it")
+    elif free < WAITING_LIMIT:
+        yield Concern(f"{told}; up to {WAITING_LIMIT} of the suite's writes can wait for a synchronous standby")
+
+
+def _rehearsal(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
+    """Create, fill and drop the tables in a transaction that is rolled back, and see what reacts."""
+    triggers = _names(link, EVENT_TRIGGERS)
+    try:
+        with link.transaction(force_rollback=True):
+            link.execute("SET LOCAL lock_timeout = '5s'")
+            for statement in (TABLE, ACCOUNTS, OPEN_ACCOUNTS):
+                link.execute(route.sql(statement).encode(), {"run": "check"})
+            published = _names(link, PUBLICATIONS, route.tables)
+            link.execute(route.sql("DROP TABLE chaos_ops, chaos_accounts").encode())
+            changed = _names(link, CHANGED_TABLES, route.tables)
+    except psycopg.Error as error:
+        yield Obstacle(f"the scratch tables cannot be created and dropped: {one_line(error)}{_cure(error, triggers)}")
+        return
+    if published:
+        yield Obstacle(f"the event trigger {triggers} adds new tables to the publication {published}; {ELSEWHERE}")
+    elif changed and triggers:
+        yield Obstacle(f"the event trigger {triggers} would record the scratch tables in {changed}; {ELSEWHERE}")
+    elif triggers:
+        yield Concern(f"the event trigger {triggers} runs whenever the scratch tables are created or dropped")
+
+
+def _cure(error: psycopg.Error, triggers: str) -> str:
+    if triggers and error.diag.context:
+        return f"; the event trigger {triggers} runs for these statements, so {ELSEWHERE}"
+    no_schema = isinstance(error, psycopg.errors.InvalidSchemaName)
+    if no_schema or "permission denied for schema" in str(error):
+        return "; grant the account CREATE on the first schema of its search_path, or give it a schema of its own"
+    return ""
+
+
+def _service(route: PostgresqlRoute) -> Iterator[Concern]:
+    """Hold as many sessions through the Service as the clients do, and begin a transaction in each."""
+    with ThreadPoolExecutor(1) as pool, ExitStack() as sessions:
+        for opened in range(THROUGH_SERVICE):
+            try:
+                link = libpq.connect(**route.options(route.address, route.port))
+                sessions.callback(link.close)
+                answer = pool.submit(link.execute, "BEGIN")
+                answer.result(ANSWER_WITHIN_S)
+                link.execute("ROLLBACK")
+            except (psycopg.Error, TimeoutError) as error:
+                if isinstance(error, TimeoutError):
+                    libpq.cut(link)
+                    answer.exception()
+                elif not opened and "statement pooling" not in str(error):
+                    raise  # no limit was reached
+                yield Obstacle(_refused_session(opened, error))
+                return
+
+
+def _refused_session(opened: int, error: Exception) -> str:
+    said = f"no answer within {ANSWER_WITHIN_S:g} s" if isinstance(error, TimeoutError) else one_line(error)
+    if "statement pooling" in said:
+        return f"the service answers: {said}; the stock clients need a pool_mode of transaction or session"
+    need = f"the clients need {THROUGH_SERVICE} and would lock your applications out"
+    return (
+        f"the service takes only {opened} more connections ({said}); {need}, so raise the pooler's limit or pool size"
+    )

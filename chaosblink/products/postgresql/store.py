@@ -1,0 +1,111 @@
+"""PostgreSQL with streaming replication as a store: ids are rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import psycopg
+
+from chaosblink.clients.connections import Path
+from chaosblink.clients.patient import PatientPostgresql
+from chaosblink.clients.spec import PathSpec
+from chaosblink.clients.stores.concerns import Concern, Demand
+from chaosblink.clients.stores.store import Settings, Store
+from chaosblink.components.foreign import one_line
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.postgresql import check as postgresql_check
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql import server as postgresql
+from chaosblink.products.postgresql.sweeper import PLACES, Sweeper
+from chaosblink.products.postgresql.writer import PostgresqlPath, options_of
+from chaosblink.waiting import until
+
+CONNECTIONS = 20
+"""New connections that must all accept a write. A Service that also leads to a standby passes once in a million."""
+COMMIT_WITHIN_S = 15.0
+CANCEL_WAITING = f"""
+SELECT pg_cancel_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
+WHERE locktype = 'advisory' AND classid = {PLACES} AND datname = current_database() AND usename = current_user
+"""
+"""Ends the writes of a killed run that still wait for a standby, and keep the tables locked."""
+
+
+class Postgresql(Store):
+    """Read from each server directly instead of through a pooler."""
+
+    server = postgresql.Postgresql
+    scratch = "the tables chaosblink_scratch_ops and chaosblink_scratch_accounts"
+    names_servers = True
+
+    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
+        return (PatientPostgresql if path.patient else PostgresqlPath)(self._spec, path, sweeper)
+
+    def position(self, leader: Instance) -> str:
+        return str(self._ask(leader, "SELECT pg_current_wal_flush_lsn()::text")[0])
+
+    def wait(self, follower: Instance, position: str) -> None:
+        replayed = f"SELECT pg_last_wal_replay_lsn() >= '{position}'::pg_lsn"
+        until(lambda: self._ask(follower, replayed)[0], self._spec.final_read_deadline_s, f"replay of {position}", 0.2)
+
+    def ids(self, instance: Instance) -> list[str]:
+        """Return the rows in physical order."""
+        return self._ask(instance, "SELECT id FROM chaos_ops WHERE run = %s ORDER BY ctid", self._spec.run)
+
+    def _ask(self, instance: Instance, query: str, *values: str) -> list[Any]:
+        route = self._spec.postgresql
+        assert route is not None
+        with libpq.connect(**options_of(route, instance.address, instance.port)) as link:
+            link.execute("SET statement_timeout = 0")
+            return [row[0] for row in link.execute(route.sql(query).encode(), values).fetchall()]
+
+    def version(self, instance: Instance) -> str:
+        return str(self._ask(instance, "SHOW server_version")[0])
+
+    def settings(self, leader: Instance) -> Settings:
+        names = ("synchronous_standby_names", "synchronous_commit", "fsync")
+        found = {name: str(self._ask(leader, f"SHOW {name}")[0]) for name in names}
+        waits = found["synchronous_standby_names"] and found["synchronous_commit"] not in ("off", "local")
+        return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
+
+    def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
+        assert self._spec.postgresql is not None
+        return postgresql_check.concerns(self._spec.postgresql, leader, self._spec.of("postgresql"), demand)
+
+    def check(self, leader: Instance) -> None:
+        """Create a table on the leader, write to it through the Service, and drop it."""
+        route = self._spec.postgresql
+        assert route is not None
+        with libpq.connect(**options_of(route, leader.address, leader.port)) as link:
+            link.execute("SET synchronous_commit = local")
+            link.execute(route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
+            try:
+                for _ in range(CONNECTIONS):
+                    self._commit("INSERT INTO chaos_check VALUES ('')")
+            except (psycopg.errors.ReadOnlySqlTransaction, psycopg.errors.UndefinedTable) as error:
+                cause = f"{one_line(error)}, so the service also leads to other servers than {leader.name}"
+                raise PlatformError(f"{cause}; name the Service of the primary or of its pooler") from None
+            finally:
+                link.execute(route.sql("DROP TABLE chaos_check").encode())
+
+    def _commit(self, statement: str) -> None:
+        """Run a statement through the Service. `statement_timeout` would not end its wait for a standby."""
+        route = self._spec.postgresql
+        assert route is not None
+        with libpq.connect(**options_of(route, route.address, route.port)) as link, ThreadPoolExecutor(1) as pool:
+            try:
+                pool.submit(link.execute, route.sql(statement).encode()).result(COMMIT_WITHIN_S)
+            except TimeoutError:
+                link.cancel()
+                remedy = "check that synchronous_standby_names names a standby that runs"
+                raise PlatformError(f"a commit did not end within {COMMIT_WITHIN_S:g} s; {remedy}") from None
+
+    def clean(self, leader: Instance) -> None:
+        """Drop the tables without waiting for a standby, which may be missing, or for a pooler, which may be full."""
+        route = self._spec.postgresql
+        assert route is not None
+        with libpq.connect(**options_of(route, leader.address, leader.port)) as link:
+            link.execute("SET statement_timeout = 0; SET lock_timeout = '5s'; SET synchronous_commit = local")
+            link.execute(CANCEL_WAITING.encode())
+            link.execute(route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())

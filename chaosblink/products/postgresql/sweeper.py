@@ -1,0 +1,205 @@
+"""Ends the PostgreSQL sessions that a client process has abandoned, even after that process was killed.
+
+A commit that waits for a synchronous standby ignores a closed socket and `statement_timeout`; only a cancel or a
+termination ends it (SyncRepWaitForLSN in PostgreSQL's syncrep.c). The sweeper cancels, and the session then finds its
+client gone and exits. It never terminates, because PgPool can take that for a shutdown and start a failover.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import secrets
+import select
+import signal
+import sys
+import traceback
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+import psycopg
+from psycopg.sql import SQL
+
+from chaosblink.clients.companion import take_precedence
+from chaosblink.clients.spec import Spec, follow, update_instances
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql.libpq import Connection, connect_async
+
+WAITING_LIMIT = 45
+"""The most writes of the suite that wait on one server. The clients wait for at most 36 at a time."""
+PLACES = int.from_bytes(b"Blnk")
+"""The first key of our advisory locks."""
+HAS_ROOM = f"""EXISTS (
+  SELECT FROM generate_series(1, {WAITING_LIMIT}) AS place WHERE pg_try_advisory_xact_lock({PLACES}, place)
+)"""
+"""The condition under which a statement may write. It keeps the limit if the sweeper cannot reach the server.
+
+A write holds its place until its commit ends. Counting pg_stat_activity instead would triple the cost of a write.
+"""
+
+SWEEP = """
+DO $$
+DECLARE
+  quiet int := 0;
+  since_end int := 0;
+BEGIN
+  WHILE quiet < CASE since_end WHEN 0 THEN 30 ELSE 3 END AND since_end < 100 LOOP
+    IF NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = {lifeline}) THEN
+      since_end := since_end + 1;
+    END IF;
+    PERFORM CASE WHEN since_end > 0 OR now() - query_start > substring(query FROM '^/[*] [^ ]+ ([0-9]+ ms) ')::interval
+            THEN pg_cancel_backend(pid) END
+    FROM pg_stat_activity
+    WHERE state = 'active' AND usename = current_user AND (since_end > 0 OR now() - query_start > '100 ms')
+      AND (application_name = {name} OR starts_with(query, '/* ' || {name} || ' '));
+    quiet := CASE WHEN FOUND THEN 0 ELSE quiet + 1 END;
+    PERFORM pg_sleep(0.1);
+    COMMIT;
+  END LOOP;
+END $$
+"""
+"""Cancels the overdue statements of one client process ten times a second, until none has been slow for 3 s.
+
+When the session `lifeline` is gone, it cancels all of them and ends within 10 s. It runs on the server, so it does this
+even if the sweeper dies together with the client, as in a pod that is killed.
+"""
+NO_TIMEOUTS = """
+SELECT set_config(name, '0', false) FROM pg_settings
+WHERE name IN ('statement_timeout', 'idle_session_timeout', 'transaction_timeout')
+"""
+"""An account's timeouts would end a sweep early, and a lifeline while its client lives."""
+CONNECT_EVERY_S = 1.0
+LINGERS_S = 60
+"""Seconds after the client's end for which the sweeper still waits for a server that does not answer."""
+AWAITED_S = 3.0
+"""Seconds that a client which ends in order waits for its sweeper."""
+
+
+class Sweeper:
+    """A client process's side of its sweeper: marks the statements, and reports those that it has abandoned."""
+
+    def __init__(self) -> None:
+        self.name = f"chaosblink-{secrets.token_hex(8)}"
+        self._pipe: int | None = None
+
+    def marked(self, statement: str, within_ms: int | None = None) -> str:
+        """Return a statement that the sweeper cancels after `within_ms`, or else when this process ends.
+
+        The mark is a comment, because PgPool reuses a session only for a client with the same `application_name`.
+        """
+        return f"/* {self.name} {'' if within_ms is None else f'{within_ms} ms '}*/ {statement}"
+
+    def wake(self) -> None:
+        """Tell the sweeper that a statement was abandoned."""
+        if self._pipe is not None:
+            with suppress(OSError):  # the pipe is full, or the sweeper was killed
+                os.write(self._pipe, b".")
+
+    @contextmanager
+    def running(self, spec: Spec) -> Iterator[None]:
+        """Fork the sweeper, which outlives this process. Enter this before any thread or event loop starts."""
+        theirs, self._pipe = os.pipe()
+        ended, alive = os.pipe()
+        if not (pid := os.fork()):
+            _detach_and_sweep(spec, self.name, theirs, alive)
+        os.close(theirs)
+        os.close(alive)
+        os.set_blocking(self._pipe, False)
+        try:
+            yield
+        finally:
+            os.close(self._pipe)
+            self._pipe = None
+            if select.select([ended], [], [], AWAITED_S)[0]:
+                os.waitpid(pid, 0)
+            os.close(ended)
+
+
+def _detach_and_sweep(spec: Spec, name: str, pipe: int, alive: int) -> None:
+    """Run in the forked process and never return. The run waits for the client's other descriptors to close."""
+    try:
+        os.setsid()
+        nothing = os.open(os.devnull, os.O_RDWR)
+        for number in {int(entry.name) for entry in Path("/proc/self/fd").iterdir()} - {2, pipe, alive}:
+            os.dup2(nothing, number)
+        take_precedence()
+        asyncio.run(_Sweeping(spec, name).run(pipe))
+    except Exception:
+        traceback.print_exc(file=sys.stderr)
+    finally:
+        os._exit(0)
+
+
+class _Sweeping:
+    """The sweeper's process: connects to each server directly, but only while there may be something to cancel."""
+
+    def __init__(self, spec: Spec, name: str) -> None:
+        self._spec, self._name = spec, name
+        self._client_ended = False
+        self._due: set[Instance] = set()
+        self._tasks: dict[Instance, asyncio.Task[None]] = {}
+        self._lifelines: dict[Instance, Connection] = {}
+
+    async def run(self, pipe: int) -> None:
+        following = asyncio.create_task(follow(self._spec.book, partial(update_instances, self._spec.instances)))
+        reader = asyncio.StreamReader()
+        loop = asyncio.get_running_loop()
+        await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), os.fdopen(pipe, "rb"))
+        while await reader.read(4096):
+            self._sweep_every_server()
+        self._client_ended = True
+        signal.alarm(LINGERS_S)  # ends this process, whatever it waits for
+        for server in list(self._lifelines):
+            await self._drop_lifeline(server)
+        self._sweep_every_server()
+        await asyncio.gather(*self._tasks.values())
+        following.cancel()
+
+    def _sweep_every_server(self) -> None:
+        for server in self._spec.of("postgresql"):
+            self._due.add(server)
+            if server not in self._tasks or self._tasks[server].done():
+                self._tasks[server] = asyncio.create_task(self._tend(server))
+
+    async def _tend(self, server: Instance) -> None:
+        """Sweep a server until it is quiet, no longer runs, or is no longer part of the platform."""
+        while server in self._due and server in self._spec.of("postgresql"):
+            try:
+                await self._sweep(server)
+            except OSError:  # the password's file was removed with the platform
+                return
+            except psycopg.Error as error:
+                if self._client_ended and "Connection refused" in str(error):
+                    return
+                self._due.add(server)
+                await asyncio.sleep(CONNECT_EVERY_S)
+
+    async def _sweep(self, server: Instance) -> None:
+        assert self._spec.postgresql is not None
+        options = self._spec.postgresql.options(server.address, server.port)
+        try:
+            async with await connect_async(**options) as connection:
+                await connection.execute(NO_TIMEOUTS)
+                if not self._client_ended:
+                    self._lifelines[server] = await connect_async(**options)
+                    await self._lifelines[server].execute(NO_TIMEOUTS)
+                while server in self._due:
+                    self._due.remove(server)
+                    lifeline = await self._lifeline(server)
+                    await connection.execute(SQL(SWEEP).format(name=self._name, lifeline=lifeline))
+        finally:
+            await self._drop_lifeline(server)
+
+    async def _lifeline(self, server: Instance) -> int:
+        """Return the process id of the idle session that shows a server that the client lives; 0 after its end."""
+        if self._client_ended:
+            await self._drop_lifeline(server)
+            return 0
+        cursor = await self._lifelines[server].execute("SELECT pg_backend_pid()")
+        return int((await cursor.fetchall())[0][0])
+
+    async def _drop_lifeline(self, server: Instance) -> None:
+        if server in self._lifelines:
+            await self._lifelines.pop(server).close()

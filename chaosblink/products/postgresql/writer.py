@@ -1,0 +1,244 @@
+"""Writes rows into PostgreSQL as an application does, and decides which failures prove that nothing was committed."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import socket
+import time
+from math import ceil, inf
+from pathlib import Path
+from typing import Any
+
+import psycopg
+
+from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
+from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec, secret
+from chaosblink.history import TRANSFERS, Outcome, Transfer, write_lines
+from chaosblink.products.postgresql.libpq import Connection, connect_async, cut, parameters
+from chaosblink.products.postgresql.server import IDENTITY
+from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper
+
+STATES = {
+    "40001": "serialization failure: the transaction was rolled back",
+    "40P01": "deadlock: the transaction was rolled back",
+    "25006": "read-only transaction: a standby (or a primary being fenced) took no write",
+    "57P03": "cannot connect now: the server is starting, stopping or recovering",
+    "53300": "too many connections: refused before a session began",
+    "28P01": "wrong password: refused before a session began",
+    "28000": "not authorised to connect: refused before a session began",
+    "3D000": "no such database: refused before a session began",
+    "42P01": "no such table: refused by the parser",
+    "42501": "no privilege: refused by the executor before a row was written",
+    "53100": "disk full: the statement was rolled back",
+    "53200": "out of memory: the statement was rolled back",
+}
+"""SQLSTATE and why it proves that nothing was committed (PostgreSQL manual, appendix A, and the severity ERROR).
+
+Deliberately missing: 57P01 and 57P02 (a session ended while it waited for a standby has committed locally), class 08
+and PgPool's own 58000 (the answer to a COMMIT may have been lost), 57014 (seen after a cancelled wait).
+"""
+
+_REFUSALS = {
+    "refused": re.compile(r"Connection refused"),
+    "unreachable": re.compile(r"No route to host|Network is unreachable|Host is unreachable"),
+    "connect-timeout": re.compile(r"timeout expired|timed out"),
+    "57P03": re.compile(r"starting up|shutting down|in recovery mode|not yet accepting|not accepting connections"),
+    "53300": re.compile(r"too many clients|remaining connection slots|too many connections"),
+    "28P01": re.compile(r"authentication failed"),
+    "connection-lost": re.compile(
+        r"server closed the connection|reset by peer|Broken pipe|connection is (lost|closed)"
+    ),
+}
+
+
+def is_certain(error: BaseException) -> bool:
+    """Whether an error proves that the INSERT it answers was not and will not be committed."""
+    return isinstance(error, psycopg.Error) and error.sqlstate in STATES
+
+
+def reason(error: BaseException) -> str:
+    """Return a short name: the SQLSTATE, or what libpq's message says about the connection."""
+    if isinstance(error, psycopg.Error) and error.sqlstate:
+        return str(error.sqlstate)
+    if isinstance(error, TimeoutError):
+        return "deadline"
+    text = str(error)
+    for name, pattern in _REFUSALS.items():
+        if pattern.search(text):
+            return name
+    return f"{type(error).__name__}: {text.strip().splitlines()[-1][:80] if text.strip() else ''}"
+
+
+RECONNECT_APART_S = 0.1
+"""The same interval as the path with new connections, so both measure an outage equally precisely."""
+
+# No key and no unique constraint: a write done twice must show as a duplicate.
+TABLE = "CREATE TABLE IF NOT EXISTS chaos_ops (run text NOT NULL, id text NOT NULL)"
+INSERT = (
+    f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROOM} "
+    f"RETURNING host(inet_server_addr()), NULL, {IDENTITY}"
+)
+
+ACCOUNTS = """
+CREATE TABLE IF NOT EXISTS chaos_accounts (
+  run text NOT NULL, account text NOT NULL, last text NOT NULL, balance bigint NOT NULL, PRIMARY KEY (run, account)
+)
+"""
+OPEN_ACCOUNTS = "INSERT INTO chaos_accounts VALUES (%(run)s, 'a', '', 0), (%(run)s, 'b', '', 0) ON CONFLICT DO NOTHING"
+TRANSFER_EVERY_S = 1.0
+"""At this interval, an INSERT's transaction also moves 1 from account a to b, which needs no extra commit."""
+TRANSFER = f"""
+WITH room AS (
+  SELECT WHERE {HAS_ROOM}
+), held AS (
+  SELECT account, last, balance FROM chaos_accounts WHERE run = %(run)s AND EXISTS (TABLE room) FOR UPDATE SKIP LOCKED
+), moved AS (
+  UPDATE chaos_accounts AS now
+  SET last = %(id)s, balance = held.balance + CASE held.account WHEN 'a' THEN -1 ELSE 1 END
+  FROM held WHERE now.run = %(run)s AND now.account = held.account AND (SELECT count(*) FROM held) = 2
+  RETURNING held.*
+)
+INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s FROM room
+RETURNING host(inet_server_addr()), (SELECT json_object_agg(account, json_build_array(last, balance)) FROM moved),
+  {IDENTITY}
+"""
+"""Skips the transfer if another one has locked an account, because a measured write must not wait for a lock."""
+
+
+def options(address: str, port: int, user: str, database: str, password_file: str) -> dict[str, Any]:
+    """Return connection parameters with the password from a file; OSError when it cannot be read."""
+    return parameters(address, port, user, database, secret(password_file))
+
+
+def options_of(route: PostgresqlRoute, address: str, port: int) -> dict[str, Any]:
+    """Return a route's connection parameters for one server."""
+    return route.options(address, port)
+
+
+def cut_off(connection: Connection) -> bool:
+    """Return whether the server has closed an idle connection or sent unexpected data on it.
+
+    Applications' pools check this before use (HikariCP, aiohttp), so only operations in flight fail when a server dies.
+    """
+    try:
+        with socket.socket(fileno=os.dup(connection.pgconn.socket)) as sock:
+            sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+    except BlockingIOError:
+        return False
+    except (OSError, psycopg.Error):
+        return True
+    return True  # the end of the stream, or the server's termination message
+
+
+class PostgresqlPath:
+    """`postgresql/persistent` and `postgresql/fresh`; a fresh one connects for every operation."""
+
+    op = "insert"
+
+    def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
+        """ValueError when the spec has no route to PostgreSQL."""
+        if spec.postgresql is None:
+            raise ValueError(f"{path.path} needs a postgresql route")
+        self._spec, route = spec, spec.postgresql
+        self._options = options_of(route, route.address, route.port)
+        self._sql, self._sweeper, self._patient = route.sql, sweeper or Sweeper(), path.patient
+        self._hosts = turns(route.address)
+        self._fresh = path.path.endswith("/fresh")
+        self._kept: Kept[Connection] = Kept(self._connect, path.connections, RECONNECT_APART_S)
+        self._transfer_at = inf
+
+    async def open(self) -> None:
+        """Create the tables; two paths may race for them, so retry after an error."""
+        while True:
+            try:
+                async with await self._connect() as connection:
+                    for statement in (TABLE, ACCOUNTS, OPEN_ACCOUNTS):
+                        await connection.execute(self._sweeper.marked(self._sql(statement)), {"run": self._spec.run})
+                self._transfer_at = time.monotonic()
+                return
+            except psycopg.Error:
+                await asyncio.sleep(0.5)
+
+    async def operate(self, attempt: Attempt) -> None:
+        """Insert the attempt's id, sometimes with a transfer; the answer names the server that committed it."""
+        connection = await (self._connect() if self._fresh else self._take())
+        sound = False
+        try:
+            written = await self._insert(connection, attempt)
+            sound = not connection.closed
+        finally:
+            attempt.abort = None
+            await self._release(connection, sound)
+        if not written:
+            raise Refused("too-many-waiting")
+
+    async def close(self) -> None:
+        """Close the idle connections (operations close their own)."""
+        for connection in self._kept.idle():
+            await connection.close()
+
+    def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
+        """An autocommit INSERT is its own COMMIT: once sent, only a SQLSTATE on the list proves failure."""
+        return judge(error, attempt, is_certain(error), reason(error))
+
+    async def _take(self) -> Connection:
+        while cut_off(connection := await self._kept.take()):
+            self._kept.drop()
+            await connection.close()
+        return connection
+
+    async def _connect(self) -> Connection:
+        options = self._options | {"host": ",".join(next(self._hosts))}
+        return await connect_async(**options)
+
+    async def _insert(self, connection: Connection, attempt: Attempt) -> bool:
+        """Return whether the row was written; False if too many writes already wait on the server."""
+
+        def abandon() -> None:
+            cut(connection)
+            self._sweeper.wake()
+
+        def warned(notice: psycopg.errors.Diagnostic) -> None:
+            # "canceling wait for synchronous replication": committed here, but perhaps on no standby.
+            if notice.severity_nonlocalized == "WARNING":
+                attempt.warning = f"warning: {notice.message_primary}"
+
+        connection.add_notice_handler(warned)
+        attempt.abort = abandon
+        attempt.sent = True
+        try:
+            cursor = await connection.execute(self._statement(attempt), {"run": self._spec.run, "id": attempt.id})
+            row = await cursor.fetchone()
+        finally:
+            connection.remove_notice_handler(warned)
+        if row and row[1]:
+            write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, row[1])])
+        attempt.server = self._server(row[0], row[2]) if row else ""
+        return row is not None
+
+    def _server(self, address: str | None, identity: str) -> str:
+        """Return the server's name, or its identity if the address is no server's own.
+
+        A pooler beside a server reaches it over loopback or a Unix socket, which look the same on every server.
+        """
+        name = self._spec.name_of("postgresql", address) if address else address
+        return name if name and name != address else identity
+
+    def _statement(self, attempt: Attempt) -> str:
+        now, statement = time.monotonic(), INSERT
+        if now >= self._transfer_at:
+            self._transfer_at, statement = now + TRANSFER_EVERY_S, TRANSFER
+        left_ms = max(0, ceil(1000 * (attempt.start / 1e9 + attempt.deadline_s - now)))
+        return self._sweeper.marked(self._sql(statement), None if self._patient else left_ms)
+
+    async def _release(self, connection: Connection, sound: bool) -> None:
+        if self._fresh:
+            await connection.close()
+        elif sound:
+            self._kept.give(connection)
+        else:
+            # Reconnect after any error, so that the proxy chooses again: a standby would answer 25006 forever.
+            self._kept.drop()
+            await connection.close()

@@ -1,0 +1,173 @@
+"""One Redis master with its replicas as a store, watched by Sentinels: ids are the elements of lists."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path as Folder
+from typing import Any
+
+import redis
+
+from chaosblink.clients.connections import Path
+from chaosblink.clients.patient import PatientRedis
+from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, secret
+from chaosblink.clients.stores.concerns import Concern, Demand
+from chaosblink.clients.stores.store import Settings, Store
+from chaosblink.history import kind_of, read_operations, store_of
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.postgresql.sweeper import Sweeper
+from chaosblink.products.redis import check as redis_check
+from chaosblink.products.redis import eviction as redis_eviction
+from chaosblink.products.redis.server import Redis as Servers
+from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.writer import RedisPath, RedisReadPath, key
+from chaosblink.waiting import until
+
+
+class Redis(Store):
+    """The lists of one set, one for each path."""
+
+    server = Servers
+    scratch = "the keys chaos:{run}:*"
+    names_servers = may_lose = True
+
+    def __init__(self, spec: Spec, store: str) -> None:
+        super().__init__(spec, store)
+        self._keys = [key(spec.run, path.path) for path in spec.paths if store_of(path.path) == store]
+
+    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:  # noqa: ARG002
+        if path.patient:
+            return PatientRedis(self._spec, path)
+        return (RedisReadPath if kind_of(path.path) == "read" else RedisPath)(self._spec, path)
+
+    def serves(self, path: PathSpec) -> bool:
+        """An application's account may lack LLEN and WAIT."""
+        return not self._spec.tidy or kind_of(path.path) in ("persistent", "fresh")
+
+    def position(self, leader: Instance) -> int:
+        return int(self._role(leader)[1])
+
+    def wait(self, follower: Instance, position: int) -> None:
+        """Wait until it has received this offset: a replica's ROLE ends with its link's state and its offset."""
+
+        def received() -> bool:
+            state, offset = self._role(follower)[3:]
+            return state == "connected" and int(offset) >= position
+
+        until(received, self._spec.final_read_deadline_s, f"offset {position}", 0.2)
+
+    def ids(self, instance: Instance) -> list[str]:
+        with self._connect(instance) as link:
+            found: list[list[str]] = [link.lrange(name, 0, -1) for name in self._keys]
+        return [identity for ids in found for identity in ids]
+
+    def _role(self, instance: Instance) -> list[Any]:
+        with self._connect(instance) as link:
+            return list(link.execute_command("ROLE"))
+
+    def version(self, instance: Instance) -> str:
+        with self._connect(instance) as link:
+            told = link.info("server")
+        return f"Valkey {told['valkey_version']}" if "valkey_version" in told else str(told["redis_version"])
+
+    def settings(self, leader: Instance) -> Settings:
+        watched = self._watched(self._spec.of("sentinel")[0])
+        found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
+        found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
+        return {"replication": "asynchronous"} | found
+
+    def aliases(self) -> list[Instance]:
+        """Return each server again under any other address by which a Sentinel names it, such as a Service's."""
+        if not self._spec.tidy:
+            return []
+        servers = self._spec.of("redis")
+        with self._sentinel(self._spec.of("sentinel")[0]) as link:
+            named = [link.sentinel_masters()[self._route.master], *link.sentinel_slaves(self._route.master)]
+        found = []
+        for other in (each for each in named if not any(one.is_at(each["ip"]) for one in servers)):
+            with suppress(redis.RedisError):  # Sentinels remember replicas that are long gone
+                there = self._run_id(replace(servers[0], address=other["ip"], port=int(other["port"])))
+                found += [replace(one, address=other["ip"]) for one in servers if self._run_id(one) == there]
+        return found
+
+    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
+        replicas = []
+        for server in self._spec.of("redis"):
+            with self._connect(server) as link:
+                told = link.info()
+                yield from redis_check.of_server(server.name, told)
+                yield from redis_check.of_commands(server.name, link, key(self.run, "applications"))
+            if server != leader:
+                replicas.append(told)
+        for sentinel in self._spec.of("sentinel"):
+            needed = self._setting(leader, "min-replicas-to-write")
+            yield from redis_check.of_failover(self._watched(sentinel), replicas, needed, demand)
+
+    def watch_policy(self) -> None:
+        for server in self._spec.of("redis"):
+            with suppress(redis.RedisError), self._connect(server) as link:
+                redis_eviction.sample(Folder(self._spec.folder), link.info())
+
+    def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:
+        if not self._spec.tidy:  # our own servers never evict
+            return [], ""
+        self.watch_policy()
+        folder = Folder(self._spec.folder)
+        written = [op for op in read_operations(folder / "history.jsonl") if store_of(op.path) == self._store]
+        return redis_eviction.evicted(folder, written, set(held))
+
+    def _watched(self, sentinel: Instance) -> redis_check.Told:
+        """Return a Sentinel's entry for the master."""
+        try:
+            with self._sentinel(sentinel) as link:
+                masters = link.sentinel_masters()
+        except redis.RedisError as error:
+            raise PlatformError(f"{sentinel.name}: {error} (see the entry sentinel and its Secret)") from None
+        if (name := self._route.master) not in masters:
+            raise PlatformError(f"the Sentinels know no {name}: set sentinel.master to {' or '.join(masters)}")
+        return dict(masters[name])
+
+    def _setting(self, instance: Instance, name: str) -> str:
+        with self._connect(instance) as link, suppress(redis.ResponseError, KeyError):  # charts often disable CONFIG
+            return str(link.config_get(name)[name])
+        return "not readable"
+
+    def check(self, leader: Instance) -> None:
+        """Ask every Sentinel for the master, and write to the address that it names."""
+        leading = self._run_id(leader)
+        self.clean(leader)  # first, so that nothing is written that cannot be removed
+        for sentinel in self._spec.of("sentinel"):
+            watched = self._watched(sentinel)
+            named = replace(leader, address=watched["ip"], port=int(watched["port"]))
+            if self._run_id(named) != leading:
+                where = f"the master of {sentinel.name} is {named.address}, not {leader.name}"
+                raise PlatformError(f"{where}: correct the selectors or sentinel.master")
+        try:
+            with self._connect(leader) as link:
+                link.rpush(key(self.run, "applications"), "check")
+                link.lrange(key(self.run, "applications"), 0, -1)
+        finally:
+            self.clean(leader)
+
+    def clean(self, leader: Instance) -> None:
+        with self._connect(leader) as link:
+            link.delete(key(self.run, "applications"), *self._keys)
+
+    @property
+    def _route(self) -> RedisRoute:
+        assert self._spec.redis is not None
+        return self._spec.redis
+
+    def _run_id(self, instance: Instance) -> str:
+        with self._connect(instance) as link:
+            return str(link.info("server")["run_id"])
+
+    def _connect(self, instance: Instance) -> redis.Redis:
+        route = self._route
+        return connection(instance.address, instance.port, secret(route.password_file) or None, route.username)
+
+    def _sentinel(self, instance: Instance) -> redis.Redis:
+        password = secret(self._route.sentinel_password_file) or None
+        return connection(instance.address, instance.port, password, self._route.sentinel_username)

@@ -1,0 +1,1 @@
+"""Vault and OpenBao on Raft."""

@@ -1,0 +1,186 @@
+"""Vault or OpenBao on Raft as a store: ids are the names of secrets."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+import httpx
+import tenacity
+
+from chaosblink.clients.connections import Path
+from chaosblink.clients.patient import DirectVault
+from chaosblink.clients.spec import PathSpec, Spec, secret
+from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
+from chaosblink.clients.stores.store import Settings, Store
+from chaosblink.components import https
+from chaosblink.components.server import PATIENCE_S
+from chaosblink.history import DIRECT, kind_of
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.postgresql.sweeper import Sweeper
+from chaosblink.products.vault import check as vault_check
+from chaosblink.products.vault import server as vault
+from chaosblink.products.vault.check import Answered, accepted
+from chaosblink.products.vault.writer import FIRST_VERSION, VaultPath, folder
+from chaosblink.waiting import Timeout, until
+
+LIST_WITHIN_S = 20.0
+"""Vault lists every secret of a round in one answer."""
+THROTTLED_S = 70.0
+"""Seconds for which a request that is over a rate quota is repeated: a quota's interval may be a minute."""
+
+
+class Vault(Store):
+    """OpenBao's standbys answer from their own copy; HashiCorp's only report how much log they have applied."""
+
+    server = vault.Vault
+    scratch = "the secrets below chaos/{run}"
+
+    def __init__(self, spec: Spec, store: str) -> None:
+        super().__init__(spec, store)
+        self._token = ""
+        self.standby_reads = spec.vault is None or spec.vault.standby_reads
+        self._index = 0
+        self._folder = f"/v1/{spec.vault.mount if spec.vault else 'secret'}/metadata/{folder(spec.run)}"
+
+    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:  # noqa: ARG002
+        return (DirectVault if kind_of(path.path) == DIRECT else VaultPath)(self._spec, path)
+
+    def position(self, leader: Instance) -> set[str]:
+        """Log in, and return the ids that a standby must have."""
+        self._token = self._log_in(leader)
+        held = set(self.ids(leader))
+        if not self.standby_reads:
+            self._index = self._applied(leader)  # after the read, so that it covers every id
+        return held
+
+    def _log_in(self, leader: Instance) -> str:
+        assert self._spec.vault is not None
+        if self._spec.vault.token_file:
+            return secret(self._spec.vault.token_file)
+        login = {
+            "role_id": secret(self._spec.vault.role_id_file),
+            "secret_id": secret(self._spec.vault.secret_id_file),
+        }
+        with self._connect(leader) as link:
+            answer = link.post("/v1/auth/approle/login", json=login).raise_for_status()
+        return str(answer.json()["auth"]["client_token"])
+
+    def wait(self, follower: Instance, position: set[str]) -> None:
+        """Wait until it has these ids or time is up; its contents then count.
+
+        One that cannot be read must have applied the leader's log; Timeout if it never does.
+        """
+        within = self._spec.final_read_deadline_s
+        if not self.standby_reads:
+            until(lambda: self._applied(follower) >= self._index, within, f"Raft index {self._index}", 0.2)
+            return
+        with contextlib.suppress(Timeout):
+            until(lambda: position <= set(self.ids(follower)), within, "its copy", 0.2)
+
+    def ids(self, instance: Instance) -> list[str]:
+        """Return the names in the run's folder; an empty folder is 404."""
+        headers = {"X-Vault-Token": self._token, "X-Vault-No-Request-Forwarding": "true"}
+        with self._connect(instance) as link:
+            answer = _within_quota(link, "LIST", self._folder, headers)
+        if answer.status_code == 404 and not answer.json().get("errors"):
+            return []
+        return list(accepted(answer).json()["data"]["keys"])
+
+    def _applied(self, instance: Instance) -> int:
+        with self._connect(instance) as link:
+            return int(link.get("/v1/sys/leader").raise_for_status().json()["raft_applied_index"])
+
+    def _connect(self, instance: Instance) -> httpx.Client:
+        route = self._spec.vault
+        assert route is not None
+        if route.ca_file:
+            return https.client(route, instance.address, instance.port, host=route.host, timeout=LIST_WITHIN_S)
+        link = https.plain(instance.address, instance.port)
+        link.timeout = httpx.Timeout(LIST_WITHIN_S)
+        return link
+
+    def version(self, instance: Instance) -> str:
+        with self._connect(instance) as link:
+            return str(link.get("/v1/sys/seal-status").json()["version"])
+
+    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
+        assert self._spec.vault is not None
+        self._token = self._log_in(leader)
+        with self._as_client(leader) as link:
+            found = [*vault_check.of_token(link, demand), *vault_check.of_engine(link, self._spec.vault.mount)]
+            yield from found
+            if any(isinstance(each, Obstacle) for each in found):
+                return
+            try:  # nothing is written that cannot be removed
+                self.ids(leader)
+                accepted(link.delete(f"{self._folder}/none"))
+            except Answered as refusal:
+                yield Obstacle(vault_check.advised(refusal))
+                return
+            yield from vault_check.of_quotas(link, self._folder)
+            seal = link.get("/v1/sys/seal-status").json()
+        yield from vault_check.of_failover(seal, len(self._spec.of("vault")), demand)
+
+    def renew_credentials(self) -> bool:
+        """Renew the user's token through the Service."""
+        route = self._spec.vault
+        assert route is not None
+        self._token = secret(route.token_file)
+        with self._as_client(replace(self._spec.of("vault")[0], address=route.address, port=route.port)) as link:
+            link.timeout = httpx.Timeout(PATIENCE_S)
+            try:
+                return vault_check.renew(link)
+            except Answered as refusal:
+                return refusal.status != 403
+
+    def check(self, leader: Instance) -> None:
+        """Write a secret through the Service, but only if the token may also list and delete it on the leader."""
+        route = self._spec.vault
+        assert route is not None
+        self.position(leader)
+        self._delete(leader, ["none"])
+        with self._as_client(replace(leader, address=route.address, port=route.port)) as link:
+            path = f"{route.mount}/{{}}/{folder(self._spec.run)}/check"
+            if not (answer := link.post(f"/v1/{path.format('data')}", content=FIRST_VERSION)).is_success:
+                raise PlatformError(vault_check.advised(Answered(answer)))
+            if not self.ids(leader):
+                link.delete(f"/v1/{path.format('metadata')}")
+                raise PlatformError(f"the service does not lead to {leader.name}: correct it or the selector")
+        self.clean(leader)
+
+    def settings(self, leader: Instance) -> Settings:
+        with self._connect(leader) as link:
+            seal = link.get("/v1/sys/seal-status").json()
+            raft = link.get("/v1/sys/storage/raft/configuration", headers={"X-Vault-Token": self._token})
+        voters = "not readable with this token"
+        if raft.is_success:
+            voters = str(sum(server["voter"] for server in raft.json()["data"]["config"]["servers"]))
+        return {"storage": str(seal.get("storage_type", "unknown")), "seal": str(seal["type"]), "voters": voters}
+
+    def clean(self, leader: Instance) -> None:
+        self._delete(leader, list(self.position(leader)))
+        if left := self.ids(leader):
+            raise PlatformError(f"{len(left)} secrets are left")
+
+    def _delete(self, leader: Instance, ids: list[str]) -> None:
+        with self._as_client(leader) as link, ThreadPoolExecutor(8) as pool:
+            list(pool.map(lambda name: accepted(_within_quota(link, "DELETE", f"{self._folder}/{name}")), ids))
+
+    def _as_client(self, instance: Instance) -> httpx.Client:
+        link = self._connect(instance)
+        link.headers["X-Vault-Token"] = self._token
+        return link
+
+
+def _within_quota(link: httpx.Client, verb: str, path: str, headers: dict[str, str] | None = None) -> httpx.Response:
+    """Send a request, and repeat it while a rate quota refuses it."""
+    retrying = tenacity.Retrying(
+        retry=tenacity.retry_if_result(lambda answer: answer.status_code == 429),
+        wait=tenacity.wait_random(0.5, 1.5),
+        stop=tenacity.stop_after_delay(THROTTLED_S),
+        retry_error_callback=lambda state: state.outcome and state.outcome.result(),
+    )
+    return retrying(link.request, verb, path, headers=headers)

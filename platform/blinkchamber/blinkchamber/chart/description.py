@@ -1,0 +1,49 @@
+"""Describes our own platform, local or in a cluster, as a platform file describes any other."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+
+import yaml
+
+from chaosblink.components.tls import CHEAP_CURVE
+from chaosblink.instances import Service, Services
+from chaosblink.judgement import promises
+from chaosblink.platforms.interface import Target, entrance
+from chaosblink.products.identity import server as identity
+from chaosblink.products.vault import server as vault
+
+
+def services(target: Target) -> Services:
+    """Return the edge's entrances with the suite's accounts."""
+
+    def files(**names: str) -> dict[str, str]:
+        return {key: str(target.secret_file(name)) for key, name in names.items()}
+
+    ca = {"ca.crt": str(target.ca_file)}
+    account = {"username": "chaos", "dbname": "chaos", "tables": "chaos_"}
+    raft = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE}
+    raft |= {} if vault.is_hashicorp(target.settings) else {"standby_reads": "yes"}
+    role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
+    return {
+        "postgresql": Service(*entrance(target, "postgresql"), account, files(password="chaos-password")),
+        "vault": Service(*entrance(target, "vault"), raft, ca | role),
+        "redis": Service(*entrance(target, "redis-master"), {}, files(password="redis-password")),
+        "sentinel": Service(),
+        "identity": Service(*entrance(target, "identity"), {"host": identity.HOST}, ca),
+    }
+
+
+def printed(target: Target) -> str:
+    """Return the servers, service and bounds of each component as YAML; it names the files of secrets."""
+    found, known = {}, target.services()
+    timed = [each.on(target.kind) for each in promises.load() if each.checker in ("outage", "redundancy")]
+    for name in dict.fromkeys(each.component for each in target.instances()):
+        entry = {
+            "servers": {each.name: f"{each.address}:{each.port}" for each in target.instances(name)},
+            **asdict(known.get(name, Service())),
+            "bounds": {each.id: f"{each.bound / 1000:g}s" for each in timed if each.component == name and each.bound},
+        }
+        found[name] = {key: value for key, value in entry.items() if value}
+    head = f"# What a run knows about the platform {target.name}. Runs read this from the platform, not from a file."
+    return f"{head}\n{yaml.safe_dump(found, sort_keys=False)}".rstrip()

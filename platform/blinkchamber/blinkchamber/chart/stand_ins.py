@@ -1,0 +1,33 @@
+"""Names the stand-ins of our own platform, for its reports."""
+
+from __future__ import annotations
+
+from chaosblink.platforms import Target
+from chaosblink.products.identity.server import is_stand_in
+from chaosblink.products.vault.server import is_hashicorp
+
+STAND_INS = {
+    "Vault": "OpenBao (same API and Raft, MPL)",
+    "ZITADEL": "ZITADEL stand-in (platform/identity): ZITADEL's contract, not its code",
+    "KMS": "static seal key in a file of mode 0600",
+}
+LOCAL_STAND_INS = {"Kubernetes": "supervisord as kubelet, one network namespace per instance"}
+OPTIONAL_STAND_INS = {
+    "postfix": {"Mailu": "Debian's Postfix, Dovecot, Roundcube and nginx"},
+    "volume": {"Longhorn": "a volume mirrored by QEMU"},
+}
+"""By the component that shows whether they are deployed."""
+
+
+def of(target: Target) -> dict[str, str]:
+    """Return each stand-in of a platform by the product that it stands for."""
+    found = STAND_INS | (LOCAL_STAND_INS if target.kind == "local" else {})
+    for component, stand_in in OPTIONAL_STAND_INS.items():
+        if target.instances(component):
+            found |= stand_in
+    if not is_stand_in(target.settings):
+        del found["ZITADEL"]
+    if is_hashicorp(target.settings):
+        del found["Vault"]
+        found["KMS"] = "a key in a file of mode 0600, which unseals the real HashiCorp Vault"
+    return found

@@ -1,0 +1,30 @@
+"""What an installer tells the set-up of ZITADEL's clients, and which secret files it makes of the answer."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from typing import Any
+
+from chaosblink.products.identity.server import runs_program
+
+MODULE = "blinkchamber.clients.zitadel_setup"
+
+
+def order(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
+    """Return the fields of the set-up's `Order`, except for the edge and its CA; `secret` reads one by name."""
+    env = values["zitadel"]["env"]
+    ours = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
+    return ours | {
+        "users": max(1, int(env["SEED_USERS"])),
+        "admin_token": admin_token,
+        "user_password": secret("user-password"),
+        "vault_password": secret("vault-clients-password"),
+    }
+
+
+def files(secret: dict[str, str]) -> dict[str, str]:
+    """Return the content of the servers' secret files by name, from the secret that the set-up has stored in Vault."""
+    ids = {key: value for key, value in secret.items() if key.endswith("_id")}
+    ids["client_id"] = ids.pop("video_client_id", ids["client_id"])
+    return {"login-client-token": secret["token"], "api-secret": secret["api_secret"], "client-ids": json.dumps(ids)}

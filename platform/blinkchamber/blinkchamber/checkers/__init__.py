@@ -1,0 +1,1 @@
+"""Checkers of BlinkChamber's events, monitoring, backups and cache."""

@@ -1,0 +1,149 @@
+"""The command line behind scripts/deploy-umbrella.sh."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import click
+
+from chaosblink.cli.errors import CommandLine
+from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed, values_options
+from chaosblink.environment import SCRIPTS, use_utf8
+from chaosblink.instances import PlatformError
+from chaosblink.platforms import TARGET
+from chaosblink.platforms.kubernetes.names import kept_images
+
+DEFAULT_CONTEXT = "kind-blinkchamber"
+"""The cluster of scripts/create-kind-cluster.sh. Any other must be named."""
+
+
+clear_errors = clear_errors_of("deploy-umbrella", "`status` shows what is left")
+
+
+context_option = click.option("--context", default=DEFAULT_CONTEXT, show_default=True, help="Which cluster.")
+images_option = click.option(
+    "--images", type=click.Path(path_type=Path), help="File with a name=repository:tag line per image."
+)
+within_option = click.option(
+    "--within", default="10m", type=Duration(whole=True), show_default=True, help="Time until everything is ready."
+)
+upstream_option = click.option(
+    "--upstream", is_flag=True, help="Install the products of platform/upstream instead of their stand-ins."
+)
+
+
+@click.group(cls=CommandLine, context_settings={"help_option_names": ["-h", "--help"]})
+def main() -> None:
+    """Deploy BlinkChamber on a Kubernetes cluster, or remove it."""
+    use_utf8()
+    set_until_closed(click.get_current_context(), TARGET, "kubernetes")  # values are checked for it
+
+
+@main.command()
+@context_option
+@images_option
+@within_option
+@upstream_option
+@click.option("--allow-chaos", is_flag=True, help="Allow chaos there (a kind cluster always allows it).")
+@clear_errors
+@values_options
+def install(
+    context: str, overrides: tuple[str, ...], images: Path | None, within: int, upstream: bool, allow_chaos: bool
+) -> None:
+    """Install the platform and wait until every pod is ready."""
+    from blinkchamber.cluster import upstream as products
+    from blinkchamber.cluster.release import Release, values
+
+    say = progress()
+    chosen = values(context, overrides, images or kept_images(context))
+    release = Release(context, say)
+    if upstream:
+        products.install_all(release, chosen, allow_chaos, within, say)
+    else:
+        release.install(chosen, allow_chaos, within)
+
+
+@main.command()
+@context_option
+@images_option
+@within_option
+@clear_errors
+@values_options
+def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, within: int) -> None:
+    """Change values or images; all values given before stay (as `helm upgrade --reset-then-reuse-values`)."""
+    from blinkchamber.cluster.release import Release, values
+
+    chosen = values(context, overrides, images or kept_images(context), upgrade=True)
+    Release(context, progress()).upgrade(chosen, within)
+
+
+@main.command()
+@context_option
+@click.option("--revision", type=int, help="Which one (default: the previous).")
+@within_option
+@clear_errors
+def rollback(context: str, revision: int | None, within: int) -> None:
+    """Return to an earlier revision."""
+    from blinkchamber.cluster.release import Release
+
+    Release(context, progress()).rollback(revision, within)
+
+
+@main.command()
+@context_option
+@click.option("--purge", is_flag=True, help="Also remove volumes, secrets and namespaces.")
+@clear_errors
+def uninstall(context: str, purge: bool) -> None:
+    """Remove the platform; without --purge the next installation finds its data again."""
+    from blinkchamber.cluster import upstream as products
+    from blinkchamber.cluster.release import Release
+
+    say = progress()
+    release = Release(context, say)
+    products.uninstall(context, say)
+    release.uninstall(purge)
+
+
+@main.command()
+@context_option
+@clear_errors
+def secrets(context: str) -> None:
+    """Create missing namespaces, secrets and certificates, including those of the mail servers."""
+    from blinkchamber.cluster.release import Release, values
+
+    Release(context, progress()).prepare(values(context, (), None))
+
+
+@main.command()
+@context_option
+@clear_errors
+def status(context: str) -> None:
+    """Show each workload's ready and wanted pods. Exit code 0 if all are ready, 1 if not, 2 if nothing is installed."""
+    from blinkchamber.cluster.release import RELEASE, Release
+
+    release = Release(context, progress())
+    said = release.helm_status()
+    if not said:
+        raise PlatformError(f"{RELEASE} is not installed on {context}: {SCRIPTS}/deploy-umbrella.sh install")
+    click.echo(f"{RELEASE}, revision {release.revision()}: {said}")
+    found = release.workloads()
+    for workload in found:
+        click.echo(f"  {workload.namespace:12} {workload.name:26} {workload.ready}/{workload.wanted}")
+    for line in release.unready():
+        click.echo(f"  {line}")
+    sys.exit(0 if found and all(workload.whole for workload in found) else 1)
+
+
+@main.command()
+@context_option
+@clear_errors
+def test(context: str) -> None:
+    """Run the chart's own test on what is deployed."""
+    from blinkchamber.cluster.release import Release
+
+    click.echo(Release(context, progress()).test())
+
+
+if __name__ == "__main__":
+    main(prog_name="deploy-umbrella.sh")

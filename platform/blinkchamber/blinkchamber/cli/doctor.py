@@ -1,0 +1,242 @@
+"""`chaosblink doctor`: checks what this machine can run, and shows what is missing for the rest."""
+
+from __future__ import annotations
+
+import json
+import math
+import os
+import re
+import resource
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+import click
+import psutil
+
+from blinkchamber.chart import capacity, vault_program
+from blinkchamber.local import network, preflight
+from blinkchamber.local.layout import pg_bin
+from blinkchamber.local.target import read_record, standing, state_root
+from chaosblink.environment import PLATFORM, for_tools
+from chaosblink.platforms import DEFAULT_NAME, PlatformError
+from chaosblink.products.vault.server import is_hashicorp
+
+LOCAL, PARTITIONS, KIND = "local platform", "partitions", "kind cluster"
+PURPOSES = {
+    LOCAL: "chaosblink up, make chaos",
+    PARTITIONS: "faults on the network between instances",
+    KIND: "chaosblink up --target kind, with or without an image registry",
+}
+MEMORY_GIB = {LOCAL: capacity.CORE["local"].memory_gib, KIND: capacity.CORE["kind"].memory_gib}
+DISK_GIB = {LOCAL: 1.0, KIND: 10.0}
+FILES = 4096
+"""supervisord's `minfds` (platform/local/supervisord.conf.j2)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """Something that this machine has or lacks, and that the purposes in `needed_for` require."""
+
+    name: str
+    ok: bool
+    found: str
+    needed_for: tuple[str, ...] = ()
+    remedy: str = ""
+
+
+def examine() -> list[Check]:
+    """Return all checks in the order in which a person would make them; none changes the machine."""
+    groups: tuple[Callable[[], list[Check]], ...] = (_machine, _user, _programs, _vault, _platforms, _kind)
+    return [check for group in groups for check in group()]
+
+
+def possible(checks: list[Check]) -> dict[str, list[str]]:
+    """Return what each purpose lacks here; an empty list means that it can be run."""
+    return {purpose: [c.name for c in checks if not c.ok and purpose in c.needed_for] for purpose in PURPOSES}
+
+
+def as_data(checks: list[Check]) -> dict[str, Any]:
+    """Return the results for other programs: `can` by purpose, `missing` by purpose, and every check."""
+    missing = possible(checks)
+    return {
+        "can": {purpose: not names for purpose, names in missing.items()},
+        "missing": missing,
+        "checks": [asdict(check) for check in checks],
+    }
+
+
+def render(checks: list[Check]) -> str:
+    """Return the results for a person, with colours on a terminal only."""
+    from rich.console import Console  # slow to import, and every command imports this module
+    from rich.table import Table
+
+    table = Table(box=None, pad_edge=False)
+    for heading in ("", "what", "found", "needed for"):
+        table.add_column(heading, overflow="fold")
+    for check in checks:
+        mark = "[green]ok[/]" if check.ok else "[red]no[/]" if check.needed_for else "[yellow]note[/]"
+        remedy = f"\n[yellow]{check.remedy}[/]" if check.remedy and not check.ok else ""
+        table.add_row(mark, check.name, f"{check.found}{remedy}", ", ".join(check.needed_for))
+    console = Console(file=sys.stdout, width=None if sys.stdout.isatty() else 140, highlight=False)
+    with console.capture() as capture:
+        console.print(table)
+        for purpose, names in possible(checks).items():
+            word = f"[red]cannot run here[/]: {', '.join(names)}" if names else "[green]can run here[/]"
+            console.print(f"{purpose} ({PURPOSES[purpose]}): {word}")
+    return capture.get()
+
+
+def _machine() -> list[Check]:
+    machine, load, python = capacity.here(), os.getloadavg()[0], sys.version_info
+    cores, free = machine.cores, machine.free_gib
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    root = state_root()
+    disk = psutil.disk_usage(str(preflight.nearest(root))).free / 2**30
+    return [
+        Check("CPython 3.11 or later", python >= (3, 11), f"{python.major}.{python.minor}.{python.micro}", (LOCAL,)),
+        Check("two cores", cores >= 2, f"{cores:g}", (LOCAL, KIND), "clients and servers share them: add cores"),
+        *[
+            Check(f"{need:g} GiB of memory for a {purpose}", free >= need, f"{free:.1f} GiB available", (purpose,))
+            for purpose, need in MEMORY_GIB.items()
+        ],
+        *[
+            Check(f"{need:g} GiB of disk for a {purpose}", disk >= need, f"{disk:.0f} GiB free at {root}", (purpose,))
+            for purpose, need in DISK_GIB.items()
+        ],
+        *[_room(purpose, target, machine) for purpose, target in ((LOCAL, "local"), (KIND, "kind"))],
+        Check(
+            f"{capacity.PROCESSES} processes",
+            machine.processes >= capacity.PROCESSES,
+            "no limit" if math.isinf(machine.processes) else f"{machine.processes:.0f} more are allowed",
+            (LOCAL,),
+            "a container: --pids-limit; a user: ulimit -u",
+        ),
+        Check("open files", files == resource.RLIM_INFINITY or files >= FILES, f"limit {files}", (LOCAL,)),
+        Check("a quiet machine", load < cores, f"load {load:.1f} on {cores:g} cores", (), "timings are unreliable now"),
+    ]
+
+
+def _room(purpose: str, target: str, machine: capacity.Machine) -> Check:
+    """Say which parts of a platform are left out here by default."""
+    chosen = capacity.fitting(target, machine)
+    size, found = capacity.whole(target), capacity.said(target, machine, chosen)
+    name = f"every part of a {purpose} ({size.cores:g} cores, {size.memory_gib:g} GiB)"
+    return Check(name, all(part["enabled"] for part in chosen.values()), found)
+
+
+def _user() -> list[Check]:
+    root, possible = os.geteuid() == 0, network.namespaces_possible()
+    refusal = network.refusal() if root else "only root can make one"
+    namespaces = "made one" if possible else "unshare --net was refused"
+    bridge = refusal or "made one inside a namespace, with an nft table of family bridge"
+    remedy = "packages iproute2 and nftables, kernel modules bridge and nf_tables; a container needs CAP_NET_ADMIN"
+    hint = "a container needs CAP_SYS_ADMIN for them"
+    return [
+        Check("root", root, f"uid {os.geteuid()}", (PARTITIONS,), "run as root; without it a platform uses loopback"),
+        Check("network namespaces", possible, namespaces, (PARTITIONS, KIND), hint),
+        Check("a bridge that drops frames", not refusal, bridge, (PARTITIONS,), remedy),
+        *(
+            Check(name, not why, why or "fine", (LOCAL,))
+            for name, why in preflight.obstacles(DEFAULT_NAME, not refusal).items()
+        ),
+    ]
+
+
+FLAGS = {"haproxy": "-v", "ip": "-V"}
+"""Options that print a program's version, if not `--version`."""
+
+
+def _programs() -> list[Check]:
+    checks = []
+    for name, package in preflight.PACKAGES.items():
+        place = _which(name)
+        found = _version(place, FLAGS.get(name, "--version")) if place else "not installed"
+        needed = PARTITIONS if name in preflight.FOR_NAMESPACES else LOCAL
+        remedy = f"as root: apt-get install {package} (or `chaosblink packages`)"
+        checks.append(Check(name, bool(place), found, (needed,), remedy))
+    servers = pg_bin()
+    found = ", ".join(_version(f"{servers}/{program}", "--version") for program in ("postgres", "repmgr") if servers)
+    remedy = "as root: apt-get install postgresql postgresql-15-repmgr (or `chaosblink packages`)"
+    checks.append(Check("PostgreSQL with repmgr", bool(servers), found, (LOCAL,), remedy))
+    try:
+        bao = _version(str(preflight.bao()), "version")
+        return [*checks, Check("OpenBao", bool(bao), bao or "it does not run", (LOCAL,))]
+    except PlatformError as error:
+        return [*checks, Check("OpenBao", False, str(error), (LOCAL,))]
+
+
+def _vault() -> list[Check]:
+    name = "HashiCorp Vault, for --set vault.product=vault"
+    try:
+        program, version = vault_program.find()
+    except PlatformError as error:
+        return [Check(name, False, str(error))]
+    return [Check(name, True, f"{version} at {program}")]
+
+
+def _platforms() -> list[Check]:
+    found = [
+        f"{layout.name} ({phase}) with {'HashiCorp Vault' if is_hashicorp(layout.values) else 'OpenBao'}"
+        for layout, phase in map(read_record, standing())
+    ]
+    busy = "they compete for processor time: `chaosblink down --name NAME`"
+    return [Check("at most one platform is up", len(found) < 2, ", ".join(found) or "none", (), busy)]
+
+
+def _kind() -> list[Check]:
+    docker, root = _said("docker", "info") is not None, os.geteuid() == 0
+    packages = (PLATFORM / "kind" / "packages.txt").read_text().splitlines() if not docker else []
+    named = [name for line in packages for name in line.partition("#")[0].split()]
+    missing = " ".join(name for name in named if _said("dpkg-query", "-W", name) is None)
+    go = re.search(r"go(\d+)\.(\d+)", _version(_which("go"), "version"))
+    new_enough = go is not None and (int(go[1]), int(go[2])) >= (1, 24)
+    podman = _version(_which("podman"), "--version")
+    engine = "docker answers" if docker else f"podman: {podman or 'not installed'}"
+    without = "packages for a cluster without an image registry"
+    lacking = f"missing: {missing}" if missing else "not needed" if docker else "all installed"
+    cgroups = "v2" if Path("/sys/fs/cgroup/cgroup.controllers").exists() else "v1"
+    writable = os.access("/sys/fs/cgroup", os.W_OK)
+    return [
+        Check("container engine", docker or bool(podman), engine, (KIND,), "Docker, or podman and runc"),
+        Check(without, not missing, lacking, (KIND,), f"as root: apt-get install {missing}"),
+        Check(
+            "Go 1.24 or later", new_enough, go[0] if go else "not installed", (KIND,), "kind is built from its module"
+        ),
+        Check("cgroups", writable, f"{cgroups}, {'' if writable else 'not '}writable", (KIND,), "run as root"),
+        Check("root, or a Docker daemon that answers", docker or root, f"uid {os.geteuid()}", (KIND,)),
+    ]
+
+
+def _which(program: str) -> str:
+    return shutil.which(program, path=f"{for_tools()['PATH']}:/usr/local/go/bin") or ""
+
+
+def _version(*command: str) -> str:
+    """Return the first line of a program's version text; empty if it does not run."""
+    return next((line.strip()[:80] for line in (_said(*command) or "").splitlines() if line.strip()), "")
+
+
+def _said(*command: str) -> str | None:
+    """Return what a program printed; None when it does not run or fails."""
+    try:
+        done = subprocess.run(command, env=for_tools(), capture_output=True, text=True, check=False, timeout=10)
+    except (OSError, subprocess.TimeoutExpired):
+        return None
+    return None if done.returncode else done.stdout + done.stderr
+
+
+@click.command(name="doctor")
+@click.option("--json", "as_json", is_flag=True, help="Print JSON for other programs.")
+def examine_machine(as_json: bool) -> None:
+    """Show what this machine can and cannot run, and why.
+
+    Exit code 0 when a local platform can be brought up, else 1.
+    """
+    checks = examine()
+    click.echo(json.dumps(as_data(checks), indent=1) if as_json else render(checks))
+    sys.exit(1 if possible(checks)[LOCAL] else 0)

@@ -1,0 +1,262 @@
+"""Commands on a platform: bring it up, inspect it, stop and start servers, remove it."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import shutil
+import sys
+from pathlib import Path
+
+import click
+
+from blinkchamber.local.target import LocalTarget, own_state
+from chaosblink.cli.options import (
+    Duration,
+    clear_errors,
+    instance_argument,
+    name_option,
+    or_in_cluster,
+    platform_option,
+    progress,
+    values_options,
+)
+from chaosblink.cli.programs import exit_code_of
+from chaosblink.environment import PLATFORM
+from chaosblink.platforms import Instance, PlatformError, Target, open_target
+from chaosblink.platforms.holding import holding, refuse_while_held
+
+
+@click.command()
+@name_option
+@click.option(
+    "--network",
+    type=click.Choice(["auto", "namespaces", "loopback"]),
+    default="auto",
+    show_default=True,
+    help="A network namespace per instance (root), or loopback addresses (no partitions).",
+)
+@click.option(
+    "--replace-unreachable",
+    is_flag=True,
+    help="First remove a kind cluster that no longer answers, as after a reboot. Its data is lost.",
+)
+@clear_errors
+@values_options
+def up(name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False) -> None:
+    """Bring up a new platform and wait until every part is healthy and redundant."""
+    from blinkchamber.cluster import cluster_life
+    from blinkchamber.runs.platform_life import bring_up
+
+    if cluster := cluster_life.of(name):
+        say = progress()
+        if replace_unreachable:
+            cluster.remove_if_unreachable(say)
+        cluster.up(overrides, say)
+        return
+    bring_up(name, overrides, network, progress())
+
+
+@click.command()
+@name_option
+@click.option("--json", "as_json", is_flag=True, help="Print JSON for other programs.")
+@click.option("--within", default=0, type=Duration(), help="Wait this long (30, 90s, 2m) for full redundancy.")
+@clear_errors
+def status(name: str, as_json: bool, within: float) -> None:
+    """Show address, role and health of every instance, as the servers report them.
+
+    Exit code 0 when every component is redundant, 1 when one is not, 2 when there is no platform.
+    """
+    from blinkchamber.runs.platform_life import render_status, survey
+
+    or_in_cluster(name, "status", f"--within={within:g}", *(["--json"] if as_json else []))
+    say = (lambda _: None) if as_json else progress()
+    rows, gaps = survey(open_target(name), within, say)
+    click.echo(
+        json.dumps({"instances": rows, "not_redundant": gaps}, indent=1) if as_json else render_status(rows, gaps)
+    )
+    sys.exit(1 if gaps else 0)
+
+
+@click.command(name="watch")
+@name_option
+@click.option("--seconds", default=None, type=Duration(0.001), help="Stop after this time (30, 90s, 2m).")
+@clear_errors
+def watch_live(name: str, seconds: float | None) -> None:
+    """Show roles and login success live until Ctrl-C: a table on a terminal, a line per change in a pipe."""
+    from rich.console import Console
+
+    from blinkchamber.cli.watch import watch as show
+
+    show(open_target(name), seconds, Console())
+
+
+@click.command()
+@name_option
+@clear_errors
+def down(name: str) -> None:
+    """Remove the platform with its processes, network and state, even if it is half dead."""
+    from blinkchamber.cluster import cluster_life
+    from blinkchamber.local.bring_up import down as remove
+
+    if cluster := cluster_life.of(name):
+        cluster.down()
+    else:
+        refuse_while_held(own_state(name))
+        remove(name)
+    click.echo(f"platform {name} removed")
+
+
+@click.command()
+@name_option
+@instance_argument
+@click.option("--lines", default=50, type=click.IntRange(0), show_default=True, help="Number of lines; 0 for all.")
+@clear_errors
+def logs(name: str, instance: str, lines: int) -> None:
+    """Print an instance's last log lines."""
+    target = open_target(name)
+    click.echo("\n".join(target.log(_instance(target, instance)).splitlines()[-lines:]))
+
+
+@click.command()
+@name_option
+@instance_argument
+@clear_errors
+def stop(name: str, instance: str) -> None:
+    """Shut one instance down and keep it down until `start`."""
+    target = _local(name, f"{instance} cannot be kept down alone: scale its workload instead")
+    target.stop(_instance(target, instance))
+
+
+@click.command()
+@name_option
+@instance_argument
+@clear_errors
+def start(name: str, instance: str) -> None:
+    """Start a stopped instance."""
+    target = _local(name, f"in a cluster, only the kubelet can start {instance}")
+    target.start(_instance(target, instance))
+
+
+class Wrapper(click.Command):
+    """A command that runs another one: all options after the other command's name belong to that."""
+
+    def parse_args(self, context: click.Context, words: list[str]) -> list[str]:
+        """Let click parse only the options before that name; as with kubectl, `--` may precede it."""
+        rest = list(words)
+        own: list[str] = []
+        instance: list[str] = []
+        while rest and not (instance and not rest[0].startswith("-")):
+            word = rest.pop(0)
+            if word == "--" and instance:
+                break
+            if not word.startswith("-"):
+                instance = [word]
+            elif word != "--":
+                own.append(word)
+                if rest and "=" not in word and word not in context.help_option_names:
+                    own.append(rest.pop(0))
+        return super().parse_args(context, [*own, "--", *instance, *rest] if instance else own)
+
+
+@click.command(name="exec", cls=Wrapper)
+@name_option
+@instance_argument
+@click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
+@clear_errors
+def execute(name: str, instance: str, command: tuple[str, ...]) -> None:
+    """Run a command where an instance runs: chaosblink exec vault-0 vault status.
+
+    `vault`, `psql` and `redis-cli` connect to the instance's own server and log in.
+    """
+    target = _local(name, f"in a cluster, use kubectl: kubectl exec -n NAMESPACE {instance} -- {shlex.join(command)}")
+    beside = _instance(target, instance)
+    line, variables = target.inside(beside, list(command))
+    tells_what_is_missing = ["sh", "-c", 'exec "$@"', "sh"]
+    sys.exit(exit_code_of([*tells_what_is_missing, *line], variables | _clients(beside, variables)))
+
+
+SQL_USERS = {"postgresql": "postgres", "pgpool": "pgpool"}
+"""Users whose passwords a server keeps in a file of its own."""
+
+
+def _clients(instance: Instance, variables: dict[str, str]) -> dict[str, str]:
+    """Return the variables that lead `psql` and `redis-cli` to the instance; none is a secret."""
+    if user := SQL_USERS.get(instance.component):
+        found = {"PGHOST": instance.address, "PGPORT": str(instance.port), "PGUSER": user, "PGDATABASE": "postgres"}
+        return {**found, "PGPASSFILE": f"{variables['DATA']}/pgpass"}
+    if instance.component in ("redis", "sentinel"):
+        program = shutil.which("redis-cli", path=variables["PATH"]) or "redis-cli"
+        return {"REDIS_CLI": program, "PATH": f"{PLATFORM}/local/clients{os.pathsep}{variables['PATH']}"}
+    return {}
+
+
+def _local(name: str, elsewhere: str) -> LocalTarget:
+    """Return a local platform; PlatformError with what to do in a cluster."""
+    target = open_target(name)
+    if not isinstance(target, LocalTarget):
+        raise PlatformError(elsewhere)
+    return target
+
+
+def _instance(target: Target, name: str) -> Instance:
+    found = {each.name: each for each in target.instances()}
+    if name not in found:
+        raise PlatformError(f"no instance {name!r}; there are {', '.join(found)}")
+    return found[name]
+
+
+@click.command()
+@name_option
+@platform_option
+@clear_errors
+def rollback(name: str, file: Path | None = None) -> None:
+    """Undo every fault a run left behind, and prove that it is gone.
+
+    With --platform, also remove the scratch data of a run or check that was killed.
+    """
+    from chaosblink.injection.driver import rollback as undo
+
+    if file:
+        from chaosblink.runs import from_file
+
+        sys.exit(from_file.rollback(name, file))
+    or_in_cluster(name, "rollback")
+    undone = undo(open_target(name))
+    click.echo("\n".join(undone) or "no fault was left")
+
+
+@click.command(name="restore-drill")
+@name_option
+@clear_errors
+def restore_drill(name: str) -> None:
+    """Restore every store's backup into temporary servers, and compare it with what was written.
+
+    Exit code 0 when they match, 1 when data is missing or unexpected.
+    """
+    from blinkchamber.clients.restore_drill import restore_drill as drill
+
+    right, target = True, open_target(name)
+    with holding(target):
+        for found in drill(target):
+            right &= found.right
+            click.echo(
+                f"{found.store} restored in {found.restored_s:.1f} s: {found.back} of {found.back + found.missing} "
+                f"writes from before the backup, {found.later} from after it"
+            )
+    sys.exit(0 if right else 1)
+
+
+@click.command()
+@name_option
+@click.argument("component")
+@clear_errors
+def switchover(name: str, component: str) -> None:
+    """Move a component's leadership before maintenance: postgresql, vault, redis@2."""
+    from chaosblink.injection.timed_faults import leader_of, switch_over
+
+    selector = leader_of(component)
+    or_in_cluster(name, "switchover", component)
+    old, new, took = switch_over(open_target(name), selector)
+    click.echo(f"{new} leads after {took:.1f} s; {old} follows it")

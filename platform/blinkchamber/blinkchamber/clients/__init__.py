@@ -1,0 +1,1 @@
+"""Clients of BlinkChamber's events, mail, backups and video application."""

@@ -1,0 +1,197 @@
+"""Tracks the identity's events: how late each arrives, and which were written and delivered."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import time
+from collections.abc import Iterable
+from decimal import Decimal
+from typing import Any
+
+import aiohttp
+import psycopg
+
+from chaosblink.clients.connections import Attempt
+from chaosblink.clients.https import session
+from chaosblink.clients.spec import EventsRoute, PathSpec, PostgresqlRoute, Spec
+from chaosblink.history import EventRead, Outcome
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.login_path import people
+from chaosblink.products.postgresql.libpq import connect, connect_async
+from chaosblink.products.postgresql.writer import options
+from chaosblink.waiting import Timeout, until
+
+LOOK_EVERY_S = 0.1
+"""The interval at which the consumer's table is queried, and so the resolution of arrival times."""
+ARRIVED = b"SELECT aggregate_id FROM events_delivered WHERE aggregate_id = ANY(%s) AND name = 'auth.logout'"
+WAITING = "delivery"
+"""The step after which the event is certainly written. Reasons that begin with it concern the relay or consumer."""
+
+
+class EventrelayPath:
+    """`eventrelay/persistent`: a session is opened and ended, which writes `session.terminated`, an `auth.logout`."""
+
+    op = "deliver"
+
+    def __init__(self, spec: Spec, path: PathSpec) -> None:
+        """ValueError when the spec lacks a route to the identity or to the consumer's database."""
+        if spec.login is None or spec.postgresql is None:
+            raise ValueError(f"{path.path} needs a login and a postgresql route")
+        self._login, self._limit = spec.login, path.connections
+        self._people = itertools.cycle(people(spec.login))
+        self._context = spec.login.trust()
+        route = spec.postgresql
+        self._options = options(route.address, route.port, route.user, route.database, route.password_file)
+        self._client: aiohttp.ClientSession | None = None
+        self._awaited: dict[str, asyncio.Future[None]] = {}
+        self._looking: asyncio.Task[None] | None = None
+
+    async def open(self) -> None:
+        """Do nothing: the first operation starts the lookup."""
+
+    async def operate(self, attempt: Attempt) -> None:
+        """Cause one event and return once it was delivered."""
+        if self._looking is None:
+            self._looking = asyncio.create_task(self._look())
+        attempt.sent = True
+        identity = await self._cause(attempt)
+        attempt.step = WAITING
+        arrived: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._awaited[identity] = arrived
+        try:
+            await arrived
+        finally:
+            self._awaited.pop(identity, None)
+
+    async def close(self) -> None:
+        """Stop looking and close the kept connections."""
+        if self._looking is not None:
+            self._looking.cancel()
+            await asyncio.gather(self._looking, return_exceptions=True)
+        if self._client is not None:
+            await self._client.close()
+
+    def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
+        """Never certain: an event may be written though its request failed, and arrive after the deadline."""
+        step = attempt.step or "session"
+        if isinstance(error, LoginFailed):
+            return "unknown", str(error)
+        return "unknown", f"{step}:{'deadline' if isinstance(error, TimeoutError) else type(error).__name__}"
+
+    async def _cause(self, attempt: Attempt) -> str:
+        person = next(self._people)
+        headers = {"authorization": f"Bearer {person.login_client_token}"}
+        user = {"checks": {"user": {"loginName": person.login_name}}}
+        attempt.step = "session"
+        identity = str((await self._call("POST", "/v2/sessions", headers, user))["sessionId"])
+        attempt.step = "logout"
+        await self._call("DELETE", f"/v2/sessions/{identity}", headers, {})
+        return identity
+
+    async def _call(self, method: str, target: str, headers: dict[str, str], body: dict[str, Any]) -> dict[str, Any]:
+        if self._client is None:
+            self._client = session(self._login.address, self._context, limit=self._limit)
+        address = f"https://{self._login.host}:{self._login.port}{target}"
+        async with self._client.request(method, address, headers=headers, json=body) as answer:
+            if answer.status >= 300:
+                raise LoginFailed(f"{'session' if method == 'POST' else 'logout'}:{answer.status}")
+            told: dict[str, Any] = await answer.json()
+            return told
+
+    async def _look(self) -> None:
+        """Query for all awaited events forever, over one connection that is reopened when it breaks."""
+        while True:
+            with contextlib.suppress(psycopg.Error, OSError):
+                async with await connect_async(**self._options) as connection:
+                    await self._look_with(connection)
+            await asyncio.sleep(LOOK_EVERY_S)
+
+    async def _look_with(self, connection: psycopg.AsyncConnection[Any]) -> None:
+        while True:
+            if self._awaited:
+                cursor = await connection.execute(ARRIVED, (list(self._awaited),))
+                for (identity,) in await cursor.fetchall():
+                    if (arrived := self._awaited.get(identity)) and not arrived.done():
+                        arrived.set_result(None)
+            await asyncio.sleep(LOOK_EVERY_S)
+
+
+QUEUES = ("high", "normal", "low")
+
+# Uncommitted events may lie anywhere after the start of the oldest transaction (see the relay's source.py).
+_HORIZON = b"""
+SELECT extract(epoch FROM least(statement_timestamp(), min(xact_start))) FROM pg_stat_activity
+WHERE datname = current_database() AND usename = current_user AND pid <> pg_backend_pid()
+"""
+_WRITTEN = b"""
+SELECT event_type, concat_ws('/', instance_id, aggregate_type, aggregate_id, "sequence"), "position", in_tx_order
+FROM eventstore.events2 WHERE "position" >= %s AND "position" < %s
+"""
+_ARRIVED = b'SELECT count(DISTINCT id) FROM events_delivered WHERE "position" >= %s AND "position" < %s'
+_DELIVERED = b"""
+SELECT queue, d.id, i.times FROM events_delivered d LEFT JOIN eventrelay_inbox i USING (id)
+WHERE "position" >= %s AND "position" < %s ORDER BY serial
+"""
+
+Span = tuple[Decimal, Decimal]
+
+
+def read_both_sides(store: EventsRoute, consumer: PostgresqlRoute, within_s: float) -> list[EventRead]:
+    """Return both sides of each list since `store.since`; a failed read is included as incomplete.
+
+    Waits at most `within_s` until all written events were delivered; the missing ones are then lost.
+    """
+    try:
+        span, written = _written(store)
+    except (psycopg.Error, OSError) as error:
+        return [_failed("store", queue, error) for queue in QUEUES] + [_failed("consumer", q, error) for q in QUEUES]
+    said = [EventRead("store", queue, time.monotonic_ns(), ids) for queue, ids in written.items()]
+    expected = sum(map(len, written.values()))
+    try:
+        with contextlib.suppress(Timeout):  # a checker names the missing ones
+            until(lambda: _arrived(consumer, span) >= expected, within_s, "all is delivered", 0.3)
+        return said + _delivered(consumer, span)
+    except (psycopg.Error, OSError) as error:
+        return said + [_failed("consumer", queue, error) for queue in QUEUES]
+
+
+def _written(store: EventsRoute) -> tuple[Span, dict[str, list[str]]]:
+    from eventrelay.table import classify  # the relay's own table, installed where a relay runs
+
+    lists: dict[str, list[str]] = {queue: [] for queue in QUEUES}
+    with _connect(store) as connection:
+        row = connection.execute(_HORIZON).fetchone()
+        span = (Decimal(str(store.since)), row[0] if row else Decimal(0))
+        rows = connection.execute(_WRITTEN, span).fetchall()
+    for kind, identity, _position, _order in sorted(rows, key=lambda row: (row[2], row[3], row[1])):
+        lists[classify(kind)[0]].append(identity)
+    return span, lists
+
+
+def _arrived(consumer: PostgresqlRoute, span: Span) -> int:
+    with _connect(consumer) as connection:
+        row = connection.execute(_ARRIVED, span).fetchone()
+    return int(row[0]) if row else 0
+
+
+def _delivered(consumer: PostgresqlRoute, span: Span) -> list[EventRead]:
+    with _connect(consumer) as connection:
+        rows: list[tuple[str, str, int | None]] = connection.execute(_DELIVERED, span).fetchall()
+    return [_read(queue, [(identity, times) for name, identity, times in rows if name == queue]) for queue in QUEUES]
+
+
+def _read(queue: str, rows: Iterable[tuple[str, int | None]]) -> EventRead:
+    rows = list(rows)
+    removed = sum((times or 1) - 1 for times in dict(rows).values())
+    return EventRead("consumer", queue, time.monotonic_ns(), [identity for identity, _ in rows], removed)
+
+
+def _connect(route: EventsRoute | PostgresqlRoute) -> psycopg.Connection[Any]:
+    parameters = options(route.address, route.port, route.user, route.database, route.password_file)
+    return connect(**parameters)
+
+
+def _failed(source: str, queue: str, error: Exception) -> EventRead:
+    return EventRead(source, queue, time.monotonic_ns(), [], 0, False, " ".join(str(error).split())[:200])

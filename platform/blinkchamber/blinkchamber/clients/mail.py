@@ -1,0 +1,258 @@
+"""Sends and reads mail as mail clients do, and decides which failures prove that no mail was accepted."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hashlib
+import http.client
+import imaplib
+import itertools
+import random
+import re
+import smtplib
+import ssl
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from email.message import EmailMessage
+from email.policy import SMTP
+from pathlib import Path
+from typing import Any
+
+from blinkchamber.components.mailfront import HOST
+from chaosblink.clients.companion import take_precedence
+from chaosblink.clients.connections import Attempt, Refused, turns
+from chaosblink.clients.spec import MailRoute, PathSpec, Spec, secret
+from chaosblink.components import tls
+from chaosblink.history import Outcome, read_operations
+from chaosblink.instances import Instance
+from chaosblink.waiting import Timeout, until
+
+PEOPLE = 8
+"""The number of users who exchange mail in a run; a final read logs in to each of their mailboxes."""
+OPEN = 64
+"""The limit on operations in flight, which is more than become due within one deadline."""
+MARK = "X-Chaos"
+"""First header of a mail, `run id digest`; the digest covers everything after it."""
+MARKED = re.compile(rf"^{MARK}: \S+ (\S+) (\w+)\r\n".encode(), re.MULTILINE)
+SEND = "send"
+"""The history's name for sending a mail."""
+READ_WITHIN_S = 20.0
+CLIENT = "client.test"
+"""The client's host name; without it, smtplib would query DNS."""
+LARGEST = 1_000_000
+"""The maximum size of an attachment in bytes."""
+SUBJECTS = (
+    "Quarterly report",
+    "Über die Brücke",
+    "Привет из Риги",
+    "会議の議事録",
+    "تقرير الاجتماع",
+    "🎬 the film is ready",
+)
+
+
+def trust(ca_file: str) -> tls.Trust:
+    """Return a context for the fronts; OSError or SSLError when the file cannot be used."""
+    return tls.trust(ca_file, HOST, tls.CHEAP_CURVE)
+
+
+def compose(run: str, identity: str, sender: str, recipient: str) -> bytes:
+    """Return a mail with an attachment, starting at `MARK`. Most have a few kilobytes, some a megabyte."""
+    chance = random.Random(identity)
+    mail = EmailMessage(policy=SMTP)
+    mail["From"], mail["To"] = sender, recipient
+    mail["Subject"] = f"{chance.choice(SUBJECTS)} ({identity})"
+    mail["Message-ID"] = f"<{identity}@{run}.test>"
+    mail.set_content(f"{chance.choice(SUBJECTS)}\n.\nA line with a single dot ends no mail.\n")
+    size = min(int(chance.lognormvariate(8.5, 1.2)), LARGEST)
+    mail.add_attachment(
+        chance.randbytes(size), "application", "octet-stream", filename=f"{chance.choice(SUBJECTS)}.bin"
+    )
+    content = mail.as_bytes()
+    return f"{MARK}: {run} {identity} {hashlib.sha256(content).hexdigest()}\r\n".encode() + content
+
+
+def name(received: bytes) -> str:
+    """Return the id of a mail; its headers are enough."""
+    return MARKED.findall(received)[0][0].decode()
+
+
+def recognise(received: bytes) -> str:
+    """Return the id of a delivered mail. A changed mail gets another id, so that the original counts as missing."""
+    sent = MARKED.split(received, maxsplit=1)[-1]
+    digest = MARKED.findall(received)[0][1].decode()
+    return name(received) + ("" if hashlib.sha256(sent).hexdigest() == digest else " (changed)")
+
+
+class MailPath:
+    """`dovecot/fresh` sends a mail, `dovecot/read` opens a mailbox, `dovecot/webmail` the webmail's first page.
+
+    Each operation opens its own connection to any front, as most mail clients do. The libraries block, so each
+    operation runs in a thread. Threads do not inherit the process's priority and set it themselves.
+    """
+
+    def __init__(self, spec: Spec, path: PathSpec) -> None:
+        """ValueError when the spec has no route to the fronts or the path is unknown."""
+        kinds: dict[str, Callable[[Attempt, list[str]], None]] = {
+            "fresh": self._send,
+            "read": self._read,
+            "webmail": self._page,
+        }
+        kind = path.path.partition("/")[2]
+        if spec.mail is None or kind not in kinds:
+            raise ValueError(f"{path.path} needs a mail route and one of {', '.join(kinds)}")
+        self.op = SEND if kind == "fresh" else "read"
+        self._run, self._route, self._do = spec.run, spec.mail, kinds[kind]
+        self._context, self._turns = trust(spec.mail.ca_file), turns(spec.mail.address)
+        self._password, self._people = secret(spec.mail.password_file), itertools.cycle(people(spec.mail))
+        self._sending, self._threads = threading.Lock(), ThreadPoolExecutor(OPEN, initializer=take_precedence)
+
+    async def open(self) -> None:
+        """Nothing to prepare."""
+
+    async def operate(self, attempt: Attempt) -> None:
+        """Run the operation in a thread, which ends by itself if the operation is abandoned."""
+        await asyncio.get_running_loop().run_in_executor(self._threads, self._do, attempt, next(self._turns))
+
+    async def close(self) -> None:
+        """Cancel the operations that have not started."""
+        self._threads.shutdown(wait=False, cancel_futures=True)
+
+    def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
+        """A failure before DATA is certain, a later one unknown; an operation abandoned before DATA stops sending."""
+        with self._sending:
+            attempt.abort = attempt.abort or _nothing
+            return ("unknown" if attempt.sent else "fail"), f"{attempt.step or 'connect'}:{reason(error)}"
+
+    def _send(self, attempt: Attempt, fronts: list[str]) -> None:
+        sender = next(self._people)
+        recipient = next(self._people)
+        mail = compose(self._run, attempt.id, sender, recipient)
+        connect = smtplib.SMTP_SSL(local_hostname=CLIENT, timeout=attempt.deadline_s, context=self._context)
+        with _first(fronts, lambda front: _greeted(connect, front, self._route.submission)) as client:
+            _go_on(attempt, "login")
+            client.login(sender, self._password)
+            _go_on(attempt, "envelope")
+            for code, answer in (client.mail(sender), client.rcpt(recipient)):
+                if code != 250:
+                    raise smtplib.SMTPResponseException(code, answer)
+            with self._sending:
+                _go_on(attempt, "data")
+                attempt.sent = True
+            code, answer = client.data(mail)
+            if code != 250:
+                raise smtplib.SMTPResponseException(code, answer)
+
+    def _read(self, attempt: Attempt, fronts: list[str]) -> None:
+        def connect(front: str) -> imaplib.IMAP4_SSL:
+            port, timeout = self._route.imap, attempt.deadline_s
+            return imaplib.IMAP4_SSL(front, port, ssl_context=self._context, timeout=timeout)
+
+        with _first(fronts, connect) as client:
+            _go_on(attempt, "login")
+            client.login(next(self._people), self._password)
+            _go_on(attempt, "select")
+            client.select(readonly=True)
+
+    def _page(self, attempt: Attempt, fronts: list[str]) -> None:
+        def ask(front: str) -> bytes:
+            client = http.client.HTTPSConnection(
+                front, self._route.web, timeout=attempt.deadline_s, context=self._context
+            )
+            try:
+                client.request("GET", "/", headers={"Host": HOST})
+                return client.getresponse().read()
+            finally:
+                client.close()
+
+        if b"_task=login" not in _first(fronts, ask):
+            raise Refused("no-login-page")
+
+
+def _nothing() -> None:
+    """Do nothing: the thread itself checks whether its operation was abandoned."""
+
+
+def _go_on(attempt: Attempt, step: str) -> None:
+    """Begin the next step, unless the operation was abandoned and would only add load."""
+    if attempt.abort:
+        raise Refused("given-up")
+    attempt.step = step
+
+
+def _greeted(client: smtplib.SMTP_SSL, front: str, port: int) -> smtplib.SMTP_SSL:
+    code, greeting = client.connect(front, port)
+    if code != 220:
+        raise smtplib.SMTPConnectError(code, greeting)
+    return client
+
+
+def _first(fronts: list[str], connect: Callable[[str], Any]) -> Any:
+    """Return the result from the first front that accepts the connection."""
+    for front in fronts[:-1]:
+        try:
+            return connect(front)
+        except ConnectionRefusedError:
+            continue
+    return connect(fronts[-1])
+
+
+def people(route: MailRoute) -> list[str]:
+    """Return the addresses between which mails are sent."""
+    return [f"user-{number}@{route.user_domain}" for number in range(PEOPLE)]
+
+
+def reason(error: BaseException) -> str:
+    """Return a short name: the server's code, or what happened to the connection."""
+    if isinstance(error, smtplib.SMTPResponseException):
+        return str(error.smtp_code)
+    if isinstance(error, TimeoutError):
+        return "deadline"
+    if isinstance(error, ConnectionRefusedError):
+        return "refused"
+    if isinstance(error, smtplib.SMTPServerDisconnected | imaplib.IMAP4.abort | ConnectionError | ssl.SSLError):
+        return "connection-lost"
+    return type(error).__name__
+
+
+class Mailboxes:
+    """Reads a run's delivered mails directly from Dovecot, as the webmail does."""
+
+    def __init__(self, spec: Spec, _store: str) -> None:
+        assert spec.mail is not None
+        self._spec, self._route = spec, spec.mail
+
+    def position(self, _leader: Instance) -> None:
+        """Return nothing: one server has all mailboxes."""
+
+    def wait(self, _follower: Instance, _position: Any) -> None:
+        """Return at once, for the same reason."""
+
+    def ids(self, instance: Instance) -> list[str]:
+        """Return the delivered ids once every acknowledged mail has arrived exactly once, or at the deadline.
+
+        Mails wait in Postfix's queue while Dovecot is down, and Dovecot removes duplicates every five seconds.
+        """
+        history = read_operations(Path(self._spec.folder, "history.jsonl"))
+        acknowledged = {each.id for each in history if each.op == SEND and each.outcome == "ok"}
+
+        def arrived() -> bool:
+            found = [name(header) for header in self._fetch(instance, f"BODY.PEEK[HEADER.FIELDS ({MARK})]")]
+            return acknowledged <= set(found) and len(found) == len(set(found))
+
+        with contextlib.suppress(Timeout):  # a checker names what is missing or duplicated
+            until(arrived, self._spec.final_read_deadline_s, "every mail has arrived once", every=1)
+        return [recognise(mail) for mail in self._fetch(instance, "BODY.PEEK[]")]
+
+    def _fetch(self, instance: Instance, part: str) -> list[bytes]:
+        found, password = [], secret(self._route.password_file)
+        for person in people(self._route):
+            with imaplib.IMAP4(instance.address, instance.port, timeout=READ_WITHIN_S) as client:
+                client.login(person, password)
+                client.select(readonly=True)
+                numbers = client.search(None, "HEADER", MARK, f'"{self._spec.run} "')[1][0].split()
+                answer = client.fetch(b",".join(numbers).decode(), f"({part})")[1] if numbers else []
+                found += [each[1] for each in answer if isinstance(each, tuple)]
+        return found

@@ -1,0 +1,110 @@
+"""Makes backups for an experiment or a drill, and restores them into servers beside the platform."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+import psycopg
+
+from blinkchamber.components.backup import Backup
+from blinkchamber.local.target import LocalTarget
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms import Target
+from chaosblink.platforms.selectors import resolve
+from chaosblink.products.postgresql.server import Postgresql
+from chaosblink.waiting import Timeout, until
+
+PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}
+"""Where a restored server listens, as in platform/chart/files/backup/settings.sh; each further Redis set one higher."""
+ARCHIVED_WITHIN_S = 60.0
+MADE_WITHIN_S = 120.0
+"""Seconds to wait for a backup, because a new platform has none yet."""
+READY = "ready "
+
+
+class Backups:
+    """The backups of a local platform; PlatformError where there are none."""
+
+    def __init__(self, target: Target) -> None:
+        if not target.instances(Backup.name):
+            raise PlatformError("backups are not deployed: chaosblink up --set backup.enabled=true")
+        if not isinstance(target, LocalTarget):
+            raise PlatformError(
+                "in a cluster the backup's pod does it: kubectl exec -n database backup-0 -- /files/drill.sh"
+            )
+        self._target = target
+        self.place = target.instances(Backup.name)[0]
+
+    def make(self, store: str) -> None:
+        """Back up a store's current contents; PlatformError when that fails. Call `until_there` first."""
+        if store == "postgresql":
+            self._archive()
+            return
+        command, variables = self._script("copy.sh", store)
+        if subprocess.run(command, env=variables, stdin=subprocess.DEVNULL, check=False).returncode:
+            raise PlatformError(f"{store} could not be copied: chaosblink logs {self.place.name}")
+
+    @contextmanager
+    def restored(self, store: str, moment: str = "") -> Iterator[float]:
+        """Restore a store's newest backup, or PostgreSQL to a point in time, and yield the duration in seconds.
+
+        The restored servers (`server`) run until the block ends; PlatformError when there is nothing to restore.
+        """
+        command, variables = self._script(f"drill-{store}.sh", *filter(None, [moment]))
+        drill = subprocess.Popen(command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        with drill:
+            assert drill.stdout is not None
+            told = next((line for line in drill.stdout if line.startswith(READY)), "")
+            if not told:
+                raise PlatformError(f"the backup of {store} could not be restored: the lines above say why")
+            try:
+                yield int(told.removeprefix(READY)) / 1000
+            finally:
+                drill.communicate()
+
+    def server(self, store: str) -> Instance:
+        """Return the server of a restored store: `postgresql`, `vault`, `redis-2`."""
+        name, _, number = store.partition("-")
+        return replace(self.place, component=name, port=PORTS[name] + int(number or 1) - 1)
+
+    def until_there(self) -> None:
+        """Wait until the newest full backup is older than now, by whole seconds."""
+        asked = "SELECT count(*) FROM backups WHERE kind = 'full' AND finished < now() - interval '2 s'"
+
+        def there() -> bool:
+            try:
+                with Postgresql(self._target).administrator(self._target.instances("postgresql")[0]) as connection:
+                    row = connection.execute(asked).fetchone()
+            except psycopg.Error:
+                return False
+            return bool(row and row[0])
+
+        _until(there, MADE_WITHIN_S, "a full backup is there")
+
+    def _archive(self) -> None:
+        """Switch to a new WAL segment, and wait until the old one is in the repository."""
+        server = Postgresql(self._target)
+        with server.administrator(resolve(self._target, "postgresql/primary")[0]) as asked:
+            row = asked.execute("SELECT pg_walfile_name(pg_switch_wal())").fetchone()
+        assert row is not None
+        with server.administrator(self.place) as asked:
+
+            def archived() -> bool:
+                last = asked.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchone()
+                return bool(last and last[0] and last[0] >= row[0])
+
+            _until(archived, ARCHIVED_WITHIN_S, f"the repository has {row[0]}")
+
+    def _script(self, name: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
+        script = str(self._target.state / "files" / Backup.name / name)
+        return self._target.inside(self.place, [script, *arguments])
+
+
+def _until(true: Callable[[], bool], within: float, what: str) -> None:
+    try:
+        until(true, within, what, every=0.2)
+    except Timeout as timeout:
+        raise PlatformError(str(timeout)) from None

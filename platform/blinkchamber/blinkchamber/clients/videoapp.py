@@ -1,0 +1,182 @@
+"""Uploads films to the video application chunk by chunk, and checks the result of each."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hashlib
+import json
+from itertools import count
+
+import aiohttp
+import httpx
+
+from blinkchamber.clients import film as films
+from blinkchamber.components.videoapp import HOST
+from chaosblink.clients.connections import Attempt, turns
+from chaosblink.clients.https import session
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.components import https
+from chaosblink.history import Outcome
+from chaosblink.instances import Instance
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.login_path import log_in, login_once, people
+from chaosblink.waiting import Timeout, until
+
+CHUNKS = 20
+"""Chunks per film. With five chunks a second, a film is converted every 4 s."""
+TITLE = "chaos"
+AGAIN_S, ENDS_WITHIN_S = 0.5, 10.0
+PATIENCE_S = 20.0
+Chunk = tuple[int, int, str]
+"""The film's number, the chunk's number in it, and the operation's id."""
+
+
+class Refusal(Exception):
+    """The application answered with this status."""
+
+
+def name_of(run: str) -> str:
+    """Return the prefix of the ids of a run's films."""
+    return f"{hashlib.sha256(run.encode()).hexdigest()[:16]}-"
+
+
+class VideoappPath:
+    """`videoapp/upload`: each operation stores a chunk and repeats it until it is acknowledged."""
+
+    op = "upload"
+
+    def __init__(self, spec: Spec, path: PathSpec) -> None:
+        """ValueError when the spec has no route to the identity."""
+        if spec.login is None:
+            raise ValueError(f"{path.path} needs a login route")
+        self._run, self._route, self._source = spec.run, spec.login, films.FILM
+        self._context, self._turns = spec.login.trust(), turns(spec.login.address)
+        self._limit = path.connections
+        self._http: aiohttp.ClientSession | None = None
+        self._numbers = count()
+        self._token, self._begun = "", set[int]()
+        self._again: list[Chunk] = []
+        self._repeating: asyncio.Task[None] | None = None
+
+    async def open(self) -> None:
+        """Log in, and remove what earlier rounds uploaded."""
+        person = people(self._route)[0]
+        while not self._token:
+            with contextlib.suppress(LoginFailed, aiohttp.ClientError, OSError, TimeoutError):
+                tokens = await log_in(self._route, self._turns, self._context, person, Attempt("", 0, 0, PATIENCE_S))
+                self._token = tokens.access_token
+        self._repeating = asyncio.create_task(self._repeat())
+        with contextlib.suppress(Refusal, aiohttp.ClientError, OSError, TimeoutError):
+            for each in json.loads(await self._ask("GET", "")):
+                if each["title"] == TITLE and not each["id"].startswith(name_of(self._run)):
+                    await self._ask("DELETE", f"/{each['id']}")
+
+    async def operate(self, attempt: Attempt) -> None:
+        """Store one chunk."""
+        number = next(self._numbers)
+        chunk = (number // CHUNKS, number % CHUNKS, attempt.id)
+        attempt.sent = True
+        try:
+            await self._store(chunk)
+        except BaseException:
+            self._again.append(chunk)
+            raise
+
+    async def close(self) -> None:
+        """Send the remaining chunks and close the connections."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(ENDS_WITHIN_S):
+                while self._again:
+                    await asyncio.sleep(AGAIN_S)
+        if self._repeating is not None:
+            self._repeating.cancel()
+            await asyncio.gather(self._repeating, return_exceptions=True)
+        if self._http is not None:
+            await self._http.close()
+
+    def verdict(self, error: BaseException, _attempt: Attempt) -> tuple[Outcome, str]:
+        """Never certain, because the chunk is sent again."""
+        if isinstance(error, Refusal):
+            return "unknown", str(error)
+        return "unknown", "deadline" if isinstance(error, TimeoutError) else type(error).__name__
+
+    async def _store(self, chunk: Chunk) -> None:
+        if not self._token:
+            raise Refusal("no-token")
+        number, place, identity = chunk
+        film = f"{name_of(self._run)}{number}"
+        if number not in self._begun:
+            await self._ask("PUT", f"/{film}", json.dumps({"title": TITLE, "chunks": CHUNKS}).encode())
+            self._begun.add(number)
+        await self._ask("PUT", f"/{film}/chunks/{place}", (b"" if place else self._source) + films.box(identity))
+
+    async def _ask(self, method: str, what: str, body: bytes = b"") -> bytes:
+        if self._http is None:
+            self._http = session(self._turns, self._context, limit=self._limit)
+        url = f"https://{HOST}:{self._route.port}/api/films{what}"
+        headers = {"authorization": f"Bearer {self._token}"}
+        async with self._http.request(method, url, data=body, headers=headers) as answer:
+            if answer.status >= 300:
+                raise Refusal(f"upload:{answer.status}")
+            return await answer.read()
+
+    async def _repeat(self) -> None:
+        while True:
+            await asyncio.sleep(AGAIN_S)
+            while self._again:
+                try:
+                    async with asyncio.timeout(PATIENCE_S):
+                        await self._store(self._again[0])
+                except (Refusal, aiohttp.ClientError, OSError, TimeoutError):
+                    break
+                self._again.pop(0)
+
+
+class Uploads:
+    """The films of a run as one instance of the application shows them.
+
+    A chunk counts once for each time that its film was finished. It does not count if it was changed, or if its film is
+    complete but the converted version cannot be played.
+    """
+
+    def __init__(self, spec: Spec, _store: str) -> None:
+        assert spec.login is not None
+        self._run, self._within_s = spec.run, spec.final_read_deadline_s
+        self._token = login_once(spec.login).access_token
+
+    def position(self, leader: Instance) -> None:
+        """Do nothing: there is no leader."""
+
+    def wait(self, follower: Instance, position: None) -> None:
+        """Do nothing: there is no follower."""
+
+    def ids(self, instance: Instance) -> list[str]:
+        """Return the ids of all chunks that are there unchanged."""
+        with https.plain(instance.address, instance.port) as client:
+            client.headers["Authorization"], client.timeout = f"Bearer {self._token}", httpx.Timeout(PATIENCE_S)
+
+            def converted() -> bool:
+                return not any(each["state"] == "waiting" for each in self._films(client))
+
+            with contextlib.suppress(Timeout):  # unconverted films then count as lost
+                until(converted, self._within_s, "all films are converted", every=1.0)
+            return [identity for each in self._films(client) for identity in _chunks(client, each)]
+
+    def _films(self, client: httpx.Client) -> list[dict]:
+        known, before = [], ""
+        while page := client.get("/api/films", params={"before": before}).raise_for_status().json():
+            known += page
+            before = page[-1]["id"]
+        return [each for each in known if each["id"].startswith(name_of(self._run))]
+
+
+def _chunks(client: httpx.Client, told: dict) -> list[str]:
+    place = f"/api/films/{told['id']}"
+    times = 1
+    if len(told["stored"]) == told["chunks"]:
+        played = client.get(f"{place}/video")
+        right = played.status_code == 200 and hashlib.sha256(played.content).hexdigest() == told["sha256"]
+        times = told["finished"] if right else 0
+    chunks = [client.get(f"{place}/chunks/{number}").raise_for_status().content for number in told["stored"]]
+    return [identity for chunk in chunks if (identity := films.identity_of(chunk))] * times

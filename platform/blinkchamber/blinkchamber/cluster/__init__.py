@@ -1,0 +1,1 @@
+"""BlinkChamber on a Kubernetes cluster: its release and its objects."""

@@ -1,0 +1,44 @@
+"""Lets cert-manager, if the cluster has it, renew the platform's certificates through Vault."""
+
+from __future__ import annotations
+
+from blinkchamber.cluster import generated
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import Api, Json, Missing
+
+VERSION = "/apis/cert-manager.io/v1"
+ISSUER = "vault-issuer"
+"""A Secret in each namespace with certificates: its issuer's login to Vault and the CA that it trusts."""
+NAMESPACES = sorted({namespace for namespace, _, _ in generated.CERTIFICATES})
+
+
+def wanted(api: Api, authority: str) -> list[Json]:
+    """Return the certificates that cert-manager should renew.
+
+    Empty if it is not installed, or if Vault has not got the CA's key, which it gets when the platform is installed.
+    """
+    try:
+        api.ask("look for cert-manager", VERSION)
+    except Missing:
+        return []
+    if "ca.pem" in api.secret(*names.VAULT_INIT):
+        password = api.secret("blinkchamber", names.SECRETS)["vault-certificates-password"]
+        for namespace in NAMESPACES:
+            generated.put_secret(api, namespace, ISSUER, {"secret-id": password, "ca.crt": authority.encode()})
+    if not _has_issuers(api):
+        return []
+    return [
+        {"namespace": namespace, "name": name, "hosts": list(hosts)}
+        for namespace, name, hosts in generated.CERTIFICATES
+    ]
+
+
+def trust(api: Api, authorities: bytes) -> None:
+    """Make the issuers, if there are any, trust these CAs (PEM)."""
+    for namespace in NAMESPACES if _has_issuers(api) else ():
+        generated.put_secret(api, namespace, ISSUER, {"ca.crt": authorities})
+
+
+def _has_issuers(api: Api) -> bool:
+    """Return whether the issuers' Secrets exist; they are created together, so one is enough."""
+    return generated.held_secret(api, NAMESPACES[-1], ISSUER) is not None

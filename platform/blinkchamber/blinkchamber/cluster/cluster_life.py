@@ -1,0 +1,221 @@
+"""Handles a platform in a cluster from outside: brings it up and down, and runs the suites beside it."""
+
+from __future__ import annotations
+
+import datetime
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+
+from blinkchamber.cluster import values
+from blinkchamber.local.bring_up import undisturbed
+from blinkchamber.local.target import state_root
+from blinkchamber.node_driver.launch import driver as node_driver
+from blinkchamber.node_driver.launch import undo_left
+from blinkchamber.node_driver.nodes import state_name
+from chaosblink.environment import SCRIPTS
+from chaosblink.platforms import TARGET, PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.allowing import allow, command_options, guard
+from chaosblink.platforms.kubernetes.api import Api, Away, Later, connect, context_of
+from chaosblink.platforms.kubernetes.execution import reader
+from chaosblink.platforms.kubernetes.job import Job
+from chaosblink.platforms.kubernetes.target import state_of
+from chaosblink.runs import run_folder
+
+Progress = Callable[[str], None]
+REDUNDANT_WITHIN_S = 240
+KIND = "kind"
+
+
+def of(name: str) -> Cluster | None:
+    """Return the cluster in which the platform runs; None where it runs beside this process."""
+    where = os.environ.get(TARGET, "local")
+    return None if where == "local" or names.in_pod() else Cluster(name, where)
+
+
+@dataclass(frozen=True, slots=True)
+class Cluster:
+    """The cluster of a platform; `kind` is `kind`, which is made and removed here, or `kubernetes`."""
+
+    name: str
+    kind: str
+
+    def up(self, overrides: tuple[str, ...], progress: Progress) -> None:
+        """Create a kind cluster with images, release and agents; return when every component is redundant."""
+        if self.kind != KIND:
+            raise PlatformError(
+                "only kind clusters are made here; on your own cluster: "
+                f"{SCRIPTS}/deploy-umbrella.sh install --context NAME, then chaosblink allow --context NAME"
+            )
+        if not self._exists():
+            from blinkchamber.cluster import images
+
+            chosen = images.variables(context_of(self.name), overrides)
+            # the cluster's own pods start meanwhile
+            _script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **chosen)
+            progress(f"cluster kind-{self.name} is there")
+            _script("../platform/images/build.sh", "--name", self.name, **chosen)
+        _deploy(connect(self.name), command_options(self.name), overrides, progress)
+        if self.carry_out(["status", "--within", str(REDUNDANT_WITHIN_S)]):
+            left = "`chaosblink status --target kind`"
+            raise PlatformError(f"the platform in cluster kind-{self.name} is not redundant; {left}")
+
+    def down(self) -> None:
+        """Remove the kind cluster, and this machine's files about it."""
+        if self.kind != KIND:
+            raise PlatformError(
+                "only kind clusters are removed here; on your own cluster: "
+                f"chaosblink disallow --context NAME, then {SCRIPTS}/deploy-umbrella.sh uninstall --context NAME"
+            )
+        _script("delete-kind-cluster.sh", "--name", self.name)
+        for kept in (state_of(f"kind-{self.name}"), state_root() / state_name(self.name)):
+            shutil.rmtree(kept, ignore_errors=True)
+
+    def remove_if_unreachable(self, progress: Progress) -> None:
+        """Remove a kind cluster whose API does not answer; any other cluster stays as it is."""
+        if self.kind != KIND:
+            return
+        try:
+            self._exists()
+        except Later:
+            raise  # it answers, and is only busy
+        except Away:
+            progress(f"cluster kind-{self.name} cannot be reached; removing what is left of it")
+            self.down()
+
+    def carry_out(self, arguments: list[str]) -> int:
+        """Run a `chaosblink` command beside the platform, its output in this terminal, and return its exit code."""
+        rolls_back = arguments[0] == "rollback"
+        if rolls_back:
+            for line in undo_left(context_of(self.name)):
+                click.echo(line)
+        api = self._opened()
+        with node_driver(api.cluster, click.echo) if rolls_back else nullcontext("") as host:
+            job = Job(api, arguments, command_options(self.name), host=host)
+            try:
+                return job.run(click.echo)
+            finally:
+                with undisturbed():
+                    job.remove()
+
+    def run(
+        self, command: list[str], overrides: tuple[str, ...], keep: bool, progress: Progress
+    ) -> tuple[int, list[Path]]:
+        """Run suites beside the platform and download the run folder; create the kind cluster if it is missing.
+
+        `command` is `run` or `conformance` and its options. Returns its exit code, and the folder if there is one:
+        an incomplete one of a dead Job is downloaded and judged too.
+        """
+        ours = self.kind == KIND and not self._exists()
+        if ours:
+            self.up(overrides, progress)
+        elif overrides:
+            raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
+        try:
+            api = self._opened()
+            with node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("") as host:
+                return self._run(api, command, progress, host)
+        finally:
+            if ours and not keep:
+                with undisturbed():
+                    self.down()
+                progress(f"cluster kind-{self.name} removed")
+
+    def load(self, workers: str, mix: str, progress: Progress) -> Path:
+        """Run the same logins with each of these numbers of Locust pods, and return the file with the figures."""
+        from blinkchamber.load.workers import Load, drive
+
+        counts = workers.split(",")
+        if not all(each.isdecimal() and int(each) for each in counts):
+            raise PlatformError(f"--workers {workers}: numbers of pods, as in 1,2,4")
+        api, options = self._opened(), command_options(self.name)
+        folder = run_folder.place(f"{self.kind}-load")
+        return drive(api, options, [int(each) for each in counts], Load(mix=mix), folder, progress)
+
+    def _run(self, api: Api, command: list[str], progress: Progress, host: str) -> tuple[int, list[Path]]:
+        what = "" if command[0] == "run" else f"-{command[0]}"
+        folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{what}"
+        job = Job(api, command, command_options(self.name), folder=folder, host=host)
+        return follow(api, job, folder, progress)
+
+    def _opened(self) -> Api:
+        """Return the cluster's API; PlatformError unless the platform is there and allows chaos."""
+        api = connect(self.name)
+        guard(api)
+        return api
+
+    def _exists(self) -> bool:
+        try:
+            connect(self.name).uid()
+        except Away as error:
+            if self.kind != KIND or isinstance(error, Later):
+                raise
+            raise Away(f"{error}; `chaosblink down --target kind` removes what is left of it") from None
+        except PlatformError:
+            return False
+        return True
+
+
+def follow(api: Api, job: Job, folder: str, progress: Progress) -> tuple[int, list[Path]]:
+    """Show a Job's output until it ends, download its run folders, and return its exit code and the folders."""
+    progress(f"Job {job.name} in cluster {api.cluster}")
+    try:
+        code = job.run(click.echo)
+    except KeyboardInterrupt:
+        with undisturbed():
+            progress("stopping the Job; it undoes its faults first")
+            job.stop()
+        raise
+    finally:
+        with undisturbed():
+            brought = fetch(api, job.image, folder, progress)
+            job.remove()
+    for place in brought:
+        run_folder.conclude(place)
+    return code, brought
+
+
+def fetch(api: Api, image: str, beginning: str, progress: Progress) -> list[Path]:
+    """Download the run folders with this prefix from the cluster's volume into reports/runs; return their paths."""
+    with reader(api, image) as found:
+        chosen = [run for run in found.runs() if run.startswith(beginning)]
+        brought = [found.bring(run, run_folder.RUNS) for run in chosen]
+    for place in brought:
+        progress(f"run folder: {place}")
+    return brought
+
+
+def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:
+    """Install release and agents at the same time, as neither needs the other."""
+    from blinkchamber.cluster.release import Release
+    from blinkchamber.cluster.release import values as chosen
+    from chaosblink.platforms.kubernetes.names import kept_images
+
+    release = Release(api.cluster, progress)
+    if release.helm_status() == "deployed":
+        progress("the platform is deployed already")
+        if overrides:
+            progress(f"the given values were not applied: use {SCRIPTS}/deploy-umbrella.sh upgrade, or `down` first")
+        allow(api, values.suite_image(values.of_release(api)), options, "", progress)
+        return
+    wanted = chosen(api.cluster, overrides, kept_images(api.cluster))
+    release.prepare(wanted)
+    with ThreadPoolExecutor(max_workers=1) as beside:
+        agents = beside.submit(allow, api, values.suite_image(wanted), options, "", progress)
+        release.install(wanted)
+        agents.result()
+
+
+def _script(path: str, *arguments: str, **variables: str) -> None:
+    """Run a script; PlatformError if it fails (the script has printed why)."""
+    done = subprocess.run([str(SCRIPTS / path), *arguments], env={**os.environ, **variables}, check=False)
+    if done.returncode:
+        raise PlatformError(f"{path.rsplit('/', 1)[-1]} {' '.join(arguments)} ended with {done.returncode}")

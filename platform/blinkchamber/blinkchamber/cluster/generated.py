@@ -1,0 +1,212 @@
+"""Secrets and certificates of a release: created before the first installation and kept by later ones."""
+
+from __future__ import annotations
+
+import base64
+import datetime
+import tempfile
+from contextlib import suppress
+from pathlib import Path
+
+from cryptography import x509
+
+from blinkchamber.components.edge import Edge
+from blinkchamber.local import secret_files
+from blinkchamber.local.certificates import Authority
+from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
+from chaosblink import components, text_files
+from chaosblink.components.server import CA as CA_FILE
+from chaosblink.environment import CHART
+from chaosblink.platforms.kubernetes import names as known
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
+from chaosblink.products.postgresql.server import PASSWORDS
+
+WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
+WEBHOOK = f"{WEBHOOKS}/{known.INJECTOR}"
+SECRET, CA = known.SECRETS, known.CA
+TLS = "kubernetes.io/tls"
+"""The type of a Secret with a certificate."""
+VALUES = text_files.read_yaml(CHART / "values.yaml")
+SERVERS: dict[str, Json] = {
+    name: {"namespace": "blinkchamber", "secrets": (), "hosts": (), **entry}
+    for name, entry in VALUES["servers"].items()
+}
+"""Additional servers: their entries list their secrets and the host names for their certificates."""
+
+_HOLDERS: dict[str, tuple[str, ...]] = {
+    "blinkchamber": (
+        "seal-key",
+        "zitadel-password",
+        "redis-password",
+        "masterkey",
+        "login-client-token",
+        "user-password",
+        "vault-backup-password",
+        "vault-clients-password",
+        "mail-password",
+        "webmail-key",
+        "client-ids",
+        "api-secret",
+    ),
+    "database": (
+        *PASSWORDS,
+        *(f"{name}-password" for name in VALUES["postgresql-ha"]["databases"]),
+        "repmgr-password",
+        "redis-password",
+    ),
+    # for the event relay; identity gets its secrets from Vault through the injector
+    "identity": ("zitadel-password", "chaos-password", "redis-password"),
+    "ingress": ("redis-password",),
+    "mail": (),
+    "chaosblink": (
+        *(name for kind in components.ALL.values() for name in kind.question.needs if name != CA_FILE),
+        "postgres-password",
+        "zitadel-password",
+        "user-password",
+        "login-client-token",
+        "api-secret",
+        "mail-password",
+    ),
+}
+HOLDERS = {
+    place: (*names, *{name for entry in SERVERS.values() if entry["namespace"] == place for name in entry["secrets"]})
+    for place, names in _HOLDERS.items()
+}
+"""Namespace -> exactly the secrets that its pods mount. vault-setup adds the suite's login to Vault."""
+
+LIFETIME = datetime.timedelta(days=397)
+RENEW_BEFORE = datetime.timedelta(days=30)
+
+SERVICES = {
+    "postgresql": ("*.postgresql-ha-postgresql",),
+    "pgpool": ("*.postgresql-ha-pgpool-headless", "postgresql-ha-pgpool"),
+    "redis": ("*.redis-masters", "*.redis-replicas", "redis-master"),
+    "sentinel": ("*.redis-sentinel",),
+}
+"""Additional names of the servers in namespace `database`, for their certificates."""
+
+CERTIFICATES: tuple[tuple[str, str, tuple[str, ...]], ...] = (
+    (
+        "blinkchamber",
+        "vault-tls",
+        (
+            VAULT_HOST,
+            "*.vault-internal.blinkchamber.svc.cluster.local",
+            "vault.blinkchamber.svc.cluster.local",
+            "vault.blinkchamber.svc",
+        ),
+    ),
+    *(
+        ("database", f"{server}-tls", (server, EDGE_HOST, *(f"{name}.database.svc.cluster.local" for name in services)))
+        for server, services in SERVICES.items()
+    ),
+    ("identity", "identity-tls", ("identity", IDENTITY_HOST)),
+    ("blinkchamber", "injector-tls", ("vault-agent-injector-svc.blinkchamber.svc",)),
+    ("ingress", "edge-tls", (*Edge.certificate, "edge.ingress.svc")),
+    *((entry["namespace"], f"{name}-tls", tuple(entry["hosts"])) for name, entry in SERVERS.items() if entry["hosts"]),
+)
+"""Namespace, Secret and the names in the certificate, which cannot contain pods' changing addresses."""
+
+
+def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
+    """Create missing secrets in all namespaces, reusing values from other namespaces, and return the number created."""
+    held = {namespace: held_secret(api, namespace, SECRET) for namespace in HOLDERS}
+    values: dict[str, bytes] = {}
+    for data in held.values():
+        values |= data or {}
+    # Vault is set up only once, so a platform from an earlier release keeps its fixed client ids.
+    fresh = _fresh(generated_ids and "login-client-token" not in values)
+    made = 0
+    for namespace, names in HOLDERS.items():
+        missing = {name: values.setdefault(name, fresh[name]) for name in names if name not in (held[namespace] or {})}
+        made += len(missing)
+        if missing:
+            put_secret(api, namespace, SECRET, missing)
+    if held_secret(api, *known.VAULT_INIT) is None:  # create it empty, because the Job may only update it
+        put_secret(api, *known.VAULT_INIT, {})
+    return made
+
+
+def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
+    """Return the CA (PEM) and whether all certificates were created now.
+
+    They are created together if one is missing or their CA expires within 30 days, because the CA's key is not kept.
+    With `renewed`, a Vault that is not set up yet gets the key, and the certificates are valid for hours only.
+    """
+    authority = _authority_in_use(api)
+    if authority and all(held_secret(api, namespace, name) for namespace, name, _ in CERTIFICATES):
+        return authority, False
+    handed_on = renewed and not held_secret(api, *known.VAULT_INIT)
+    made = Authority("blinkchamber", LIFETIME, handed_on)
+    for namespace, name, names in CERTIFICATES:
+        put_secret(api, namespace, name, _issue(made, list(names)), TLS)
+    if handed_on:
+        put_secret(api, *known.VAULT_INIT, {"ca.pem": made.with_key()})
+    pem = made.certificate().decode()
+    for namespace in HOLDERS:
+        put_ca(api, namespace, pem)
+    return pem, True
+
+
+def _authority_in_use(api: Api) -> str | None:
+    found = {_ca(api, namespace) for namespace in HOLDERS}
+    if len(found) != 1 or None in found:
+        return None
+    pem = found.pop() or ""
+    left = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc - datetime.datetime.now(datetime.UTC)
+    return pem if left > RENEW_BEFORE else None
+
+
+def _issue(authority: Authority, names: list[str]) -> dict[str, bytes]:
+    with tempfile.TemporaryDirectory(prefix="chaosblink-") as place:
+        authority.issue(Path(place), ["127.0.0.1"], names)
+        return {name: (Path(place) / name).read_bytes() for name in ("ca.crt", "tls.crt", "tls.key")}
+
+
+def _fresh(generated_ids: bool) -> dict[str, bytes]:
+    with tempfile.TemporaryDirectory(prefix="chaosblink-") as place:
+        secret_files.create(Path(place), {name for names in HOLDERS.values() for name in names}, generated_ids)
+        return {path.name: path.read_bytes() for path in Path(place).iterdir()}
+
+
+def held_secret(api: Api, namespace: str, name: str) -> dict[str, bytes] | None:
+    """Return a Secret's values; None if there is no such Secret."""
+    try:
+        return api.secret(namespace, name)
+    except Missing:
+        return None
+
+
+def put_secret(api: Api, namespace: str, name: str, values: dict[str, bytes], kind: str = "Opaque") -> None:
+    """Add or replace these values in a Secret."""
+    data = {key: base64.b64encode(value).decode() for key, value in values.items()}
+    api.put(f"{CORE}/namespaces/{namespace}/secrets", {"metadata": _metadata(name), "data": data, "type": kind})
+
+
+def _ca(api: Api, namespace: str) -> str | None:
+    try:
+        return api.config_map(namespace, CA).get("ca.crt")
+    except Missing:
+        return None
+
+
+def put_ca(api: Api, namespace: str, pem: str) -> None:
+    """Make the pods of a namespace trust these CAs."""
+    api.put(f"{CORE}/namespaces/{namespace}/configmaps", {"metadata": _metadata(CA), "data": {"ca.crt": pem}})
+
+
+def put_webhook_ca(api: Api, bundle: str) -> None:
+    """Make the API server trust the injector under these CAs (PEM in base64); no error without its webhook."""
+    webhook = {"name": "vault.hashicorp.com", "clientConfig": {"caBundle": bundle}}
+    with suppress(Missing):
+        api.ask("change the CA of the injector's webhook", WEBHOOK, "PATCH", {"webhooks": [webhook]})
+
+
+def bundle_in_use(api: Api) -> str:
+    """Return the CAs that are trusted now, as the chart's `tls.caBundle`; empty if there are none."""
+    return base64.b64encode((_ca(api, known.NAMESPACE) or "").encode()).decode()
+
+
+def _metadata(name: str) -> Json:
+    labels = dict([known.PART_OF, ("app.kubernetes.io/managed-by", "chaosblink")])
+    return {"name": name, "labels": labels}

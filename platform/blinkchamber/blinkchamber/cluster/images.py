@@ -1,0 +1,25 @@
+"""Chooses the images that a kind cluster needs for a platform's values."""
+
+from __future__ import annotations
+
+from blinkchamber.chart import vault_program, zitadel_program
+from blinkchamber.chart.chart_values import complete, overridden
+from blinkchamber.cluster.release import values as chosen
+
+
+def variables(context: str, overrides: tuple[str, ...]) -> dict[str, str]:
+    """Return the environment of the scripts that build them."""
+    values = complete(overridden({}, overrides))
+    programs = {"HASHICORP_VAULT": vault_program.chosen(values), "ZITADEL": zitadel_program.chosen(values)}
+    return {"LEFT_OUT": " ".join(unused(context, overrides))} | {name: str(one or "") for name, one in programs.items()}
+
+
+def unused(context: str, overrides: tuple[str, ...]) -> list[str]:
+    """Return the images of servers that are switched off, not for clusters, or part of another image."""
+    wanted = complete(chosen(context, overrides, None))
+    used = {
+        server.get("image", name)
+        for name, server in wanted["servers"].items()
+        if wanted.get(server.get("part", ""), {}).get("enabled", True) and server.get("onlyOn") != "local"
+    }
+    return sorted(set(wanted["servers"]) - used - set(wanted["images"]))

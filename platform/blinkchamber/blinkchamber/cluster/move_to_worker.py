@@ -1,0 +1,58 @@
+"""Chaos Toolkit control: before a node is broken, moves its victims from the control plane to a worker.
+
+A run does this before its clients start (`python -m blinkchamber.cluster.move_to_worker ARGUMENTS`, in JSON), because
+the checkers would take the move for part of the round.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import sys
+from typing import Any
+
+from chaoslib.exceptions import ActivityFailed, InterruptExecution
+from chaoslib.types import Experiment
+
+from chaosblink import components
+from chaosblink.injection.driver import rollback
+from chaosblink.injection.injection import inject
+from chaosblink.injection.journal import unmarked
+from chaosblink.platforms import PlatformError, open_target
+from chaosblink.platforms.holding import holding
+from chaosblink.probes import on_a_worker
+from chaosblink.waiting import Timeout, until
+
+__all__ = ["before_experiment_control"]
+
+logger = logging.getLogger("chaostoolkit")
+
+
+MOVED_S = 60.0
+"""One failover, and the old leader back as a standby."""
+
+
+def before_experiment_control(context: Experiment, victim: str, fault: str = "kill", **_: Any) -> None:  # noqa: ARG001
+    """Inject this fault into `victim` while it is on the control plane, and wait for its successor.
+
+    After a kill another leader takes over; a deleted pod may start elsewhere (`edge/*`).
+    """
+    try:
+        if on_a_worker(victim):
+            return
+        target = open_target()
+        component = components.of(target, victim.partition("/")[0])
+        with holding(target), unmarked():
+            inject(target, fault, victim)
+            rollback(target)
+        until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)
+    except (ActivityFailed, PlatformError, Timeout) as error:
+        raise InterruptExecution(f"nothing was done: {error}") from None
+    logger.info(f"{victim} was moved away from the control plane first")
+
+
+if __name__ == "__main__":
+    try:
+        before_experiment_control({}, **json.loads(sys.argv[1]))
+    except InterruptExecution as refused:
+        sys.exit(str(refused))

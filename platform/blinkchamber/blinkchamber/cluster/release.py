@@ -1,0 +1,354 @@
+"""The Helm release `blinkchamber`: installs, upgrades, rolls back, uninstalls and tests it on the selected cluster."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import TimeoutError as NotYet
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import helm_python as helm
+
+from blinkchamber.chart.capacity import fitting, here, said
+from blinkchamber.chart.chart_values import complete, laid_over, overridden, with_text_variables
+from blinkchamber.chart.zitadel_program import refuse_unfit
+from blinkchamber.cluster import cert_manager, generated, zitadel
+from blinkchamber.cluster.values import settle
+from chaosblink import text_files
+from chaosblink.environment import CHART, PLATFORM
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
+from chaosblink.platforms.kubernetes.listing import PART_OF, Workload, pods, unready, workloads
+from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.platforms.kubernetes.names import is_kind
+from chaosblink.products.identity.server import runs_program
+from chaosblink.products.vault.server import is_hashicorp
+from chaosblink.waiting import Timeout, until
+
+Progress = Callable[[str], None]
+
+RELEASE = names.RELEASE
+NAMESPACE = "blinkchamber"
+KIND = "kind"
+WITHIN_S = 600
+"""Timeout of an installation or upgrade in seconds; with local images on two cores it takes a fraction of this."""
+WEBHOOK = "blinkchamber/templates/injector-webhook.yaml"
+WEBHOOKS = generated.WEBHOOKS
+
+
+def images(file: Path) -> dict[str, Any]:
+    """Return the values from an images.env (`name=repository:tag` lines); ignore names that the chart does not use."""
+    try:
+        lines = text_files.read_text(file).splitlines()
+    except text_files.FileError as error:
+        raise PlatformError(f"{error}; build the images first") from None
+    defaults = text_files.read_yaml(CHART / "values.yaml")
+    used = {*defaults["images"], *defaults["servers"]}
+    chosen = {}
+    for line in filter(None, (line.strip() for line in lines)):
+        name, separator, reference = line.partition("=")
+        repository, colon, tag = reference.rpartition(":")
+        if not separator or not colon or "/" in tag:
+            raise PlatformError(f"{file}: {line!r} is not name=repository:tag")
+        if name in used:
+            chosen[name] = {"repository": repository, "tag": tag}
+    return {"images": chosen}
+
+
+def usual(context: str) -> dict[str, Any]:
+    """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
+    if not is_kind(context):
+        return {}
+    return laid_over(text_files.read_yaml(PLATFORM / "kind" / "values.yaml"), fitting(KIND, here()))
+
+
+def values(context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False) -> dict[str, Any]:
+    """Return the values for the chart: the usual ones, the images, then the overrides.
+
+    For an upgrade the usual ones are omitted, because they must not override values given earlier. PlatformError if the
+    result is invalid together with the chart's own values.
+    """
+    chosen = {} if upgrade else usual(context)
+    if images_file:
+        chosen = laid_over(chosen, images(images_file))
+    chosen = with_text_variables(overridden(chosen, overrides))
+    complete(chosen)
+    return chosen
+
+
+class Release:
+    """The release on one cluster. All methods raise PlatformError with one line that includes the next step."""
+
+    def __init__(self, context: str, progress: Progress) -> None:
+        self.api = of_context(context)
+        self._progress = progress
+        self._helm = helm.Config(kube_context=context, namespace=NAMESPACE)
+
+    def install(self, chosen: dict[str, Any], allow_chaos: bool = False, within: int = WITHIN_S) -> None:
+        """Create namespaces, secrets and certificates, install the chart, and wait until all pods are ready.
+
+        A failed first installation is removed and retried; volumes and secrets of an earlier one are reused.
+        `allow_chaos` labels the namespaces for chaos (a kind cluster's always are). `within` is in seconds.
+        """
+        refuse_unfit(complete(chosen))
+        status = self.helm_status()
+        if status == "deployed":
+            raise PlatformError(f"{RELEASE} is installed on {self.api.cluster}: use upgrade, or uninstall it first")
+        if status:
+            self._progress(f"an earlier installation is {status}: removed first")
+            self._do(
+                lambda _: self._helm.uninstall(RELEASE, ignore_not_found=True, wait="watcher", timeout=120), "uninstall"
+            )
+        if is_kind(self.api.cluster):
+            self._progress(said(KIND, here(), complete(chosen)))
+        chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
+        with helm.Chart.load(CHART) as chart:
+            self._apply_webhook(chart, chosen)
+            self._do(
+                lambda context: self._helm.install(
+                    chart, RELEASE, chosen, context=context, wait="watcher", timeout=within
+                ),
+                "install",
+            )
+        self._set_up_zitadel(complete(chosen), within)
+
+    def _set_up_zitadel(self, values: dict[str, Any], within: int) -> None:
+        if runs_program(values):
+            zitadel.keep_admin_token(self.api)
+            self._progress(f"the suite's clients in ZITADEL: {zitadel.set_up(self.api, values, within)}")
+
+    def prepare(self, chosen: dict[str, Any], allow_chaos: bool = False) -> dict[str, Any]:
+        """Create missing namespaces, secrets and certificates, and return the values that refer to them.
+
+        `chosen` are the values of the planned installation, which determine whether Vault renews the certificates.
+        """
+        self._namespaces(allow_chaos or is_kind(self.api.cluster))
+        return self._generated(chosen)
+
+    def upgrade(self, chosen: dict[str, Any], within: int = WITHIN_S) -> None:
+        """Upgrade to the local chart and its defaults, with the values given earlier and `chosen` on top.
+
+        Helm's --reuse-values would keep the deployed chart's defaults, so new defaults would have no effect.
+        """
+        if not self.helm_status():
+            raise PlatformError(f"{RELEASE} is not installed on {self.api.cluster}: install it first")
+        before = laid_over(usual(self.api.cluster), self.given())
+        chosen = with_text_variables(laid_over(before, chosen))
+        if complete(chosen)["tls"]["everywhere"] != complete(before)["tls"]["everywhere"]:
+            raise PlatformError(
+                "tls.everywhere cannot be changed while the platform runs, because servers are replaced one by one: "
+                "uninstall it without --purge and install it again, which keeps all data"
+            )
+        if is_hashicorp(chosen) != is_hashicorp(before):
+            raise PlatformError(
+                "vault.product cannot be changed, because neither product can unseal the other's data: "
+                "install a new platform with it"
+            )
+        if runs_program(chosen) != runs_program(before):
+            raise PlatformError(
+                "zitadel.program cannot be added or removed, because ZITADEL and its stand-in cannot read each other's "
+                "database: install a new platform with it"
+            )
+        chosen = laid_over(chosen, self._generated(chosen))
+        with helm.Chart.load(CHART) as chart:
+            self._settle(chart, chosen)
+            self._do(
+                lambda context: self._helm.upgrade(
+                    chart, RELEASE, chosen, context=context, wait="watcher", timeout=within, reset_values=True
+                ),
+                "upgrade",
+            )
+        self._set_up_zitadel(complete(chosen), within)
+
+    def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
+        """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
+        with helm.Chart.load(CHART) as chart:
+            self._settle(chart, self.given(revision))
+        earlier = self.given(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
+        now = generated.bundle_in_use(self.api)
+        if not earlier or now in ("", earlier):
+            self._roll_back(revision, "watcher", within)
+            return
+        # Helm refuses to overwrite the renewed webhook, and with the earlier CA no identity pod can be created.
+        generated.put_webhook_ca(self.api, earlier)
+        try:
+            self._roll_back(revision, "hookOnly", within)
+        finally:
+            generated.put_webhook_ca(self.api, now)
+        self._wait("every pod is ready", lambda: all(each.whole for each in self.workloads()), within)
+
+    def _roll_back(self, revision: int | None, wait: str, within: int) -> None:
+        self._do(lambda _: self._helm.rollback(RELEASE, version=revision, wait=wait, timeout=within), "rollback")
+
+    def uninstall(self, purge: bool = False, within: int = 180) -> None:
+        """Remove the release. Volumes and secrets stay for the next one; `purge` removes them with the namespaces."""
+        self._do(
+            lambda _: self._helm.uninstall(RELEASE, ignore_not_found=True, wait="watcher", timeout=within), "uninstall"
+        )
+        self._wait("no pod is left", lambda: not pods(self.api), within)
+        if purge:
+            self._purge(within)
+
+    def test(self, within: int = 120) -> str:
+        """Run the chart's test and return its log; PlatformError if a path does not answer."""
+        try:
+            self._do(lambda _: self._helm.test(RELEASE, timeout=within), "test")
+        except PlatformError as error:
+            raise PlatformError(f"{error}; the test said: {' '.join(self._test_log()[-3:])}") from None
+        return "\n".join(self._test_log())
+
+    def _test_log(self) -> list[str]:
+        """Return the log of the test's pod, because Helm looks for it only in the release's own namespace."""
+        try:
+            return list(self.api.lines("database", "platform-test", "test"))
+        except PlatformError:
+            return []
+
+    def helm_status(self) -> str:
+        """Return Helm's status of the newest revision (deployed, failed, pending-install, ...); empty without one."""
+        try:
+            return str(self._helm.status(RELEASE)["status"])
+        except helm.HelmNotFoundError:
+            return ""
+        except helm.HelmError as error:
+            raise PlatformError(f"{self.api.cluster}: {_line(error)}") from None
+
+    def revision(self) -> int:
+        """Return the number of the newest revision."""
+        return int(self._helm.status(RELEASE)["revision"])
+
+    def given(self, revision: int | None = None) -> dict[str, Any]:
+        """Return the values given to the chart, in this or an earlier revision, without the chart's defaults."""
+        with _helm_errors("reading the values"):
+            return dict(self._helm.get_values(RELEASE, revision=revision))
+
+    def workloads(self) -> list[Workload]:
+        """Return all workloads with their wanted and ready pods."""
+        return workloads(self.api)
+
+    def unready(self) -> list[str]:
+        """Return a line for each pod that is not ready."""
+        return unready(self.api)
+
+    def _generated(self, chosen: dict[str, Any]) -> dict[str, Any]:
+        whole = complete(chosen)
+        renewed = all(part["enabled"] for part in (whole["certificates"], whole["vault"], whole["vault"]["setup"]))
+        ids = (
+            whole["zitadel"].get("generatedIds") and whole["zitadel"]["enabled"] and whole["vault"]["setup"]["enabled"]
+        )
+        made = generated.ensure_secrets(self.api, bool(ids))
+        authority, created = generated.ensure_certificates(self.api, renewed)
+        self._progress(f"secrets: {made} made; certificates: {'made' if created else 'kept'}")
+        certificates = cert_manager.wanted(self.api, authority) if renewed and whole["tls"]["certManager"] else []
+        bundle, before = base64.b64encode(authority.encode()).decode(), whole["tls"]
+        checksum = _checksum(bundle)
+        if renewed and not created and before["caBundle"]:  # running servers have read a renewed CA by themselves
+            checksum = before.get("caChecksum") or _checksum(before["caBundle"])
+        return {"tls": {"caBundle": bundle, "caChecksum": checksum, "certificates": certificates}}
+
+    def _namespaces(self, allow_chaos: bool) -> None:
+        for name in generated.HOLDERS:
+            labels = dict([names.PART_OF])
+            if name != names.NAMESPACE:
+                admits = "baseline" if name in names.STARTS_AS_ROOT.values() else "restricted"
+                labels["pod-security.kubernetes.io/enforce"] = admits
+                labels |= {names.LABEL: names.ALLOWED} if allow_chaos else {}
+            body = {"metadata": {"name": name, "labels": labels}}
+            try:
+                self.api.ask(f"label namespace {name}", f"{CORE}/namespaces/{name}", "PATCH", body)
+            except Missing:
+                self.api.ask(f"create namespace {name}", f"{CORE}/namespaces", "POST", body)
+
+    def _settle(self, chart: helm.Chart, chosen: dict[str, Any]) -> None:
+        with _helm_errors("rendering the chart"):
+            texts = chart.render(chosen, name=RELEASE, namespace=NAMESPACE)
+        found = [each for name, text in texts.items() if name.endswith(".yaml") for each in text_files.load_all(text)]
+        settle(Applier(self.api), [each for each in found if each])
+
+    def _apply_webhook(self, chart: helm.Chart, chosen: dict[str, Any]) -> None:
+        """Create the injector's webhook before Helm does, but owned by Helm.
+
+        Pods are injected only at creation, and Helm creates webhooks last, when identity pods exist without secrets.
+        """
+        with _helm_errors("rendering the chart"):
+            text = chart.render(chosen, name=RELEASE, namespace=NAMESPACE).get(WEBHOOK, "")
+        body = text_files.load(text)
+        if not body:
+            return
+        owner = {"meta.helm.sh/release-name": RELEASE, "meta.helm.sh/release-namespace": NAMESPACE}
+        body["metadata"]["annotations"] = owner
+        what = "apply the injector's webhook"
+        try:
+            self.api.ask(what, f"{WEBHOOKS}/{body['metadata']['name']}", "PATCH", body)
+        except Missing:
+            self.api.ask(what, WEBHOOKS, "POST", body)
+
+    def _do(self, action: Callable[[helm.HelmContext], Any], what: str) -> dict[str, Any]:
+        """Run one of Helm's actions and report which components are ready meanwhile. Ctrl-C cancels it."""
+        began = time.monotonic()
+        context = helm.HelmContext()
+        with ThreadPoolExecutor(1) as pool:
+            future = pool.submit(action, context)
+            try:
+                self._watch(future, began)
+            except BaseException:
+                context.cancel()
+                raise
+        with _helm_errors(what, self.unready if what in ("install", "upgrade", "rollback") else list):
+            answer = future.result()
+        self._progress(f"{what} done after {time.monotonic() - began:.1f} s")
+        return answer or {}
+
+    def _watch(self, future: Future[Any], began: float) -> None:
+        told: set[str] = set()
+        while not future.done():
+            with suppress(NotYet):
+                future.exception(timeout=1)
+                return
+            with suppress(PlatformError):  # the API server may be busy; the action itself reports problems
+                whole = {each.name: each for each in workloads(self.api) if each.whole}
+                for name in whole.keys() - told:
+                    passed = f"{time.monotonic() - began:.1f} s"
+                    self._progress(f"{name} {whole[name].ready}/{whole[name].wanted} ready after {passed}")
+                told = set(whole)
+
+    def _purge(self, within: float) -> None:
+        def left() -> list[Json]:
+            found = self.api.ask("list namespaces", f"{CORE}/namespaces", labelSelector=PART_OF)
+            return list(found["items"])
+
+        for name in (item["metadata"]["name"] for item in left()):
+            self.api.ask(f"delete namespace {name}", f"{CORE}/namespaces/{name}", "DELETE")
+        self._wait("the namespaces are gone", lambda: not left(), within)
+        self._progress("namespaces, volumes and secrets are gone")
+
+    def _wait(self, what: str, condition: Callable[[], bool], within: float) -> None:
+        try:
+            until(condition, within, what, every=0.5)
+        except Timeout as timeout:
+            raise PlatformError(str(timeout)) from None
+
+
+@contextmanager
+def _helm_errors(what: str, unready: Callable[[], list[str]] = list) -> Iterator[None]:
+    """Convert Helm's errors to one line that includes the pods that are not ready."""
+    try:
+        yield
+    except helm.HelmError as error:
+        pods = unready()
+        reasons = f"; not ready: {'; '.join(pods)}" if pods else ""
+        raise PlatformError(f"{what} of {RELEASE} failed: {_line(error)}{reasons}") from None
+
+
+def _checksum(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+def _line(error: Exception) -> str:
+    return " ".join(str(error).split())[:400]

@@ -1,0 +1,244 @@
+"""Third-party products (platform/upstream): pinned Helm releases that replace their stand-ins."""
+
+from __future__ import annotations
+
+import json
+import secrets
+from ipaddress import IPv4Network
+from typing import Any
+
+import helm_python as helm
+import httpx
+
+from blinkchamber.chart.chart_values import complete, laid_over, merged
+from blinkchamber.cluster import zitadel
+from blinkchamber.cluster.generated import held_secret, put_secret
+from blinkchamber.cluster.release import Progress, Release
+from blinkchamber.cluster.values import of_release
+from chaosblink import text_files
+from chaosblink.environment import PLATFORM, SCRIPTS
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing, of_context
+from chaosblink.platforms.kubernetes.listing import COMPONENT, PART_OF, ready, why_not_ready
+from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.waiting import Timeout, until
+
+UPSTREAM = PLATFORM / "upstream"
+DEFINITION = "CustomResourceDefinition"
+DEFINED_WITHIN_S = 60
+"""Seconds until a cluster serves new kinds of objects."""
+
+
+def releases() -> list[dict[str, Any]]:
+    """Return the pinned releases in the order of installation."""
+    found: list[dict[str, Any]] = text_files.read_yaml(UPSTREAM / "releases.yaml")["releases"]
+    return found
+
+
+def values_of(release: dict[str, Any]) -> dict[str, Any]:
+    """Return our values for a release."""
+    found: dict[str, Any] = text_files.read_yaml(UPSTREAM / release["values"])
+    return found
+
+
+def replaced() -> dict[str, Any]:
+    """Return our chart's values for use with these products: stand-ins are off, and Vault is unsealed with its shares.
+
+    Network policies are off too, because they select our pods by labels that third-party pods do not have.
+    """
+    chosen: dict[str, Any] = {"network": {"policies": False}}
+    for release in releases():
+        chosen = merged(chosen, release.get("replaces", {}))
+    return chosen
+
+
+def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int, progress: Progress) -> None:
+    """Install these products and our own release, then set up ZITADEL; after a failure, call it again to continue.
+
+    `chosen` are the values for our chart, `within` is in seconds for each release.
+    """
+    context = platform.api.cluster
+    if complete(chosen)["tls"]["everywhere"]:
+        raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
+    if _volumes_of_the_stand_in(platform.api):
+        raise PlatformError(
+            f"{context} has the data of Vault's stand-in, which Vault cannot read: "
+            f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {context} removes it with all other data"
+        )
+    platform.prepare(chosen, allow_chaos)
+    install(context, False, within, progress)
+    if platform.helm_status() == "deployed":
+        platform.upgrade(laid_over(replaced(), chosen), within)
+    else:
+        platform.install(laid_over(replaced(), chosen), allow_chaos, within)
+    install(context, True, within, progress)
+    progress(f"the suite's clients in ZITADEL: {zitadel.set_up(platform.api, of_release(platform.api), within)}")
+
+
+def install(context: str, after: bool, within: int, progress: Progress) -> None:
+    """Install or upgrade the products that come before or after our own release. `within` is in seconds for each."""
+    api = of_context(context)
+    # Compute the values of all products first, so that a missing one stops the installation at its start.
+    chosen = [(release, _whole_values(api, release)) for release in releases()]
+    for release, values in chosen:
+        if bool(release.get("after")) is after:
+            if "definitions" in release:
+                _define(api, release["definitions"])
+            Applier(api).apply(_beside(release))
+            progress(f"{release['name']} {release['version']} {_one(api, release, values, within)}")
+
+
+def uninstall(context: str, progress: Progress, within: int = 180) -> None:
+    """Remove the products that `install` installed, except shared ones (cert-manager).
+
+    Vault's chart has a webhook, which would refuse the next installation's pods in the namespace `identity`.
+    """
+    api = of_context(context)
+    revisions = api.ask("list Helm's releases", f"{CORE}/secrets", labelSelector=f"owner=helm,{PART_OF}")["items"]
+    installed = {(each["metadata"]["namespace"], each["metadata"]["labels"]["name"]) for each in revisions}
+    for release in releases():
+        if (release["namespace"], release["name"]) not in installed or "shared" in release:
+            continue
+        try:
+            with helm.Config(kube_context=context, namespace=release["namespace"]) as client:
+                client.uninstall(release["name"], ignore_not_found=True, wait="watcher", timeout=within)
+        except helm.HelmError as error:
+            raise PlatformError(f"uninstall of {release['name']} failed: {_line(error)}") from None
+        Applier(api).remove([each for each in _beside(release) if each["kind"] != "PersistentVolumeClaim"])
+        progress(f"{release['name']} removed")
+
+
+def _one(api: Api, release: Json, values: Json, within: int) -> str:
+    """Install or upgrade one product, and return what was done."""
+    how: dict[str, Any] = {
+        "chart_repo_url": release["repository"],
+        "chart_version": release["version"],
+        "timeout": within,
+        "wait": "watcher" if release.get("wait", True) else None,
+        "labels": dict([names.PART_OF]),
+    }
+    name, chart = release["name"], release["chart"]
+    try:
+        with helm.Config(kube_context=api.cluster, namespace=release["namespace"]) as client:
+            status = next((each["status"] for each in client.list(all_states=True) if each["name"] == name), "")
+            if status.startswith("pending"):  # interrupted, and Helm would wait for it forever
+                client.uninstall(name, wait="watcher", timeout=within)
+                status = ""
+            if "shared" in release and status in ("", "deployed") and _serves(api, release["shared"]):
+                return "not installed: the cluster has one"
+            if status:
+                client.upgrade(chart, name, values, **how)
+            else:
+                client.install(chart, name, values, create_namespace=True, **how)
+    except helm.HelmError as error:
+        raise PlatformError(
+            f"{name} {release['version']} from {release['repository']}: {_line(error)}{_unready(api, release)} "
+            "(--upstream needs the internet; without it the platform runs with stand-ins)"
+        ) from None
+    return "installed"
+
+
+def _unready(api: Api, release: Json) -> str:
+    try:
+        pods = api.pods(release["namespace"])
+    except PlatformError:
+        return ""
+    found = [why_not_ready(pod) for pod in pods if pod["status"].get("phase") != "Succeeded" and not ready(pod)]
+    return f"; not ready: {'; '.join(found)}" if found else ""
+
+
+def _beside(release: Json) -> list[Json]:
+    """Return the objects that belong to a release but not to its chart."""
+    return list(text_files.load_all(text_files.read_text(UPSTREAM / release["beside"]))) if "beside" in release else []
+
+
+def _define(api: Api, address: str) -> None:
+    """Create the missing objects of a manifest, and wait until the API serves the kinds that it defines."""
+    try:
+        text = httpx.get(address, follow_redirects=True, timeout=30).raise_for_status().text
+    except httpx.HTTPError as error:
+        raise PlatformError(f"{address}: {_line(error)} (--upstream needs the internet)") from None
+    wanted = [each for each in text_files.load_all(text) if each]
+    Applier(api).apply([each for each in wanted if not _exists(api, each)])
+    kinds = [each["spec"] for each in wanted if each["kind"] == DEFINITION]
+    try:
+        until(lambda: all(_defined(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5)
+    except Timeout as timeout:
+        raise PlatformError(str(timeout)) from None
+
+
+def _exists(api: Api, body: Json) -> bool:
+    try:
+        api.ask(f"look for {body['kind']} {body['metadata']['name']}", api.path_of(body))
+    except Missing:
+        return False
+    return True
+
+
+def _defined(api: Api, definition: Json) -> bool:
+    version = next(each["name"] for each in definition["versions"] if each["served"])
+    found = api.ask("list kinds", f"/apis/{definition['group']}/{version}")["resources"]
+    return any(each["kind"] == definition["names"]["kind"] for each in found)
+
+
+def _serves(api: Api, group: str) -> bool:
+    try:
+        api.ask(f"look for {group}", f"/apis/{group}")
+    except Missing:
+        return False
+    return True
+
+
+def _whole_values(api: Api, release: Json) -> Json:
+    """Return our values for a release with those that depend on the cluster, and create the Secrets that they name."""
+    values = values_of(release)
+    if release["name"] == "zitadel":
+        _share_secrets(api)
+    if release["name"] == "mailu" and "subnet" not in values:
+        values["subnet"] = str(_pod_network(api))
+    return values
+
+
+def _volumes_of_the_stand_in(api: Api) -> list[Json]:
+    """Return the volumes of OpenBao, which have the same names as those of Vault's own chart."""
+    path, selector = f"{CORE}/namespaces/blinkchamber/persistentvolumeclaims", f"{PART_OF},{COMPONENT}=vault"
+    return list(api.ask("list Vault's volumes", path, labelSelector=selector)["items"])
+
+
+def _share_secrets(api: Api) -> None:
+    """Create the Secrets that ZITADEL's values name, unless they exist: its data is encrypted with the master key."""
+    held = api.secret("blinkchamber", names.SECRETS)
+    administrator = f"{secrets.token_urlsafe(24)}Aa1!"  # contains every kind of character that ZITADEL wants
+    settings = {
+        "Database": {"Postgres": {"User": {"Password": held["zitadel-password"].decode()}}},
+        "Caches": {"Connectors": {"Redis": {"Password": held["redis-password"].decode()}}},
+        # The default is a known password.
+        "FirstInstance": {"Org": {"Human": {"Password": administrator}}},
+    }
+    wanted = {
+        "zitadel-masterkey": {"masterkey": held["masterkey"]},
+        "zitadel-config": {"config.yaml": json.dumps(settings).encode(), "admin-password": administrator.encode()},
+    }
+    for name, values in wanted.items():
+        if held_secret(api, "identity", name) is None:
+            put_secret(api, "identity", name, values)
+
+
+def _pod_network(api: Api) -> IPv4Network:
+    """Return the smallest network with the pods of all nodes: Mailu lets its servers relay mail."""
+    nodes = api.ask("list nodes", f"{CORE}/nodes")["items"]
+    ranges = [IPv4Network(text) for node in nodes for text in node["spec"].get("podCIDRs", []) if ":" not in text]
+    if not ranges:
+        raise PlatformError(
+            f"the nodes of cluster {api.cluster} do not report their pods' addresses: "
+            f"write the network into {UPSTREAM / 'mailu.yaml'}, for example `subnet: 10.244.0.0/16`"
+        )
+    whole = ranges[0]
+    while not all(each.subnet_of(whole) for each in ranges):
+        whole = whole.supernet()
+    return whole
+
+
+def _line(error: Exception) -> str:
+    return " ".join(str(error).split())[:300]

@@ -1,0 +1,91 @@
+"""The values of an installed release, and the ownership of fields that an upgrade may change."""
+
+from __future__ import annotations
+
+import base64
+import copy
+import gzip
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+from blinkchamber.chart.chart_values import merged
+from chaosblink import text_files
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.manifests import Applier
+
+
+def of_release(api: Api) -> dict[str, Any]:
+    """Return the values of the deployed release, with the user's credentials; PlatformError if there is none."""
+    selector = f"owner=helm,name={names.RELEASE},status=deployed"
+    found = api.ask("list Helm's secrets", f"{CORE}/secrets", labelSelector=selector)["items"]
+    if not found:
+        raise PlatformError(f"cluster {api.cluster} has no deployed release {names.RELEASE}")
+    newest = max(found, key=lambda secret: int(secret["metadata"]["labels"]["version"]))
+    text = base64.b64decode(base64.b64decode(newest["data"]["release"]))
+    release = json.loads(gzip.decompress(text))
+    return merged(release["chart"].get("values") or {}, release.get("config") or {})
+
+
+def mounted() -> dict[str, Any]:
+    """Return the release's values as they were when this pod was started."""
+    found: dict[str, Any] = text_files.read_yaml(names.mounted("values", "values.yaml"))
+    return found
+
+
+def suite_image(values: dict[str, Any]) -> str:
+    """Return the suite's image from the values; PlatformError if they have none."""
+    named = (values.get("images") or {}).get("suite")
+    if isinstance(named, dict) and named.get("repository"):
+        return f"{named['repository']}:{named['tag']}" if named.get("tag") else str(named["repository"])
+    if isinstance(named, str) and named:
+        return named
+    raise PlatformError("the release's values name no images.suite: give the suite's image with --image")
+
+
+SCALE = "scale"
+
+
+def helms_name() -> str:
+    """Return the field manager of Helm in this process, which is the name of the running program."""
+    return Path(sys.orig_argv[0]).name
+
+
+def settle(applier: Applier, objects: list[Json]) -> None:
+    """Make this process's Helm the owner of all fields that any Helm applied to these objects; skip missing objects.
+
+    PlatformError if one cannot be read or changed.
+    """
+    api = applier.api
+    for each in objects:
+        what = f"take over {each['kind']} {each['metadata']['name']}"
+        try:
+            metadata = api.ask(what, api.path_of(each))["metadata"]
+        except Missing:
+            continue
+        before = metadata.get("managedFields", [])
+        if (after := settled(before, helms_name())) != before:
+            change = {"managedFields": after, "resourceVersion": metadata["resourceVersion"]}
+            api.ask(what, api.path_of(each), "PATCH", {"metadata": change}, REPLACE)
+
+
+def settled(entries: list[Json], name: str) -> list[Json]:
+    """Return the field owners with `name` as the only applier, and without owners of the number of pods."""
+    kept = [one for one in entries if one.get("subresource") != SCALE]
+    applied = [one for one in kept if one["operation"] == "Apply" and not one.get("subresource")]
+    others = [one for one in kept if one not in applied]
+    if not applied:
+        return others
+    whole = copy.deepcopy(applied[0])
+    for one in applied[1:]:
+        _add(whole["fieldsV1"], one["fieldsV1"])
+    whole["manager"] = name
+    return [whole, *others]
+
+
+def _add(fields: Json, more: Json) -> None:
+    for key, inner in more.items():
+        _add(fields.setdefault(key, {}), inner)

@@ -1,0 +1,106 @@
+"""Sets up a real ZITADEL from a temporary pod, and passes the generated ids and secrets to the platform's servers."""
+
+from __future__ import annotations
+
+import json
+import secrets
+from collections.abc import Callable
+from typing import Any
+
+from blinkchamber.chart import zitadel_clients
+from blinkchamber.cluster import generated
+from blinkchamber.cluster.values import suite_image
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import changes, listing, names
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.execution import output_of
+from chaosblink.platforms.kubernetes.manifests import Applier, render
+from chaosblink.waiting import Timeout, until
+
+NAMESPACE = "blinkchamber"
+ADMINISTRATOR = ("identity", "iam-admin-pat")
+"""The Secret in which ZITADEL's chart stores its administrator's token."""
+COMMAND = ["python", "-m", zitadel_clients.MODULE]
+WITHIN_S = 900
+"""Seconds for the whole set-up, whose steps have deadlines of their own."""
+
+
+def set_up(api: Api, values: Json, within: int) -> str:
+    """Create the suite's clients and users, and return what was done.
+
+    `values` are all values of our chart; `within` is the time in seconds for a pod to start.
+    """
+    if not values["vault"]["setup"]["enabled"]:
+        return "not created, because vault.setup.enabled is false: the suite cannot log in"
+    try:
+        _hand_out(api, json.loads(_in_pod(api, values, _order(api, values), within)))
+        _restart_servers(api, within)
+    except PlatformError as error:
+        raise PlatformError(f"ZITADEL's set-up failed: {error}; run the installation again to continue") from None
+    return "ready, and a test user has logged in"
+
+
+def keep_admin_token(api: Api) -> None:
+    """Copy the administrator's token from the pod of our chart that has set up a new database, if there is one."""
+    for pod in filter(listing.ready, api.pods(ADMINISTRATOR[0])):
+        if pod["metadata"].get("labels", {}).get(listing.COMPONENT) == "identity":
+            place = (ADMINISTRATOR[0], pod["metadata"]["name"], "identity")
+            if token := output_of(api, place, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
+                generated.put_secret(api, *ADMINISTRATOR, {"pat": token.encode()})
+
+
+def _order(api: Api, values: Json) -> Json:
+    held = api.secret(NAMESPACE, names.SECRETS)
+    token = (generated.held_secret(api, *ADMINISTRATOR) or {}).get("pat")
+    if not token:
+        raise PlatformError(f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMINISTRATOR)}")
+    edge = api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
+    order = zitadel_clients.order(values, lambda name: held[name].decode().strip(), token.decode().strip())
+    return order | {"edge": edge["spec"]["clusterIP"], "ca_file": "/tls/ca.crt"}
+
+
+def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
+    """Run the set-up and return its output. Secrets travel through `exec`, which Kubernetes does not log."""
+    name = f"zitadel-clients-{secrets.token_hex(3)}"
+    image = {"image": suite_image(values), "policy": values["imagePullPolicy"], "logins": values["imagePullSecrets"]}
+    objects = render("zitadel-setup", name=name, namespace=NAMESPACE, lifetime=within + WITHIN_S, **image)
+    applier = Applier(api)
+    applier.apply(objects)
+    try:
+        _until_ready(api, (NAMESPACE, name), lambda: listing.ready(api.pod(NAMESPACE, name)), within)
+        return output_of(api, (NAMESPACE, name, "setup"), COMMAND, f"{json.dumps(order)}\n".encode(), WITHIN_S)
+    finally:
+        applier.remove(objects)
+
+
+def _hand_out(api: Api, secret: dict[str, str]) -> None:
+    """Replace the stand-in's values in the Secrets of all namespaces that have them."""
+    files = zitadel_clients.files(secret)
+    for namespace, held in generated.HOLDERS.items():
+        if wanted := {name: text.encode() for name, text in files.items() if name in held}:
+            generated.put_secret(api, namespace, names.SECRETS, wanted)
+
+
+def _restart_servers(api: Api, within: int) -> None:
+    """Restart the enabled servers that log users in, because they read the ids only at start."""
+    for name, server in generated.SERVERS.items():
+        if "client-ids" in server["secrets"]:
+            _restart(api, (server["namespace"], name), within)
+
+
+def _restart(api: Api, place: tuple[str, str], within: int) -> None:
+    try:
+        changes.restart(api, "StatefulSet", *place)
+    except Missing:
+        return
+    _until_ready(api, place, lambda: listing.workload(changes.workload(api, "StatefulSet", *place)).whole, within)
+
+
+def _until_ready(api: Api, place: tuple[str, str], ready: Callable[[], Any], within: int) -> None:
+    namespace, name = place
+    try:
+        until(ready, within, name, every=0.5)
+    except Timeout:
+        pods = [pod for pod in api.pods(namespace) if pod["metadata"]["name"].startswith(name)]
+        why = "; ".join(listing.why_not_ready(pod) for pod in pods if not listing.ready(pod)) or "it has no pod"
+        raise PlatformError(f"{namespace}/{name} was not ready within {within} s ({why})") from None

@@ -1,0 +1,1 @@
+"""BlinkChamber's own kinds of server, one module each."""

@@ -1,0 +1,41 @@
+"""Backups of PostgreSQL, taken from a dedicated standby that never becomes primary and for which no commit waits."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from chaosblink.components.deployment import LocalPlan
+from chaosblink.components.server import Answer, Group, Known, Server, Sql
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql.server import pg_bin
+from chaosblink.products.vault.server import Vault
+from chaosblink.waiting import Timeout, until
+
+PAUSED_S = 15.0
+"""Longer than a backup takes here."""
+
+
+class Backup(Server):
+    """Queried over SQL whether it is still a standby."""
+
+    name = "backup"
+    port = 5432
+    groups = (Group("backup", user="postgres"),)
+    question = Sql(b"SELECT pg_is_in_recovery() AS standby")
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
+        """Which of the installed versions runs, and which Vault it restores."""
+        return {"PG_BIN": pg_bin(), **Vault.variables(layout, instance)}
+
+    @classmethod
+    def read(cls, reply: list[dict[str, Any]], _instance: Instance, _known: Known) -> Answer:
+        """active; empty if it was promoted, because it then no longer follows."""
+        return Answer("active" if reply[0]["standby"] else "")
+
+    def version(self) -> str:
+        """The standby's answer; it is stopped for a second during a backup."""
+        with suppress(Timeout):
+            until(lambda: any(map(self.version_of, self.instances())), PAUSED_S, "the backups' standby answers")
+        return super().version()

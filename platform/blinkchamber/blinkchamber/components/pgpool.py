@@ -1,0 +1,99 @@
+"""PgPool: every instance must answer and use the real primary."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Any
+
+from chaosblink.components.deployment import Deployment, LocalPlan
+from chaosblink.components.server import Answer, Group, Known, Redundancy, Server, Sql
+from chaosblink.instances import Instance, name_at
+from chaosblink.products.postgresql.server import DATABASES, PASSWORDS, Postgresql
+
+if TYPE_CHECKING:
+    import psycopg
+
+
+UP = ("up", "waiting")
+"""`waiting` is a backend that is up and has no client yet (PgPool-II manual, SHOW POOL_NODES)."""
+
+
+class Pgpool(Server):
+    """Queried over SQL for the state of its backends."""
+
+    name = "pgpool"
+    port = 5432
+    groups = (
+        Group(
+            "pgpool",
+            50,
+            "postgresql-ha.pgpool.replicaCount",
+            "postgresql-ha.pgpool.env",
+            PASSWORDS,
+            "postgres",
+            databases=DATABASES,
+        ),
+    )
+    # Status and role of each backend from PgPool's own memory. SHOW POOL_NODES also has these columns, but logs in to
+    # every server for its other ones, which takes a quarter of a core when it is polled.
+    question = Sql(b"SHOW pool_health_check_stats")
+
+    def __init__(self, target: Deployment) -> None:
+        super().__init__(target)
+        self._postgresql = Postgresql(target)
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """Its backends, and the networks from which clients may log in."""
+        return {
+            "BACKENDS": layout.listed("postgresql"),
+            "ALLOWED_NETWORK": layout.network,
+        }
+
+    @classmethod
+    def read(cls, reply: list[dict[str, Any]], _instance: Instance, known: Known) -> Answer:
+        """Report the backend that PgPool considers primary and up."""
+        up = [node["hostname"] for node in reply if node["role"] == "primary" and node["status"] == "up"]
+        return Answer("active", {"postgresql": known.name_of("postgresql", up[0]) if up else ""})
+
+    def healthy(self, instance: Instance) -> bool:
+        """Whether it answers and has exactly one primary that is up."""
+        return len(_primaries(self.nodes(instance))) == 1
+
+    def redundant(self) -> Redundancy:
+        """Every PgPool answers, knows every server, and uses the one that reports being the primary."""
+        servers = self._postgresql.instances()
+        real = [server.name for server in servers if self._postgresql.role(server) == "primary"]
+        faults = []
+        for instance in self.instances():
+            nodes = self.nodes(instance)
+            if len(nodes) != len(servers):
+                faults.append(f"{instance.name} knows {len(nodes)} servers")
+            elif (used := [name_at(servers, host) for host in _primaries(nodes)]) != real:
+                faults.append(f"{instance.name} uses {used} as the primary instead of {real}")
+        if faults or len(real) != 1:
+            return Redundancy(False, "; ".join(faults) or f"primaries: {real}")
+        return Redundancy(True, f"{len(self.instances())} answer and follow {real[0]}")
+
+    def hanging(self) -> list[str]:
+        """Check each PgPool's follower by the time of its last query to the primary."""
+        servers = [each for each in self._postgresql.instances() if self._postgresql.role(each) == "primary"]
+        followers = {f"{instance.name}-follower": 1 for instance in self.instances()}
+        return [why for primary in servers for why in self._postgresql.silent(primary, followers)]
+
+    def client(self, instance: Instance | None = None) -> psycopg.Connection[Any]:
+        """A connection as user `chaos`, through the edge or to one PgPool."""
+        return self._postgresql.client(instance)
+
+    def version_of(self, instance: Instance) -> str:
+        """Read it from the log, because PgPool 4.3 returns a row for SHOW pool_version only to psql."""
+        found = re.findall(r"successfully started\. version (\S+)", self._target.log(instance))
+        return found[-1] if found else ""
+
+    def nodes(self, instance: Instance) -> list[dict[str, Any]]:
+        """Return its backends as it sees them (`hostname`, `status`, `role`, ...); empty when it does not answer."""
+        return self.reply(instance) or []
+
+
+def _primaries(nodes: list[dict[str, Any]]) -> list[str]:
+    return [node["hostname"] for node in nodes if node["role"] == "primary" and node["status"] in UP]

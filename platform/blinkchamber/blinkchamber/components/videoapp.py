@@ -1,0 +1,45 @@
+"""The video application, a tenant of the platform, which users reach through the edge."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, ClassVar
+
+from blinkchamber.components import edge
+from chaosblink.components.server import Answer, Bound, Group, Http, Known, Library, Page, Server
+from chaosblink.instances import Instance
+
+if TYPE_CHECKING:
+    import httpx
+
+    from chaosblink.components import https
+else:
+    https = Library("chaosblink.components.https")
+
+HOST = "app.blinkchamber.test"
+
+
+class Videoapp(Server):
+    """Queried whether its database is available."""
+
+    name = "videoapp"
+    port = 8082
+    groups = (Group("videoapp"),)
+    question = Http("/status")
+    intervals: ClassVar = {"upload": 200}
+    deadline_ms = 5000  # a chunk is written to three replicas
+
+    @classmethod
+    def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
+        """active, or waiting for its database."""
+        return Answer("active" if reply.status == 200 else "waiting")
+
+    def client(self, instance: Instance | None = None) -> httpx.Client:
+        """An HTTP client through the edge, or of one instance."""
+        if instance:
+            return https.plain(instance.address, instance.port)
+        return https.client(self._target, *self._target.endpoint("identity"), host=HOST)
+
+    def bound(self) -> Bound:
+        """The longest time for which the edge may route to a dead instance."""
+        leaves = edge.leave_ms(self._target)
+        return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})

@@ -1,0 +1,162 @@
+"""Vault for conformance tests: clients with each role, or a fresh Vault alone in its own namespace."""
+
+from __future__ import annotations
+
+import base64
+import copy
+import json
+import secrets
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import helm_python as helm
+import httpx
+
+from blinkchamber.cluster.values import merged
+from blinkchamber.conformance.cluster import Kubectl, Where
+from chaosblink import text_files
+from chaosblink.components import https
+from chaosblink.environment import CHART
+from chaosblink.instances import PlatformError
+from chaosblink.platforms import Target
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import Api, Json
+from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.products.vault.server import HOST
+from chaosblink.waiting import Timeout, until
+
+APPLICATIONS = {"zitadel": (names.APP_ROLE, "identity", names.IDENTITY)}
+"""Applications that use Kubernetes auth in a cluster: role in Vault, namespace and name of the service account."""
+
+
+class VaultAs:
+    """Sends requests to Vault through the edge as one role, or unauthenticated without a token."""
+
+    def __init__(self, client: httpx.Client, token: str) -> None:
+        self._client, self.token = client, token
+
+    def ask(self, method: str, path: str, body: dict[str, Any] | None = None) -> httpx.Response:
+        """Send a request and return the response, whatever its status; httpx.HTTPError if there is none."""
+        headers = {"X-Vault-Token": self.token} if self.token else {}
+        return self._client.request(method, f"/v1/{path}", headers=headers, json=body)
+
+
+@contextmanager
+def vault_as(target: Target, role: str = "") -> Iterator[VaultAs]:
+    """Yield a client with a token of the role (`chaos`, `zitadel`) or with none; PlatformError without credentials."""
+    address, port = target.endpoint("vault")
+    with https.client(target, address, port, host=HOST) as client:
+        yield VaultAs(client, _token(target, role) if role else "")
+
+
+_TOKENS: dict[tuple[str, str], str] = {}
+"""Tokens by platform and role, cached because Vault writes each new one to three disks."""
+
+
+def _token(target: Target, role: str) -> str:
+    known = (target.name, role)
+    if known not in _TOKENS:
+        _TOKENS[known] = _log_in(target, role)
+    return _TOKENS[known]
+
+
+def _log_in(target: Target, role: str) -> str:
+    address, port = target.endpoint("vault")
+    method, given = _credentials(target, role)
+    with https.client(target, address, port, host=HOST) as client:
+        answer = client.post(f"/v1/auth/{method}/login", json=given).raise_for_status()
+    return str(answer.json()["auth"]["client_token"])
+
+
+def _credentials(target: Target, role: str) -> tuple[str, dict[str, str]]:
+    """Return login method and credentials of a role; in a cluster, applications use their service account's token."""
+    if isinstance(target, KubernetesTarget) and role in APPLICATIONS:
+        vaults_role, namespace, account = APPLICATIONS[role]
+        return "kubernetes", {"role": vaults_role, "jwt": target.account_token(namespace, account)}
+    return "approle", {f"{half}_id": target.secret(f"{role}-{half}-id") for half in ("role", "secret")}
+
+
+UP_WITHIN_S = 90.0
+AUTOMATIC = "VAULT_AUTO_UNSEAL"
+
+
+@contextmanager
+def fresh_vault(api: Api, kubectl: Kubectl, settings: dict[str, Any], unseals_itself: bool) -> Iterator[Where]:
+    """Start a Vault and yield its namespace and pod when it answers; PlatformError if it does not.
+
+    It shares only the platform's seal key, so that it can read the platform's snapshots.
+    """
+    namespace = f"{names.NAMESPACE}-fresh-{secrets.token_hex(3)}"
+    applier, objects = Applier(api), _objects(api, namespace, settings, unseals_itself)
+    try:
+        applier.apply(objects)
+        where = (namespace, "vault-0")
+        _until_it_answers(kubectl, where)
+        yield where
+    finally:
+        applier.remove(objects[:1])
+
+
+def _until_it_answers(kubectl: Kubectl, where: Where) -> None:
+    known = len(kubectl.done)
+
+    def answers() -> bool:
+        return "Seal Type" in kubectl.tried("exec", "-n", where[0], where[1], "--", "vault", "status").stdout
+
+    try:
+        until(answers, UP_WITHIN_S, f"the fresh Vault in {where[0]} answers", every=0.5)
+    except Timeout as timeout:
+        raise PlatformError(str(timeout)) from None
+    finally:
+        del kubectl.done[known:]  # these checks are not part of the procedure
+
+
+def _objects(api: Api, namespace: str, settings: dict[str, Any], unseals_itself: bool) -> list[Json]:
+    """Return the objects to create. The namespace comes first, because deleting it deletes the others."""
+    server, files = _rendered(settings, unseals_itself)
+    made: list[Json] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}]
+    for name, keys in ((names.SECRETS, ("seal-key",)), ("vault-tls", ("ca.crt", "tls.crt", "tls.key"))):
+        held = api.secret("blinkchamber", name)
+        data = {key: base64.b64encode(held[key]).decode() for key in keys}
+        made.append({"apiVersion": "v1", "kind": "Secret", "metadata": _named(name, namespace), "data": data})
+    made.append({**files, "metadata": _named(files["metadata"]["name"], namespace)})
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": _named("vault-0", namespace), "spec": _alone(server)}
+    return [*made, pod]
+
+
+def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Json]:
+    """Return the chart's StatefulSet of one Vault without automatic setup, and its files."""
+    alone = {"server": {"ha": {"replicas": 1}}, "setup": {"enabled": False}}
+    chosen = merged(settings, {"vault": {**alone, "env": {AUTOMATIC: "true" if unseals_itself else "false"}}})
+    with helm.Chart.load(CHART) as chart:
+        texts = chart.render(chosen, name=names.RELEASE, namespace="blinkchamber")
+    found = [each for each in text_files.load_all(texts["blinkchamber/templates/vault.yaml"]) if each]
+    by_kind = {each["kind"]: each for each in found}
+    return by_kind["StatefulSet"], by_kind["ConfigMap"]
+
+
+def _alone(server: Json) -> Json:
+    """Return the pod's specification without peers, service account and placement rules."""
+    spec: Json = copy.deepcopy(server["spec"]["template"]["spec"])
+    for tie in ("affinity", "topologySpreadConstraints", "serviceAccountName"):
+        spec.pop(tie, None)
+    spec["automountServiceAccountToken"] = False
+    spec["volumes"].append({"name": "data", "emptyDir": {}})
+    (box,) = spec["containers"]
+    told = {"PEERS": "vault-0=$(ADDRESS)", "VAULT_ADDR": "https://$(ADDRESS):8200", "VAULT_TLS_SERVER_NAME": HOST}
+    # append them: the list's first two variables define ADDRESS, which must come before its use
+    box["env"] = [one for one in box["env"] if one["name"] not in told]
+    box["env"] += [{"name": name, "value": value} for name, value in told.items()]
+    return spec
+
+
+def _named(name: str, namespace: str) -> Json:
+    return {"name": name, "namespace": namespace}
+
+
+def initialise(kubectl: Kubectl, where: Where) -> Json:
+    """Run `vault operator init` on a fresh Vault and return its answer, which must not be logged."""
+    found: Json = json.loads(kubectl.inside(where, "vault", "operator", "init", "-format=json"))
+    return found

@@ -1,0 +1,214 @@
+"""Runs test files on a live platform, one verdict per test, and controls who may use a platform at the same time."""
+
+from __future__ import annotations
+
+import fcntl
+import json
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import asdict
+from pathlib import Path
+
+import click
+
+from blinkchamber.cluster import cluster_life
+from blinkchamber.conformance import cluster
+from blinkchamber.conformance.exposure import writings, writings_at_hand
+from blinkchamber.conformance.verdict_list import ONLY_AGAIN, VerdictList, by_pytest
+from blinkchamber.runs.platform_life import at_hand
+from chaosblink.environment import IN_CHECKOUT, SUITES
+from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
+from chaosblink.platforms import PlatformError, Target, open_target
+from chaosblink.report.junit import add_failure
+from chaosblink.report.publish import publish
+from chaosblink.runs import run_folder
+from chaosblink.runs.run import versions
+from chaosblink.runs.suites import INTERRUPTED, try_files
+from chaosblink.waiting import Timeout, until
+
+__all__ = ["TURN_S", "Timeout", "shared", "turn"]
+
+TURN_S = 180.0
+"""Seconds that a test waits for its turn: longer than all other tests of a run take together."""
+
+
+@contextmanager
+def shared(target: Target) -> Iterator[None]:
+    """Share the platform with other conformance runs; PlatformError at once while a chaos run holds it."""
+    with _flock(target.state / "lock", fcntl.LOCK_SH) as take:
+        if not take():
+            raise PlatformError(f"a chaos run holds platform {target.name!r} alone; wait for it to end")
+        yield
+
+
+@contextmanager
+def turn(target: Target, alone: bool) -> Iterator[None]:
+    """Wait until a test may run: alone, or together with other tests that need not be alone. Timeout after `TURN_S`."""
+    with _flock(target.state / "conformance.lock", fcntl.LOCK_EX if alone else fcntl.LOCK_SH) as take:
+        until(take, TURN_S, "the test's turn on the platform", every=0.05)
+        yield
+
+
+@contextmanager
+def _flock(path: Path, kind: int) -> Iterator[Callable[[], bool]]:
+    """Yield a function that tries to take the lock without waiting; release the lock at the end."""
+    # a chaos run uses filelock, which takes the same kernel lock (flock) and never removes the file
+    with path.open("a") as file:
+
+        def take() -> bool:
+            try:
+                fcntl.flock(file, kind | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return False
+            return True
+
+        yield take
+
+
+Progress = Callable[[str], None]
+WORKERS = 3
+"""On two cores, all suites take 59 to 62 s with two workers, 48 to 62 s with three, and no less with four."""
+AGAIN = ("--reruns=1", "--reruns-delay=10")
+"""Options of pytest-rerunfailures: retry a failed test once after 10 s, long enough for a failover."""
+PATTERNS = ("findings/test_*.py", "*/test_conformance*.py")
+"""The findings run first, because they take longest and one of them would otherwise run alone at the end."""
+
+
+def run_conformance(
+    name: str,
+    names: tuple[str, ...],
+    into: Path | None,
+    workers: int | None,
+    confirm: bool,
+    keep: bool,
+    overrides: tuple[str, ...],
+    progress: Progress,
+) -> int:
+    """Return 0 if every verdict is pass or not run, 1 if one is not, 130 if interrupted.
+
+    `names` are folders of `suites/` (default: all). `into` is the folder of a chaos run whose report should include the
+    verdicts; the default is a new folder. With `confirm`, failed tests are retried once, and the verdict says so.
+    """
+    chosen, workers = suites(names), WORKERS if workers is None else workers
+    if cluster := cluster_life.of(name):
+        command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
+        code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
+        for found in [folder / CONFORMANCE for folder in folders if into]:
+            if into and found.exists():
+                (into / CONFORMANCE).write_bytes(found.read_bytes())
+                click.echo(f"report: {publish(into)}")
+        return code
+    with ExitStack() as held:
+        target = held.enter_context(at_hand(name, overrides, keep, progress))
+        held.enter_context(shared(target))
+        if target.kind == "kubernetes":  # only the cluster's lease excludes runs from other machines
+            held.enter_context(target.hold())
+        return _try(target, "conformance", chosen, [f"-n{workers}", *(AGAIN if confirm else ())], into=into)
+
+
+SOAKED = {"events": "eventrelay", "mails": "mail", "films": "videoapp"}
+"""What can be sent during a series of kills, and the suite that judges it."""
+
+
+def run_soak(
+    name: str, what: str, number: int, seed: int, keep: bool, overrides: tuple[str, ...], progress: Progress
+) -> int:
+    """Send a large number of `SOAKED` during a series of kills; same exit codes as `run_conformance`."""
+    command = ["soak", f"--{what}={number}", f"--seed={seed}"]
+    if cluster := cluster_life.of(name):
+        return cluster.run(command, overrides, keep, progress)[0]
+    with at_hand(name, overrides, keep, progress) as target:
+        again = " ".join(["chaosblink", *command, target.options]).rstrip()
+        options = ["-n0", f"--soak={number}", f"--seed={seed}"]
+        return _try(target, "soak", [SUITES / SOAKED[what] / "test_soak.py"], options, again, writings_at_hand)
+
+
+def run_procedures(name: str, only: str) -> int:
+    """Run the owner's commands with kubectl from outside a cluster; same exit codes as `run_conformance`.
+
+    `only` is an expression for pytest's -k; empty runs all.
+    """
+    if not cluster_life.of(name):
+        raise PlatformError("the procedures use kubectl: name a cluster with --context NAME or --target kind")
+    cluster.program()
+    target, files = open_target(name), sorted((SUITES / "procedures").glob("test_*.py"))
+    with shared(target), target.hold():
+        return _try(target, "procedures", files, ["-n0", "-k", only])
+
+
+def suites(names: tuple[str, ...] = ()) -> list[Path]:
+    """Return the files with conformance tests, the slowest first; PlatformError for a folder without any."""
+    found = [path for pattern in PATTERNS for path in sorted(SUITES.glob(pattern))]
+    known = sorted({path.parent.name for path in found})
+    if unknown := [name for name in names if name not in known]:
+        raise PlatformError(f"no conformance suite {unknown[0]!r}; there are {', '.join(known)}")
+    return [path for path in found if not names or path.parent.name in names]
+
+
+def _try(
+    target: Target,
+    kind: str,
+    files: Iterable[Path],
+    options: Iterable[str],
+    command: str = "",
+    secrets: Callable[[Target], dict[bytes, str]] = writings,
+    into: Path | None = None,
+) -> int:
+    """Run test files on a platform that is already held, write verdicts and report, and return the exit code.
+
+    `kind` names a new folder, `options` are pytest's. `command` repeats the tests [default: one for each]. `secrets`
+    returns the texts that must not appear in a verdict.
+    """
+    began, folder = time.monotonic(), into or run_folder.place(f"{target.kind}-{kind}")
+    if not into:
+        run_folder.create(target, {"seed": None, kind: True}, versions(target), folder)
+        # an empty plan shows that no round is missing
+        (folder / "plan.json").write_text(json.dumps({"seed": None, "rounds": []}))
+    listed = VerdictList()
+    # conftest.py sets the order. xdist's loadgroup never ends if a dead worker is replaced, so it is not, and the tests
+    # that did not run are unknown.
+    given = [f"--platform={target.name}", "--dist=loadgroup", "--no-loadscope-reorder", "--max-worker-restart=0"]
+    code = try_files(files, [*given, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
+    verdicts = listed.verdicts(secrets(target), lambda test: command or _again(target, test))
+    text = json.dumps([asdict(verdict) for verdict in verdicts], indent=1, ensure_ascii=False)
+    (folder / CONFORMANCE).write_text(text + "\n", encoding="utf-8")
+    if not into:
+        facts = json.loads((folder / "run.json").read_text()) | {"duration_s": round(time.monotonic() - began, 1)}
+        (folder / "run.json").write_text(json.dumps(facts, indent=1))
+    page = publish(folder)
+    _print(verdicts)
+    click.echo(f"report: {page}")
+    words = {verdict.verdict for verdict in verdicts}
+    held = code == 0 and "pass" in words and words <= {"pass", "not run"}
+    if not held and words <= {"pass", "not run"}:
+        add_failure(folder, "The suites come to their end, and a test passes", f"pytest ended with exit code {code}")
+    return code if code == INTERRUPTED else 0 if held else 1
+
+
+def _again(target: Target, test: str) -> str:
+    """Return the command that repeats a test: alone in a local checkout, else with its whole suite."""
+    if target.kind == "local" and IN_CHECKOUT:
+        return by_pytest(test)
+    folder, name = Path(test.partition("::")[0]).parent.name, test.rpartition("::")[2].partition("[")[0]
+    if folder == "procedures":
+        return f"chaosblink procedures {target.options} -k {name}"
+    return " ".join(f"chaosblink conformance {target.options} --suite {folder}".split())
+
+
+def _print(verdicts: list[Verdict]) -> None:
+    """Print each component's counts, then the broken promises, then why tests were not run."""
+    by_component: dict[str, list[Verdict]] = {}
+    for each in verdicts:
+        by_component.setdefault(each.promise.partition("/")[0], []).append(each)
+    for component, found in by_component.items():
+        words = Counter(each.verdict for each in found)
+        click.echo(f"{component:<12}" + ", ".join(f"{count} {word}" for word, count in words.most_common()))
+    for component, found in by_component.items():
+        for each in found:
+            if each.verdict not in {"pass", "not run"} or each.why.startswith(ONLY_AGAIN):
+                click.echo(f"{each.verdict.upper()}: {component}: {each.sentence}: {each.why}")
+    for component, found in by_component.items():
+        for why, count in Counter(each.why for each in found if each.verdict == "not run").items():
+            click.echo(f"NOT RUN: {component}: {count} x {why}")

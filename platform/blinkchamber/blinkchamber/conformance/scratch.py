@@ -1,0 +1,212 @@
+"""Scratch servers with the platform's programs and start scripts, to try the owner's procedures without touching the
+platform. Each has its own loopback address and ends with the test."""
+
+from __future__ import annotations
+
+import os
+import secrets
+import signal
+import ssl
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from blinkchamber.local import preflight
+from blinkchamber.local.certificates import Authority
+from blinkchamber.local.secret_files import write_private
+from chaosblink.environment import CHART, minimal
+from chaosblink.waiting import until
+
+COMES_UP_WITHIN = 30.0
+NOBODY = "127.64.255.254"
+"""A loopback address on which nothing listens."""
+
+
+def address() -> str:
+    """Return a loopback address that no other process on this machine is likely to use."""
+    number = secrets.randbelow(2**16 - 2) + 1
+    return f"127.{80 + os.getpid() % 40}.{number // 256}.{number % 256}"
+
+
+class Process:
+    """A server that ends with this process (through the kernel's parent-death signal) or when stopped."""
+
+    def __init__(self, command: list[str], log: Path, variables: dict[str, str]) -> None:
+        self.log = log
+        with log.open("ab") as output:
+            self._process = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "TERM", *command],  # start scripts forward TERM to their server
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=subprocess.STDOUT,
+                env=variables,
+                cwd=log.parent,
+                start_new_session=True,
+            )
+
+    @property
+    def ended(self) -> bool:
+        """Whether the process has ended."""
+        return self._process.poll() is not None
+
+    def stop(self) -> None:
+        """Kill it immediately, like the loss of a node; do nothing if it has ended."""
+        with suppress(ProcessLookupError):
+            os.killpg(self._process.pid, signal.SIGKILL)
+        self._process.wait(5)
+
+
+class ScratchVault:
+    """One OpenBao server started by the platform's own start script; `token` is its root token once initialised."""
+
+    def __init__(self, folder: Path, authority: Authority, name: str, place: str, seal_key: bytes) -> None:
+        self.name, self.address, self.token = name, place, ""
+        self.folder = folder / name
+        for part in ("data", "secrets"):
+            (self.folder / part).mkdir(mode=0o700, parents=True)
+        write_private(self.folder / "secrets" / "seal-key", seal_key)
+        authority.issue(self.folder / "tls", [place], [name])
+        self._process: Process | None = None
+        self._scheme = "https"
+
+    @property
+    def ca_file(self) -> Path:
+        """The PEM file of the CA that signed the certificate."""
+        return self.folder / "tls" / "ca.crt"
+
+    @property
+    def log(self) -> str:
+        """The whole log."""
+        return (self.folder / "log").read_text(errors="replace")
+
+    def start(self, peers: dict[str, str] | None = None, unseal: bool = True) -> ScratchVault:
+        """Start the server with these peers and itself, and wait until it answers."""
+        known = {**(peers or {}), self.name: self.address}
+        variables = {
+            **minimal(HOME="/"),
+            "INSTANCE": self.name,
+            "ADDRESS": self.address,
+            "PEERS": " ".join(f"{name}={place}" for name, place in known.items()),
+            "DATA": str(self.folder / "data"),
+            "SECRETS": str(self.folder / "secrets"),
+            "TLS": str(self.folder / "tls"),
+            "FILES": str(CHART / "files" / "vault"),
+            "BAO": str(preflight.bao()),
+            "VAULT_AUTO_UNSEAL": "true" if unseal else "false",
+        }
+        return self._run(["sh", str(CHART / "files" / "vault" / "start.sh")], variables)
+
+    def start_with(self, configuration: str, variables: dict[str, str]) -> ScratchVault:
+        """Start the server with the caller's configuration, without the start script."""
+        (self.folder / "server.hcl").write_text(configuration)
+        return self._run(
+            [str(preflight.bao()), "server", f"-config={self.folder}/server.hcl"], {**minimal(HOME="/"), **variables}
+        )
+
+    def start_without_tls(self, token: str) -> ScratchVault:
+        """Start it with plain HTTP, like the document's listener; in memory, unsealed, with root token `token`."""
+        self._scheme, self.token = "http", token
+        command = [
+            str(preflight.bao()),
+            "server",
+            "-dev",
+            f"-dev-listen-address={self.address}:8200",
+            "-dev-no-store-token",
+        ]
+        return self._run(command, minimal(HOME="/", BAO_DEV_ROOT_TOKEN_ID=token, VAULT_DEV_ROOT_TOKEN_ID=token))
+
+    def _run(self, command: list[str], variables: dict[str, str]) -> ScratchVault:
+        self._process = Process(command, self.folder / "log", variables)
+        until(lambda: self._answers() or self._died(), COMES_UP_WITHIN, f"{self.name} answers", every=0.1)
+        return self
+
+    def _answers(self) -> bool:
+        return self.ask("GET", "sys/seal-status").status_code == 200
+
+    def _died(self) -> bool:
+        assert self._process is not None
+        if self._process.ended:
+            raise SystemError(f"{self.name} ended: {self.log[-400:]}")
+        return False
+
+    def stop(self) -> None:
+        """Stop the server; its files stay until the folder is deleted."""
+        if self._process is not None:
+            self._process.stop()
+
+    def initialise(self) -> dict[str, Any]:
+        """Run `operator init` with a single share; with auto-unseal, also wait until the server leads."""
+        sealed_by_itself = self.ask("GET", "sys/seal-status").json()["type"] != "shamir"
+        kind = "recovery" if sealed_by_itself else "secret"
+        answer = self.ask("PUT", "sys/init", {f"{kind}_shares": 1, f"{kind}_threshold": 1}).raise_for_status().json()
+        self.token = str(answer["root_token"])
+        if sealed_by_itself:
+            self.until_active()
+        return dict(answer)
+
+    def until_active(self) -> None:
+        """Wait until the server leads and accepts writes."""
+        until(lambda: self.ask("GET", "sys/health").status_code == 200, COMES_UP_WITHIN, f"{self.name} leads")
+
+    def mount_secrets(self) -> None:
+        """Mount kv version 2 at `secret/` like the platform, and wait until it accepts writes."""
+        self.ask("POST", "sys/mounts/secret", {"type": "kv", "options": {"version": "2"}}).raise_for_status()
+        body = {"data": {"probe": "x"}}
+        until(lambda: self.ask("POST", "secret/data/probe", body).status_code == 200, 20, "kv accepts writes")
+
+    def ask(
+        self, method: str, path: str, body: dict[str, Any] | None = None, token: str | None = None
+    ) -> httpx.Response:
+        """Send a request and return the response, whatever its status; httpx.HTTPError if there is none."""
+        with self.client(token) as client:
+            return client.request(method, f"/v1/{path}", json=body)
+
+    def client(self, token: str | None = None) -> httpx.Client:
+        """Return an HTTP client with the root token or another one."""
+        chosen = self.token if token is None else token
+        return httpx.Client(
+            base_url=f"{self._scheme}://{self.address}:8200",
+            verify=ssl.create_default_context(cafile=str(self.ca_file)),
+            headers={"X-Vault-Token": chosen} if chosen else {},
+            timeout=10,
+            trust_env=False,
+        )
+
+    def metrics(self) -> str:
+        """Return the metrics in Prometheus' format."""
+        return self.ask("GET", "sys/metrics?format=prometheus").raise_for_status().text
+
+
+class Vaults:
+    """A folder of scratch servers with the same CA."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._authority = folder, Authority("scratch")
+        self._made: list[ScratchVault] = []
+
+    def make(self, name: str, seal_key: bytes | None = None) -> ScratchVault:
+        """Create a server without starting it; the default is a random seal key."""
+        made = ScratchVault(self._folder, self._authority, name, address(), seal_key or secrets.token_bytes(32))
+        self._made.append(made)
+        return made
+
+    def stop(self) -> None:
+        """Stop all servers."""
+        for made in self._made:
+            made.stop()
+
+
+@contextmanager
+def vaults() -> Iterator[Vaults]:
+    """Yield a factory for scratch OpenBao servers, and remove them and their folder at the end."""
+    with tempfile.TemporaryDirectory(prefix="chaosblink-scratch-") as folder:
+        made = Vaults(Path(folder))
+        try:
+            yield made
+        finally:
+            made.stop()

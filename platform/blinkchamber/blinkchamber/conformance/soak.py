@@ -1,0 +1,149 @@
+"""Writes thousands of events as ZITADEL does, and kills servers while the relay and a consumer deliver them.
+
+Events are written all the time; each kill waits until the platform is redundant again.
+"""
+
+from __future__ import annotations
+
+import itertools
+import random
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import psycopg
+
+from blinkchamber.clients.events import read_both_sides
+from chaosblink import components
+from chaosblink.clients.spec import EventsRoute, PostgresqlRoute
+from chaosblink.injection.driver import rollback
+from chaosblink.injection.injection import inject
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.platforms import Target
+from chaosblink.products.postgresql.writer import options
+from chaosblink.runs import specs
+from chaosblink.waiting import until
+
+KILLS = (
+    "eventrelay/active",
+    "eventrelay/consumer",
+    "redis/master@1",
+    "postgresql/primary",
+    "eventrelay/active",
+    "pgpool/any",
+    "redis/master@1",
+    "eventrelay/consumer",
+)
+BATCH = 100
+KILL_TAKES_S = 12.0
+"""Approximate seconds between two kills; the events are spread over this time."""
+WHOLE_WITHIN_S = 90.0
+DELIVERED_WITHIN_S = 180.0
+KINDS = ("session.terminated", "user.human.added", "session.token.set")
+"""One type of each class; the table of the relay maps them to the high, normal and low list."""
+
+# All events of a transaction carry one clock reading, as ZITADEL's do. A batch that is repeated after a lost answer
+# does not change the stored one.
+WRITE = b"""
+WITH clock AS MATERIALIZED (SELECT clock_timestamp() AS at)
+INSERT INTO eventstore.events2
+SELECT 'soak', 'soak', told.id, told.kind, 1, 1, clock.at, '{}', 'chaosblink', 'soak', extract(epoch FROM clock.at),
+       told.place
+FROM clock, unnest(%s::text[], %s::text[]) WITH ORDINALITY AS told (id, kind, place)
+ON CONFLICT DO NOTHING
+"""
+
+
+@dataclass
+class Soaked:
+    """The result: written and delivered events for the checkers, and the number of written ones."""
+
+    recorded: Round
+    written: int
+
+
+class Writer(threading.Thread):
+    """Writes the events in batches at an even pace, and repeats a failed batch until it is stored."""
+
+    def __init__(self, route: EventsRoute, events: int, seconds: float) -> None:
+        super().__init__(name="events", daemon=True)
+        self._options = options(route.address, route.port, route.user, route.database, route.password_file)
+        self._run, self._events, self._seconds = f"{time.time_ns():x}", events, seconds
+        self.written, self.stopping = 0, threading.Event()
+
+    @property
+    def finished(self) -> bool:
+        """Whether every event is in the store."""
+        return self.written >= self._events
+
+    def run(self) -> None:
+        """Write until all is written or `stopping` is set."""
+        began, connection = time.monotonic(), None
+        while not (self.finished or self.stopping.is_set()):
+            numbers = range(self.written, min(self.written + BATCH, self._events))
+            batch = [f"{self._run}-{n}" for n in numbers], [KINDS[n % len(KINDS)] for n in numbers]
+            try:
+                connection = connection or psycopg.connect(**self._options, autocommit=True, prepare_threshold=None)
+                connection.execute(WRITE, batch)
+            except (psycopg.Error, OSError):
+                if connection:
+                    connection.close()
+                connection = None
+                self.stopping.wait(0.2)
+                continue
+            self.written += len(numbers)
+            self.stopping.wait(began + self.written / self._events * self._seconds - time.monotonic())
+        if connection:
+            connection.close()
+
+
+def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]) -> Soaked:
+    """Send `events` events during all kills, in an order drawn from `seed`; PlatformError if the platform is in use.
+
+    The series of kills repeats until all events are written.
+    """
+    kills = list(KILLS)
+    random.Random(seed).shuffle(kills)
+    store = specs.events_route(target, time.time())
+    writer = Writer(store, events, KILL_TAKES_S * len(kills))
+    with target.hold():
+        writer.start()
+        try:
+            for killed in kill_in_turn(target, kills, "eventrelay", seed, lambda: writer.finished):
+                progress(f"{killed}, {writer.written} events written")
+            until(lambda: writer.finished, WHOLE_WITHIN_S, f"{events} events are written", every=0.5)
+            progress(f"{writer.written} events written; waiting for the last to be delivered")
+            consumer = PostgresqlRoute(*target.endpoint("postgresql"), str(target.secret_file("chaos-password")))
+            reads = read_both_sides(store, consumer, DELIVERED_WITHIN_S)
+        finally:
+            writer.stopping.set()
+            writer.join()
+            rollback(target)
+    return Soaked(Round("soak", 1, Path(), {"component": "eventrelay"}, event_reads=reads), writer.written)
+
+
+def kill_in_turn(
+    target: Target, kills: Sequence[str], served: str, seed: int, finished: Callable[[], bool]
+) -> Iterator[str]:
+    """Kill each of these in turn, and start again until `finished`; yield a line per kill.
+
+    Each kill waits until the last victim's component and the one `served` are redundant.
+    """
+    for number, victim in enumerate(itertools.cycle(kills)):
+        if finished() and number >= len(kills):
+            return
+        effect = inject(target, "kill", victim, ttl=WHOLE_WITHIN_S, seed=seed + number)
+        took = _whole_again(target, victim.partition("/")[0], served)
+        rollback(target)
+        hit = ", ".join(each.instance for each in effect.victims)
+        yield f"{victim} ({hit}) killed, redundant after {took:.1f} s"
+
+
+def _whole_again(target: Target, *names: str) -> float:
+    """Return the seconds until these components are redundant; Timeout after 90 s."""
+    began, due = time.monotonic(), [components.of(target, name) for name in dict.fromkeys(names)]
+    what = f"{' and '.join(each.name for each in due)} redundant"
+    until(lambda: all(each.redundant().ok for each in due), WHOLE_WITHIN_S, what, every=0.3)
+    return time.monotonic() - began

@@ -1,0 +1,87 @@
+"""Sends thousands of mails or films during a series of kills, with the clients of a round, and reads back each one."""
+
+from __future__ import annotations
+
+import random
+import sys
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from blinkchamber.clients.videoapp import CHUNKS
+from blinkchamber.conformance.soak import kill_in_turn
+from chaosblink import components
+from chaosblink.clients.companion import Companion
+from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.spec import LOGIN_DEADLINE, PathSpec
+from chaosblink.history import FinalRead, Operation, read_operations, store_of
+from chaosblink.injection.driver import rollback
+from chaosblink.platforms import PlatformError, Target
+from chaosblink.runs import specs
+from chaosblink.waiting import until
+
+LEADERS = ("postgresql/primary", "redis/master@1")
+SENT_WITHIN_S = 600.0
+"""Seconds to send the rest after the last kill: at most as much as was sent before, at the pace of a busy machine."""
+THERE_WITHIN_S = 180.0
+
+
+@dataclass(frozen=True, slots=True)
+class Kind:
+    """A client's path, how many operations make one mail or film, and what is killed meanwhile."""
+
+    path: PathSpec
+    operations: int
+    kills: tuple[str, ...]
+
+
+KINDS = {
+    "mails": Kind(
+        PathSpec("dovecot/fresh", 50, LOGIN_DEADLINE),
+        1,
+        ("postfix/any", "dovecot/any", "mailfront/any", "webmail/any", *LEADERS),
+    ),
+    "films": Kind(
+        PathSpec("videoapp/upload", 50, LOGIN_DEADLINE),
+        CHUNKS,
+        ("videoapp/any", "fileservice/any", "replica/any", "volume/any", *LEADERS),
+    ),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Sent:
+    """The clients' operations, and what each server has of them."""
+
+    operations: list[Operation]
+    reads: list[FinalRead]
+
+
+def soak_clients(
+    target: Target, kind: str, number: int, seed: int, folder: Path, progress: Callable[[str], None]
+) -> Sent:
+    """Send `number` mails or films during all kills, in an order drawn from `seed`; the history is in `folder`."""
+    chosen = KINDS[kind]
+    path, served = chosen.path.path, store_of(chosen.path.path)
+    if not components.of(target, served).instances():
+        raise PlatformError(f"{served} is not deployed, so no {kind} can be sent")
+    kills = list(chosen.kills)
+    random.Random(seed).shuffle(kills)
+    spec = specs.clients(target, f"soak-{time.time_ns():x}", folder, [chosen.path])
+    command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / "workload.json"))]
+    with target.hold(), Companion("clients", command, folder / "clients.log") as clients:
+
+        def sent() -> int:
+            return clients.succeeded(path) // chosen.operations
+
+        try:
+            for killed in kill_in_turn(target, kills, served, seed, lambda: sent() >= number):
+                progress(f"{killed}, {sent()} {kind} sent")
+            until(lambda: sent() >= number, SENT_WITHIN_S, f"{number} {kind} are sent", every=0.5)
+        finally:
+            rollback(target)
+        clients.stop()
+        progress("reading all of them back")
+        reads = read_all(replace(spec, final_read_deadline_s=THERE_WITHIN_S))
+    return Sent(read_operations(folder / "history.jsonl"), reads)

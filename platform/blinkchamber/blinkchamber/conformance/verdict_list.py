@@ -1,0 +1,123 @@
+"""A pytest plugin that turns each conformance test into a verdict; a test without a report is unknown."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import pytest
+
+from blinkchamber.conformance.exposure import named_in
+from chaosblink.judgement.verdicts import Verdict, Word
+
+EXPERIMENT = "conformance"
+ONLY_AGAIN = "only when it was tried again; the first time: "
+"""Start of the reason if a test passed only at the second attempt."""
+NAMES = {
+    "apis": "APIs", "ca": "CA", "hpa": "HPA", "json": "JSON", "noreplicas": "NOREPLICAS", "oidc": "OIDC",
+    "pdb": "PDB", "pgpool": "PgPool", "pkce": "PKCE", "postgresql": "PostgreSQL", "raft": "Raft", "redis": "Redis",
+    "rest": "REST", "sdk": "SDK", "sentinel": "Sentinel", "sentinels": "Sentinels", "sql": "SQL", "tls": "TLS",
+    "vault": "Vault", "vaults": "Vault's", "zitadel": "ZITADEL", "zitadels": "ZITADEL's",
+}  # fmt: skip
+"""The usual spelling of words in test names."""
+
+
+class VerdictList:
+    """Collects the reports of all workers; pass it to `pytest.main` as a plugin."""
+
+    def __init__(self) -> None:
+        self._due: dict[str, None] = {}
+        self._reports: dict[str, list[pytest.TestReport]] = {}
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        """Record the collected tests when they run in this process."""
+        self._due |= dict.fromkeys(item.nodeid for item in session.items)
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self, ids: Iterable[str]) -> None:
+        """Record the tests that an xdist worker has collected."""
+        self._due |= dict.fromkeys(ids)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Record the report of a test's setup, call or teardown."""
+        self._reports.setdefault(report.nodeid, []).append(report)
+
+    def verdicts(self, secrets: dict[bytes, str], command: Callable[[str], str]) -> list[Verdict]:
+        """Return one verdict per test, sorted by component and file, with secrets redacted.
+
+        `command` returns the command that repeats a test.
+        """
+        tests = sorted({*self._due, *self._reports})
+        return [_verdict(test, self._reports.get(test, []), secrets, command) for test in tests]
+
+
+def by_pytest(test: str) -> str:
+    """Return the command that repeats a single test on a platform that this machine can reach."""
+    return f"pytest {test}"
+
+
+def _verdict(
+    test: str, reports: list[pytest.TestReport], secrets: dict[bytes, str], command: Callable[[str], str]
+) -> Verdict:
+    path, _, name = test.partition("@")[0].partition("::")
+    told: dict[str, Any] = {}
+    for report in reports:
+        told |= dict(report.user_properties)
+    word, why = _judge(reports)
+    measured = told.get("measured")
+    return Verdict(
+        experiment=EXPERIMENT,
+        promise=f"{path.split('/')[-2]}/{name.split('::')[-1].removeprefix('test_').replace('_', '-')}",
+        sentence=sentence(name),
+        component=str(told.get("component") or path.split("/")[-2]),
+        bound=told.get("bound"),
+        configured_bound=None,
+        unit=str(told.get("unit", "")),
+        measured={"rounds": [] if measured is None else [measured], "median": measured, "max": measured}
+        | {"n": 0 if measured is None else 1},
+        verdict=word,
+        why=_redacted(why or str(told.get("found", "")), secrets),
+        evidence=["conformance.json"],
+        reproduce=command(test.partition("@")[0]),
+        seconds=round(sum(report.duration for report in reports), 3),
+    )
+
+
+def _judge(reports: list[pytest.TestReport]) -> tuple[Word, str]:
+    """Return verdict and reason; a failed setup or teardown says nothing about the platform and is unknown."""
+    for report in reports:
+        if report.failed:
+            return ("fail" if report.when == "call" else "unknown"), f"{_told(report)}"
+    for report in reports:
+        if report.skipped:
+            return "not run", _told(report)
+    if not any(report.when == "call" and report.passed for report in reports):
+        return "unknown", "the test did not report: its process died or the run was cut short"
+    first = next((report for report in reports if report.outcome == "rerun"), None)
+    return "pass", f"{ONLY_AGAIN}{_told(first)}" if first else ""
+
+
+def _told(report: pytest.TestReport) -> str:
+    """Return the first lines of a test's reason for its failure or skip."""
+    if isinstance(report.longrepr, tuple):
+        return str(report.longrepr[2]).removeprefix("Skipped: ")
+    crash = getattr(report.longrepr, "reprcrash", None)
+    text = str(crash.message if crash else report.longrepr or "no reason given")
+    kept = [line.strip() for line in text.splitlines() if line.strip()][:4]
+    return " ".join(kept).removeprefix("AssertionError: ")[:600]
+
+
+def _redacted(text: str, secrets: dict[bytes, str]) -> str:
+    names = named_in(text.encode(), secrets)
+    return f"the message holds a secret ({', '.join(names)}) and is omitted" if names else text
+
+
+def sentence(name: str) -> str:
+    """Return a test's name as a sentence: `test_every_node_votes[vault-0]` becomes `Every node votes (vault-0)`."""
+    bare, _, parameter = name.split("::")[-1].partition("[")
+    words = [NAMES.get(word, word) for word in bare.removeprefix("test_").split("_")]
+    if words[0].isdigit():
+        words[0] = f"finding {words[0]}:"
+    said = re.sub(r"^[a-z]", lambda first: first[0].upper(), " ".join(words))
+    return f"{said} ({parameter.removesuffix(']')})" if parameter else said

@@ -1,0 +1,1 @@
+"""Faults that need BlinkChamber's start scripts, chart or namespaces."""

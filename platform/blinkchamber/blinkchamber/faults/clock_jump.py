@@ -1,0 +1,91 @@
+"""Clock jump: the wall clock of one server jumps, and jumps back when the fault is reverted."""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+import time
+from collections.abc import Callable
+from functools import partial
+
+from blinkchamber.faults import vdso
+from blinkchamber.local.target import LocalTarget
+from chaosblink import components
+from chaosblink.components.clocks import CLOCKS
+from chaosblink.faults.effect import Effect, FaultError, Victim, instances_of, pairs, whole_number
+from chaosblink.platforms import Instance, processes
+from chaosblink.waiting import until
+
+WITHIN_S = 15.0
+YEAR_S = 365 * 86400
+TOLERANCE_S = 2
+"""Some servers tell their time in whole seconds, and an answer takes a moment."""
+
+
+class ClockJump:
+    """Proven by the time that the server itself tells. t0 is the earliest moment at which its clock can be wrong."""
+
+    lacks = staticmethod(vdso.lacks)
+
+    def __init__(self, target: LocalTarget, seconds: int = 300) -> None:
+        self._target, self._seconds = target, whole_number("clock-jump: seconds", seconds, -YEAR_S, YEAR_S)
+        if abs(self._seconds) <= 2 * TOLERANCE_S:
+            raise FaultError(f"clock-jump: {seconds} s cannot be proven; jump by more than {2 * TOLERANCE_S} s")
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Shift the clock of the victims' processes and return once each victim tells the wrong time."""
+        asked, proofs = time.monotonic_ns(), []
+        for victim, instance in pairs(self._target, victims):
+            if instance.component not in CLOCKS:
+                raise FaultError(f"{instance.name} cannot be asked for its time; choose one of {', '.join(CLOCKS)}")
+            for pid in self._target.processes(instance):
+                _patch(pid, partial(vdso.shift, seconds=self._seconds))
+            ahead = until(partial(self._jumped, instance), WITHIN_S, f"{instance.name} tells the wrong time")
+            proofs.append(victim.life | {"ahead_s": ahead})
+        return Effect("clock-jump", victims, asked, {"asked": asked, "seconds": self._seconds, "victims": proofs})
+
+    def revert(self, effect: Effect) -> None:
+        for instance in instances_of(self._target, effect.victims):
+            until(partial(self._restored, instance), WITHIN_S, f"{instance.name} has the right time", every=0.01)
+            if not effect.proof:  # the injector may have died while a process was stopped
+                processes.send_to(processes.living(self._target.processes(instance)), signal.SIGCONT)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        found = {instance.name: self._shifted(instance) for instance in instances_of(self._target, victims)}
+        return [f"{name}: processes {pids} still have the wrong time" for name, pids in found.items() if pids]
+
+    def _jumped(self, instance: Instance) -> float | None:
+        """Return how far the server's clock is ahead, if that is the jump."""
+        client = components.of(self._target, instance.component).client(instance)
+        ahead = CLOCKS[instance.component](client) - time.time()
+        return round(ahead, 1) if abs(ahead - self._seconds) <= TOLERANCE_S else None
+
+    def _shifted(self, instance: Instance) -> list[int]:
+        return [pid for pid in self._target.processes(instance) if vdso.shifted(pid)]
+
+    def _restored(self, instance: Instance) -> bool:
+        """Restore every clock, and return whether no child has inherited a wrong one meanwhile."""
+        for pid in self._shifted(instance):
+            _patch(pid, vdso.restore)
+        return not self._shifted(instance)
+
+
+def _patch(pid: int, change: Callable[[int], None]) -> None:
+    """Stop a process for a moment and change its vDSO; no error if it is gone."""
+
+    def changed() -> bool:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if vdso.patchable(pid):
+                change(pid)
+                return True
+        return processes.started(pid) is None
+
+    def attempt() -> bool:
+        with processes.held(processes.living([pid])) as handles:
+            try:
+                processes.send(handles, signal.SIGSTOP)
+                return until(changed, 0.3, f"process {pid} stops", every=0.002)
+            finally:
+                processes.send(handles, signal.SIGCONT)
+
+    until(attempt, WITHIN_S, f"the clock of process {pid} is set", every=0.01)

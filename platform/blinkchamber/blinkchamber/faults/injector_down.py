@@ -1,0 +1,101 @@
+"""Injector down: the Vault Agent Injector's webhook is unavailable while an identity pod is deleted, until reverted."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+from blinkchamber.faults import scale
+from chaosblink.faults.effect import Effect, FaultError, Victim
+from chaosblink.faults.pods import Departures, delete, workloads
+from chaosblink.platforms.kubernetes import changes, names
+from chaosblink.platforms.kubernetes.api import Api, Json
+from chaosblink.waiting import until
+
+TRIED_S = 30.0
+"""The controller retries immediately, and its call to a missing webhook times out after 10 s (timeoutSeconds)."""
+NAMESPACE, SERVICE, WEBHOOK = "blinkchamber", "vault-agent-injector-svc", "vault.hashicorp.com"
+
+
+class InjectorDown(scale.Rescaling):
+    """Scale the injector to zero, then delete the victims' pods. t0 is when the first of them began to terminate.
+
+    The proof records what happened to their replacements: refused, because the webhook's failure policy is `Fail`, or
+    created without the injected secrets. The round measures when identity is redundant again, because the controller
+    retries refused pods at growing intervals.
+    """
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        """Return identity's pods with the injector's state; FaultError for other victims or an incomplete injector."""
+        victims = super().victims(selector, seed)
+        if [workload[:2] for workload in workloads(victims)] != [("Deployment", "identity")]:
+            raise FaultError("injector-down: only identity's pods use the injector")
+        return scale.record(self._target.api, NAMESPACE, names.INJECTOR, victims)
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Remove the injector, delete the pods, and return once a replacement was refused or created."""
+        api, recorded = self._target.api, scale.recorded_of(victims)
+        before = self._identitys(victims)
+        self._take_away(recorded)
+        begun, seen = time.monotonic_ns(), Departures(self._target, victims)
+        for victim in victims:
+            delete(self._target, victim)
+        seen.until_gone()
+        tried = until(lambda: self._tried(victims, before), TRIED_S, "another pod is refused or made", every=0.2)
+        if endpoints(api):
+            raise FaultError("injector-down: the injector was back before a pod needed it")
+        proof = {
+            **seen.proof(),
+            "begun_at": begun,
+            "workload": recorded.name,
+            "gone": list(recorded.pods.values()),
+            "endpoints": 0,
+            **tried,
+        }
+        return Effect("injector-down", victims, seen.t0, proof)
+
+    def _take_away(self, recorded: scale.Recorded) -> None:
+        api = self._target.api
+        changes.scale(api, recorded.namespace, recorded.name, 0)
+
+        def away() -> bool:
+            found = changes.workload(api, "Deployment", recorded.namespace, recorded.name)
+            return not scale.pods_of(api, found) and endpoints(api) == 0
+
+        until(away, scale.SCALED_S, f"{recorded.name} has no pod and no endpoint left", every=0.2)
+
+    def _identitys(self, victims: list[Victim]) -> set[str]:
+        """Return the UIDs of the other pods before the fault; FaultError if pods are already being refused."""
+        found = self._deployment(victims)
+        if refusal(found):
+            raise FaultError(f"injector-down: pods are refused already: {refusal(found)}")
+        return {pod["metadata"]["uid"] for pod in scale.pods_of(self._target.api, found)}
+
+    def _tried(self, victims: list[Victim], before: set[str]) -> dict[str, Any]:
+        """Return what happened to the victims' replacements; empty as long as nothing did."""
+        found = self._deployment(victims)
+        now = scale.pods_of(self._target.api, found)
+        made = [pod["metadata"]["name"] for pod in now if pod["metadata"]["uid"] not in before]
+        refused = refusal(found)
+        return {"refused": refused, "made": made} if refused or made else {}
+
+    def _deployment(self, victims: list[Victim]) -> Json:
+        ((_, namespace, name),) = workloads(victims)
+        return changes.workload(self._target.api, "Deployment", namespace, name)
+
+
+def endpoints(api: Api) -> int:
+    """Return the number of endpoints of the webhook's Service."""
+    what, path = f"list endpointslices of {SERVICE}", f"/apis/discovery.k8s.io/v1/namespaces/{NAMESPACE}/endpointslices"
+    slices = api.ask(what, path, labelSelector=f"kubernetes.io/service-name={SERVICE}")["items"]
+    ends = [end for each in slices for end in each.get("endpoints") or []]
+    return len([end for end in ends if (end.get("conditions") or {}).get("ready", True)])
+
+
+def refusal(deployment: Json) -> str:
+    """Return why its pods cannot be created if the injector's webhook is the cause; else an empty string."""
+    for condition in deployment.get("status", {}).get("conditions") or []:
+        said = " ".join(str(condition.get("message", "")).split())
+        if condition["type"] == "ReplicaFailure" and condition["status"] == "True" and WEBHOOK in said:
+            return said[:300]
+    return ""

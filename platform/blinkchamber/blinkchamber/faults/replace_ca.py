@@ -1,0 +1,69 @@
+"""Replace CA: give every running server a certificate of a new CA, then remove the old CA."""
+
+from __future__ import annotations
+
+import dataclasses
+import socket
+from collections.abc import Callable
+
+from blinkchamber.faults.switchover import Switchover
+from chaosblink import components
+from chaosblink.components.server import Http
+from chaosblink.components.tls import trust
+from chaosblink.faults.effect import Effect, Victim
+from chaosblink.platforms import Instance, Target
+from chaosblink.waiting import until
+
+WITHIN_S, IN_CLUSTER_S = 90.0, 480.0
+"""Three steps of 12 s each (100 s in a cluster), plus a margin for a busy machine."""
+ANSWERS_S = 2.0
+
+
+class ReplaceCa(Switchover):
+    """Send SIGUSR1 to the server that renews certificates. t0 is when it was sent. The new CA stays."""
+
+    def __init__(self, target: Target) -> None:
+        self._target = target
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Request a new CA and return once only that one is trusted and every server presents its certificate."""
+        ask = super().inject
+        return replaced(self._target, lambda: ask(victims))
+
+
+def replaced(target: Target, ask: Callable[[], Effect]) -> Effect:
+    """Request a new CA and return the effect once it has replaced the old one everywhere."""
+    before = _trusted(target)
+    effect = ask()
+    asked = speaking_tls(target)
+
+    def done() -> bool:
+        now = _trusted(target)
+        return not now & before and all(shows(target, *each) for each in asked)
+
+    within = WITHIN_S if target.kind == "local" else IN_CLUSTER_S
+    until(done, within, "every server shows a certificate of a new CA", every=0.5)
+    shown = [instance.name for instance, _ in asked]
+    return dataclasses.replace(effect, fault="replace-ca", proof={**effect.proof, "shown_by": shown})
+
+
+def _trusted(target: Target) -> set[str]:
+    return set(target.ca_file.read_text().split("-----END CERTIFICATE-----")) - {"", "\n"}
+
+
+def speaking_tls(target: Target) -> list[tuple[Instance, str]]:
+    """Return every server that uses TLS from the first byte, with the name in its certificate."""
+    asked = {name: kind.question.host for name, kind in components.ALL.items() if isinstance(kind.question, Http)}
+    return [(instance, host) for name, host in asked.items() if host for instance in target.instances(name)]
+
+
+def shows(target: Target, instance: Instance, host: str) -> bool:
+    """Return whether a server's certificate is valid against the platform's current CA file."""
+    try:
+        with (
+            socket.create_connection((instance.address, instance.port), ANSWERS_S) as raw,
+            trust(target.ca_file).wrap_socket(raw, server_hostname=host),
+        ):
+            return True
+    except OSError:  # includes ssl's errors
+        return False

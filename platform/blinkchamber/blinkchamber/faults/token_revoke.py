@@ -1,0 +1,121 @@
+"""Token revoke: delete and recreate identity's service account, which invalidates the tokens of all its pods."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+
+import hvac
+
+from blinkchamber.faults import scale
+from chaosblink import components
+from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
+from chaosblink.faults.pods import state, workloads
+from chaosblink.platforms import PlatformError
+from chaosblink.platforms.kubernetes import changes, names
+from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.waiting import until
+
+NAMESPACE, PLACE = "identity", "account"
+REFUSED_S = 30.0
+"""The API server may keep accepting a token for 10 s after it has accepted it once."""
+RESTARTED_S = 100.0
+"""Two or three pods restart one after another, each with at most 30 s to terminate and become ready."""
+
+
+class TokenRevoke(scale.Rescaling):
+    """Recreate the account, whose tokens are bound to its old UID. t0 is when the old account was deleted.
+
+    As proof, a token is requested for each victim, as the kubelet does. Vault must accept it before the fault and
+    refuse it afterwards. Tokens stay in this process's memory. Only a new pod gets a valid token, so reverting replaces
+    every pod, and each must log in to Vault again.
+    """
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        """Return all identity pods with the state of their account and Deployment; FaultError for other victims."""
+        victims, api = super().victims(selector, seed), self._target.api
+        if workloads(victims) != [("Deployment", NAMESPACE, names.IDENTITY)]:
+            raise FaultError("token-revoke: only identity logs in to Vault with the token of its pods")
+        noted = scale.record(api, NAMESPACE, names.IDENTITY, victims)
+        if len(victims) != scale.recorded_of(noted).replicas:
+            raise FaultError("token-revoke: all pods share the account, so all are victims: identity/*")
+        found = changes.account(api, NAMESPACE, names.IDENTITY)
+        if found is None:
+            raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{names.IDENTITY}")
+        account = {"uid": found["metadata"]["uid"], "body": changes.made_again(found)}
+        return [replace(victim, place={**victim.place, PLACE: account}) for victim in noted]
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Revoke and return once Vault refuses the token of every victim, none of which was restarted meanwhile."""
+        api, account = self._target.api, victims[0].place[PLACE]
+        tokens = {victim.instance: self._token(victim) for victim in victims}
+        if shut := [name for name, token in tokens.items() if not admits(self._target, token)]:
+            raise FaultError(f"token-revoke: Vault already refuses {', '.join(shut)}: there is nothing to revoke")
+        changes.apply_account(api, NAMESPACE, account["body"], rehearse=True)
+        asked = time.monotonic_ns()
+        changes.delete_account(api, NAMESPACE, names.IDENTITY, account["uid"])
+        answered = time.monotonic_ns()
+        changes.apply_account(api, NAMESPACE, account["body"])
+        left = dict(tokens)
+
+        def refused() -> bool:
+            for name in list(left):
+                if not admits(self._target, left[name]):
+                    del left[name]
+            return not left
+
+        until(refused, REFUSED_S, "Vault refuses every revoked token", every=0.5)
+        if gone := [victim.instance for victim in victims if state(self._target, victim) != "there"]:
+            raise FaultError(f"token-revoke: {', '.join(gone)} was replaced meanwhile, and has a valid token")
+        proof = {
+            "victims": [
+                {"instance": one.instance, "uid": one.place["uid"], "admitted_before": True, "refused_after": True}
+                for one in victims
+            ],
+            "bracket": bracket(asked, answered),
+            "account": {"revoked": account["uid"], "now": self._account_uid()},
+        }
+        return Effect("token-revoke", victims, asked, proof)
+
+    def revert(self, effect: Effect) -> None:
+        """Recreate the account if it is missing, and replace every pod that holds a revoked token."""
+        api, victims = self._target.api, effect.victims
+        account = victims[0].place[PLACE]
+        if not self._account_uid():
+            changes.apply_account(api, NAMESPACE, account["body"])
+        if self._stale(victims):
+            changes.restart(api, *workloads(victims)[0])
+        until(lambda: not self.residue(victims), RESTARTED_S, "every pod has a valid token", every=0.2)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        gone = [] if self._account_uid() else [f"the service account {NAMESPACE}/{names.IDENTITY} is gone"]
+        stale = [f"{name} holds a revoked token" for name in self._stale(victims)]
+        return gone + stale + super().residue(victims)
+
+    def _stale(self, victims: list[Victim]) -> list[str]:
+        """Return the names of pods whose token is bound to an account that is gone."""
+        if self._account_uid() == victims[0].place[PLACE]["uid"]:
+            return []
+        recorded = scale.recorded_of(victims)
+        found = {name: changes.pod(self._target.api, recorded.namespace, name) for name in recorded.pods}
+        return [name for name, pod in found.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
+
+    def _account_uid(self) -> str:
+        found = changes.account(self._target.api, NAMESPACE, names.IDENTITY)
+        return str(found["metadata"]["uid"]) if found else ""
+
+    def _token(self, victim: Victim) -> str:
+        pod = (victim.place["name"], victim.place["uid"])
+        return self._target.account_token(NAMESPACE, names.IDENTITY, pod)
+
+
+def admits(target: KubernetesTarget, token: str) -> bool:
+    """Return whether Vault accepts a token of identity's account; PlatformError if there is no clear answer."""
+    client = components.of(target, "vault").client()
+    try:
+        client.auth.kubernetes.login(names.APP_ROLE, token, use_token=False)
+    except hvac.exceptions.Forbidden:
+        return False
+    except (hvac.exceptions.VaultError, OSError) as error:  # the message may quote the token
+        raise PlatformError(f"Vault neither accepted nor refused a token: {type(error).__name__}") from None
+    return True

@@ -1,0 +1,117 @@
+"""Load beyond one process: runs Locust's master and workers as pods in the cluster, and measures their throughput."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from blinkchamber.load.steps import LOGIN, SETUP
+from blinkchamber.local.bring_up import undisturbed
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes.api import Api
+from chaosblink.platforms.kubernetes.job import Job
+
+Say = Callable[[str], None]
+CONNECT_WITHIN_S = 120
+"""Seconds that the master waits for its workers' pods."""
+
+
+@dataclass(frozen=True, slots=True)
+class Load:
+    """The load: `users` concurrent users for `seconds`, without pauses, with the operations of `mix`."""
+
+    users: int = 8
+    seconds: int = 30
+    mix: str = "logins"
+
+    def options(self) -> list[str]:
+        """Return the options of `chaosblink load` for the master, which passes them to its workers.
+
+        Its log is off, because it would interleave with the statistics.
+        """
+        users = str(self.users)
+        named = {"--mix": self.mix, "--users": users, "--spawn-rate": users, "--run-time": f"{self.seconds}s"}
+        named["--think-s"] = "0"
+        return [*(word for pair in named.items() for word in pair), "--headless", "--json", "--skip-log"]
+
+
+@dataclass(frozen=True, slots=True)
+class Driven:
+    """The throughput of a number of workers: successful logins and requests per second, and failed requests."""
+
+    workers: int
+    logins_per_s: float
+    requests_per_s: float
+    failed: int
+
+    def __str__(self) -> str:
+        workers = f"{self.workers} worker{'s' if self.workers > 1 else ''}"
+        return (
+            f"{workers}: {self.logins_per_s:.1f} logins/s, {self.requests_per_s:.1f} requests/s, {self.failed} failed"
+        )
+
+
+def drive(api: Api, command_options: str, counts: Iterable[int], load: Load, folder: Path, say: Say) -> Path:
+    """Run the same load with each number of workers in turn; write the results to `workers.json` in the folder.
+
+    PlatformError if a load has no usable result; the remaining ones are not started.
+    """
+    folder.mkdir(parents=True, exist_ok=True)
+    found: list[Driven] = []
+    for workers in counts:
+        found.append(_driven(workers, _statistics(_said(api, command_options, workers, load))))
+        say(str(found[-1]))
+    file = folder / "workers.json"
+    file.write_text(json.dumps({"load": asdict(load), "driven": [asdict(each) for each in found]}, indent=1) + "\n")
+    return file
+
+
+def _said(api: Api, command_options: str, workers: int, load: Load) -> list[str]:
+    """Run the load and return the master's whole output."""
+    wait = ["--master", "--expect-workers", str(workers), "--expect-workers-max-wait", str(CONNECT_WITHIN_S)]
+    said: list[str] = []
+    with ExitStack() as pods:
+        master = pods.enter_context(_pod(api, command_options, [*load.options(), *wait]))
+        address = master.address()
+        for _ in range(workers):
+            pods.enter_context(_pod(api, command_options, ["--mix", load.mix, "--worker", "--master-host", address]))
+        master.run(said.append)
+    return said
+
+
+@contextmanager
+def _pod(api: Api, command_options: str, options: list[str]) -> Iterator[Job]:
+    job = Job(api, ["load", *options], command_options)
+    try:
+        yield job
+    finally:
+        with undisturbed():
+            job.remove()
+
+
+def _statistics(said: list[str]) -> list[dict[str, Any]]:
+    """Return the final statistics from the master's output, one entry per kind of request."""
+    try:
+        begin = said.index("[")
+        entries: list[dict[str, Any]] = json.loads("\n".join(said[begin : said.index("]", begin) + 1]))
+    except ValueError:
+        raise PlatformError(f"Locust's master printed no statistics; its last lines: {' '.join(said[-5:])}") from None
+    return entries
+
+
+def _driven(workers: int, entries: list[dict[str, Any]]) -> Driven:
+    counted = [each for each in entries if each["name"] != SETUP]
+    succeeded = {each["name"]: each["num_requests"] - each["num_failures"] for each in counted}
+    if not succeeded.get(LOGIN):
+        raise PlatformError(f"{workers} workers: no login succeeded, so there is no result")
+    seconds = max(each["last_request_timestamp"] for each in counted) - min(each["start_time"] for each in counted)
+    return Driven(
+        workers,
+        round(succeeded[LOGIN] / seconds, 1),
+        round(sum(succeeded.values()) / seconds, 1),
+        sum(each["num_failures"] for each in counted),
+    )

@@ -1,0 +1,353 @@
+"""Brings up a local platform, in the order of its servers' dependencies, and removes it again."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import filelock
+import psutil
+
+from blinkchamber.chart import vault_program
+from blinkchamber.chart.chart_values import laid_over
+from blinkchamber.local import network, preflight, secret_files, unpacked, zitadel
+from blinkchamber.local.certificates import Authority
+from blinkchamber.local.layout import COMPONENTS, Layout, environment, hosts, run_as
+from blinkchamber.local.supervisor import Supervisor, configure
+from blinkchamber.local.target import (
+    LocalTarget,
+    coming_up,
+    own_state,
+    processes_of,
+    read_record,
+    refuse_while_coming_up,
+    standing,
+    state_of,
+    state_root,
+    write_record,
+)
+from chaosblink.environment import CHART, usual_umask
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.identity.server import runs_program
+from chaosblink.waiting import Timeout, until
+
+Progress = Callable[[str], None]
+
+COMES_UP_WITHIN = 90.0
+"""Seconds for a component to become healthy: over twice the 40 s that are promised for the whole platform."""
+
+
+class NotComeUp(PlatformError):
+    """An instance did not become healthy; carries its name and the last lines of its log."""
+
+    def __init__(self, message: str, instance: str, log: str) -> None:
+        super().__init__(message)
+        self.instance = instance
+        self.log_tail = "\n".join(log.splitlines()[-15:])
+
+
+def up(name: str, values: dict, network_kind: str, progress: Progress, start: bool = True) -> LocalTarget:
+    """Bring up platform `name`; after a failure or an interruption, remove all but its logs and raise the error.
+
+    Without `start`, every server is prepared but none runs.
+    """
+    if not name.replace("-", "").isalnum() or len(name) > 30:
+        raise PlatformError(f"--name {name!r}: use up to 30 letters, digits and hyphens")
+    namespaces = preflight.check(network_kind, name)
+    vault, identity = vault_program.chosen(values), zitadel.program(values, namespaces)
+    if values["storage"]["enabled"] and (why := preflight.cannot_mount()):
+        progress(f"storage is left out: {why}")
+        values = laid_over(values, {"storage": {"enabled": False}})
+    with usual_umask(), contextlib.ExitStack() as stack:
+        layout, state = _claim(name, values, namespaces, stack)
+        try:
+            _prepare(layout, state, vault)
+            if identity:
+                _lay_out(identity, state / "bin" / "zitadel")
+            _unpack(layout, state, progress)
+            progress(f"{len(layout.instances())} instances, addresses {layout.prefix}.0/24")
+            configure(layout, state)
+            Supervisor(state).launch()
+            if start:
+                _start(LocalTarget(name), progress)
+        except BaseException as error:
+            with undisturbed():
+                keep_logs(state, error, progress)
+                _remove(layout, state)
+            raise
+        write_record(state, layout, "up")
+    return LocalTarget(name)
+
+
+def keep_logs(state: Path, error: BaseException, progress: Progress) -> None:
+    """Copy the logs of a platform that failed to come up into a private folder, and name it with the error."""
+    if not isinstance(error, Exception):  # an interrupt is no failure
+        return
+    with contextlib.suppress(OSError):  # the disk may be full, and the platform must still be removed
+        if logs := [file for file in state.glob("logs/*.log*") if file.stat().st_size]:
+            folder = tempfile.mkdtemp(prefix=f"chaosblink-up-{state.name}-")
+            for file in logs:
+                shutil.copyfile(file, Path(folder, file.name))
+            if isinstance(error, PlatformError):
+                error.args = (f"{error}; all logs are kept in {folder}",)
+            else:
+                progress(f"all logs are kept in {folder}")
+
+
+def _claim(name: str, values: dict, namespaces: bool, stack: contextlib.ExitStack) -> tuple[Layout, Path]:
+    """Create the platform's folder and claim addresses; the platform is locked as coming up until `stack` ends."""
+    state, root = state_of(name), state_root()
+    root.mkdir(mode=0o755, parents=True, exist_ok=True)
+    with filelock.FileLock(root / "claims.lock"):
+        if state.exists():
+            refuse_while_coming_up(state)
+            raise PlatformError(
+                f"platform {name!r} already exists: use it, remove it with `chaosblink down --name {name}`, "
+                "or choose another --name"
+            )
+        if namespaces and network.stands(name):
+            raise PlatformError(f"platform {name!r} exists here with another CHAOSBLINK_STATE: choose another --name")
+        layout = Layout(name, values, _free_prefix(root, namespaces), namespaces)
+        state.mkdir(mode=0o755)
+        try:
+            stack.enter_context(coming_up(state))
+            write_record(state, layout, "coming up")
+        except BaseException:  # without a record, `down` would not find it and `up` would refuse its name
+            with undisturbed():
+                _remove(layout, state)
+            raise
+    return layout, state
+
+
+def _free_prefix(root: Path, namespaces: bool) -> str:
+    """Return a /24 that no platform uses, wherever its state is; with namespaces, claim it."""
+    taken = {read_record(name)[0].prefix for name in standing()}
+    # A loopback address looks free until a server listens, so each state folder starts at another.
+    begin = zlib.crc32(os.fsencode(root)) % 256
+    loopback = (f"127.18.{(begin + number) % 256}" for number in range(256))
+    for prefix in network.prefixes() if namespaces else loopback:
+        if prefix not in taken and not network.busy(prefix) and (not namespaces or network.claim(prefix)):
+            return prefix
+    if namespaces:
+        raise PlatformError(
+            f"no free address range: {len(taken)} platforms exist here, and this machine has routes into the rest of "
+            f"{' and '.join(network.RANGES)}; remove one with `chaosblink down`, or use `--network loopback`"
+        )
+    raise PlatformError(f"no free address range in 127.18.0.0/16: {len(taken)} platforms exist here; `chaosblink down`")
+
+
+def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
+    if layout.namespaces:
+        network.create(layout)
+    needed = {name for each in layout.instances() for name in layout.secrets(each)}
+    if runs_program(layout.values):
+        needed.add("vault-clients-password")
+    secret_files.create(state / "secrets", needed, bool(layout.values["zitadel"].get("generatedIds")))
+    authority = Authority(layout.name, renewed=bool(layout.instances("certificates")))
+    (state / "ca.crt").write_bytes(authority.certificate())
+    if layout.instances("certificates"):
+        secret_files.write_private(state / "secrets" / "ca.pem", authority.with_key())  # until Vault has it
+    for folder in ("logs", "faults"):
+        (state / folder).mkdir(mode=0o700)
+    for component in COMPONENTS:
+        kms = ("kms",) if vault and component in ("vault", "backup") else ()
+        _copy(state / "files" / component, "tls", *kms, component)
+    (state / "bin").mkdir()
+    _lay_out(preflight.bao().resolve(), state / "bin" / "bao")
+    if vault:
+        _lay_out(vault, state / "bin" / "vault")
+    else:
+        (state / "bin" / "vault").symlink_to("bao")  # the owner's commands say `vault`
+    for instance in layout.instances():
+        _furnish(layout, state, instance, authority)
+
+
+def _lay_out(program: Path, place: Path) -> None:
+    """Put the program where every server finds it, as a copy if other users may not run it where it is."""
+    everybody = all(path.stat().st_mode & 0o001 for path in (program, *program.parents))
+    if os.geteuid() or everybody:
+        place.symlink_to(program)
+    else:
+        shutil.copy(program, place)
+        place.chmod(0o755)
+
+
+def _unpack(layout: Layout, state: Path, progress: Progress) -> None:
+    """Unpack packages that are not installed for `enter`; without namespaces, leave their servers out."""
+    if layout.left_out:
+        lacking = "Debian 12" if layout.namespaces else "namespaces, which only root can make, and Debian 12"
+        progress(f"not run: {', '.join(layout.left_out)}; they need {lacking}")
+    if used := {instance.component for instance in layout.instances() if unpacked.packages(instance.component)}:
+        (state / "packages").symlink_to(unpacked.provide(used, state_root(), progress))
+
+
+def _copy(place: Path, *folders: str) -> None:
+    """Copy a component's files with the modes that the chart gives them, not those of the checkout."""
+    place.mkdir(parents=True)
+    found = [file for folder in folders for file in (CHART / "files" / folder).iterdir()]
+    for file in filter(Path.is_file, found):  # pip compiles Python files into a folder beside them
+        copy = place / file.name
+        copy.write_bytes(file.read_bytes())
+        copy.chmod(0o755 if file.suffix in (".sh", "") else 0o644)
+
+
+def _furnish(layout: Layout, state: Path, instance: Instance, authority: Authority) -> None:
+    """Fill an instance's folder: data, secrets, certificates and, for a client of the edge, its hosts file."""
+    home = state / "instances" / instance.name
+    (home / "data").mkdir(mode=0o700, parents=True)
+    secret_files.hand_out(layout.secrets(instance), state / "secrets", home / "secrets")
+    if names := layout.host_names(instance.component):
+        authority.issue(home / "tls", layout.addresses(instance), [instance.name, *names])
+    else:
+        (home / "tls").mkdir(mode=0o700)
+        (home / "tls" / "ca.crt").write_bytes(authority.certificate())
+    if layout.uses_edge(instance.component):
+        (home / "hosts").write_text(hosts(layout, instance))
+    _give(home, run_as(instance))
+
+
+def _give(home: Path, user: str) -> None:
+    for path in (home, *home.rglob("*")) if user else ():
+        shutil.chown(path, user)
+
+
+def _start(target: LocalTarget, progress: Progress) -> None:
+    """Start the components in the order of their dependencies; NotComeUp with the log of one that stays unhealthy."""
+    started: set[str] = set()
+
+    def start(*names: str) -> None:
+        started.update(names)
+        for name in names:
+            for instance in target.instances(name):
+                target.start(instance)
+
+    def healthy(*names: str) -> None:
+        for name in names:
+            for instance in target.instances(name):
+                _until_healthy(target, instance)
+            progress(f"{name} healthy")
+
+    start("vault", "postgresql", "redis", "edge")
+    healthy("redis")
+    start("sentinel")
+    set_up_vault(target)
+    progress("vault set up")
+    healthy("vault", "postgresql")
+    start("pgpool", "identity")
+    healthy("pgpool", "sentinel", "identity", "edge")
+    if runs_program(target.settings):
+        zitadel.set_up(target)
+        progress("ZITADEL set up")
+    last = [name for name in COMPONENTS if name not in started and target.instances(name)]
+    start(*last)
+    healthy(*last)
+
+
+def _until_healthy(target: LocalTarget, instance: Instance) -> None:
+    """Wait until its health.sh succeeds or, where it has none, until it accepts connections."""
+    script = target.state / "files" / instance.component / "health.sh"
+    command, variables = target.inside(instance, [str(script)])
+
+    def healthy() -> bool:
+        if not script.exists():
+            with contextlib.suppress(OSError), socket.create_connection((instance.address, instance.port), timeout=1):
+                return True
+            return False
+        return subprocess.run(command, env=variables, capture_output=True, check=False, timeout=10).returncode == 0
+
+    try:
+        until(healthy, COMES_UP_WITHIN, f"{instance.name} is healthy", every=0.3)
+    except Timeout as timeout:
+        message = f"{instance.name} did not come up: {timeout}"
+        raise NotComeUp(message, instance.name, target.log(instance) or "(no log)") from None
+
+
+def set_up_vault(target: LocalTarget) -> None:
+    """Initialise Vault, give it its policies and secrets, and hand each identity node its AppRole."""
+    secrets = target.state / "secrets"
+    variables = environment(target.layout, target.state, target.instances("vault")[0])
+    variables |= {"SECRETS": str(secrets), "SETUP_DIR": str(secrets), "SETUP_AUTH": "approle"}
+    script = target.state / "files" / "vault" / "setup.sh"
+    log = target.state / "logs" / "vault-setup.log"
+    with log.open("w") as output:
+        done = subprocess.run([script], env=variables, stdout=output, stderr=subprocess.STDOUT, check=False)
+    if done.returncode:
+        raise NotComeUp("vault set-up failed", "vault-setup", log.read_text(errors="replace"))
+    for instance in target.instances("identity"):
+        own = target.state / "instances" / instance.name / "secrets"
+        for kind in ("role-id", "secret-id"):
+            secret_files.write_private(own / f"approle-{kind}", (secrets / f"zitadel-{kind}").read_bytes())
+        _give(own, run_as(instance))
+
+
+@contextlib.contextmanager
+def undisturbed() -> Iterator[None]:
+    """Ignore a second Ctrl-C, SIGTERM or closed terminal during a clean-up."""
+    numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    before = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)
+
+
+def down(name: str) -> None:
+    """Remove platform `name` whatever state it is in, unless a process is bringing it up.
+
+    PlatformError if there is none, or if a process survives.
+    """
+    own_state(name)
+    with filelock.FileLock(state_root() / "claims.lock"):  # another `down` may be quicker
+        state = own_state(name)
+        _remove(read_record(name)[0], state)
+
+
+def _remove(layout: Layout, state: Path) -> None:
+    Supervisor(state).kill()
+    _end_processes(layout, state)
+    if layout.namespaces:
+        network.destroy(layout)
+    else:
+        _free_memory(layout, state)
+    for place in state.iterdir():
+        if place.is_dir() and not place.is_symlink():
+            shutil.rmtree(place)
+    shutil.rmtree(state)  # the record last, so that an interrupted removal can be repeated
+
+
+def _free_memory(layout: Layout, state: Path) -> None:
+    """Free PgPool's shared memory, which no namespace ends; PgPool's next start frees what is left."""
+    variables = environment(layout, state, layout.instances("pgpool")[0])
+    script = [str(state / "files" / "pgpool" / "free-memory.sh")]
+
+    def freed() -> bool:
+        return subprocess.run(script, env=variables, capture_output=True, check=False).returncode == 0
+
+    with contextlib.suppress(Timeout):
+        until(freed, within=3, what="shared memory is freed", every=0.1)
+
+
+def _end_processes(layout: Layout, state: Path) -> None:
+    # the caller's current folder may be a server's
+    callers = {os.getpid(), *(parent.pid for parent in psutil.Process().parents())}
+
+    def gone() -> bool:
+        left = processes_of(layout, state, layout.instances()) - callers
+        for pid in left:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        return not left
+
+    try:
+        until(gone, within=20, what=f"no process of {layout.name} is left", every=0.05)
+    except Timeout as timeout:
+        raise PlatformError(str(timeout)) from None

@@ -1,0 +1,96 @@
+"""The certificate authority of one platform, and the first certificates of its servers."""
+
+from __future__ import annotations
+
+import datetime
+import ipaddress
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.x509.oid import NameOID
+
+from blinkchamber.local.secret_files import write_private
+
+LIFETIME = datetime.timedelta(days=30)
+"""Long enough for any run, short enough that a forgotten platform's CA soon expires."""
+RENEWED = datetime.timedelta(hours=24)
+"""Lifetime of a server's certificate if it is renewed."""
+KEY_USES = (
+    *("digital_signature", "content_commitment", "key_encipherment", "data_encipherment", "key_agreement"),
+    *("key_cert_sign", "crl_sign", "encipher_only", "decipher_only"),
+)
+"""All key usages that a certificate can have."""
+
+
+class Authority:
+    """Signs the first certificates of servers; its key lives only in this object and, if they are renewed, in Vault."""
+
+    def __init__(self, platform: str, lifetime: datetime.timedelta = LIFETIME, renewed: bool = False) -> None:
+        self._lifetime = RENEWED if renewed else lifetime
+        self._key = ec.generate_private_key(ec.SECP256R1())
+        self._name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"BlinkChaos CA of {platform}")])
+        self._certificate = (
+            builder(self._name, self._name, self._key, lifetime)
+            .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+            .add_extension(_usage("key_cert_sign", "crl_sign"), critical=True)
+            .add_extension(x509.SubjectKeyIdentifier.from_public_key(self._key.public_key()), critical=False)
+            .sign(self._key, hashes.SHA256())
+        )
+
+    def certificate(self) -> bytes:
+        """Return the CA's certificate as PEM."""
+        return self._certificate.public_bytes(serialization.Encoding.PEM)
+
+    def with_key(self) -> bytes:
+        """Return it with its key, for the next signer."""
+        return self.certificate() + private_pem(self._key)
+
+    def issue(self, directory: Path, addresses: list[str], names: list[str]) -> None:
+        """Write `ca.crt`, `tls.crt`, `tls.key` and `tls.pem` (certificate and key together, as HAProxy wants them)."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, names[0])])
+        alternatives = [x509.DNSName(n) for n in names] + [x509.IPAddress(ipaddress.ip_address(a)) for a in addresses]
+        certificate = (
+            builder(subject, self._name, key, self._lifetime)
+            .add_extension(x509.SubjectAlternativeName(alternatives), critical=False)
+            .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+            .add_extension(_usage("digital_signature"), critical=True)
+            .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()), critical=False)
+            .sign(self._key, hashes.SHA256())
+        )
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        pem = certificate.public_bytes(serialization.Encoding.PEM)
+        secret = private_pem(key)
+        (directory / "ca.crt").write_bytes(self.certificate())
+        (directory / "tls.crt").write_bytes(pem)
+        write_private(directory / "tls.key", secret)
+        write_private(directory / "tls.pem", pem + secret)
+
+
+def private_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
+    """Return the key as servers and clients read it: PKCS #8, unencrypted."""
+    return key.private_bytes(
+        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+
+
+def builder(
+    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey, lifetime: datetime.timedelta
+) -> x509.CertificateBuilder:
+    """Return an unsigned certificate of `key` for `subject`, valid since an hour ago and for `lifetime`."""
+    now = datetime.datetime.now(datetime.UTC)
+    return (
+        x509.CertificateBuilder()
+        .subject_name(subject)
+        .issuer_name(issuer)
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(now - datetime.timedelta(hours=1))
+        .not_valid_after(now + lifetime)
+    )
+
+
+def _usage(*uses: str) -> x509.KeyUsage:
+    return x509.KeyUsage(**{use: use in uses for use in KEY_USES})

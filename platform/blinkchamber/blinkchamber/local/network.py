@@ -1,0 +1,249 @@
+"""One network namespace per instance, all on one bridge in a namespace of its own; or plain loopback addresses.
+
+Addresses come from 198.18.0.0/15, which RFC 2544 reserves for testing, so no office network uses them; some proxies do,
+and keep theirs. Each platform has a blackhole route for its /24 while it exists, so that no packet for a node can leave
+by the host's default route.
+The bridge is inside a namespace because a Docker daemon sets the host's FORWARD policy to DROP for bridged frames.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import subprocess
+from collections.abc import Callable, Iterator
+from functools import partial
+from ipaddress import IPv4Network
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import psutil
+
+from chaosblink.environment import minimal
+from chaosblink.instances import Instance, PlatformError
+
+if TYPE_CHECKING:
+    from blinkchamber.local.layout import Layout
+
+TABLE = "bridge chaosblink"
+LOSS = " loss"
+"""Ends the comment of the rules that drop only a share of the packets."""
+RANGES = ("198.18.0.0/16", "198.19.192.0/18")
+"""Ranges of the platforms' /24s. The second, unused by kind, serves if something else uses the first."""
+FIRST_HOST = "198.18.0.254"
+LEG = "blink"
+"""Prefix of the host's interfaces into bridges."""
+NOWHERE = ("blackhole", "prohibit", "throw", "unreachable")
+"""Types of routes that lead to no network: a platform's own, and those of an office's packet filter."""
+SHORTEST = 8
+"""Length of the shortest prefix that counts as a network: VPNs often split their default route in two."""
+
+TRIAL = f"""
+ip link add bridge type bridge
+ip link add leg type veth peer name port
+nft 'add table {TABLE}; add chain {TABLE} cut {{ type filter hook forward priority 0; }}'
+nft 'add rule {TABLE} cut ip daddr 198.18.0.1 counter drop'
+sysctl -qw net.ipv4.ip_unprivileged_port_start=0
+mount --bind /etc/hosts /etc/hosts
+[ -w /run ] || {{ echo /run is read-only >&2; false; }}
+"""
+"""Uses once each kernel feature that a platform with namespaces needs."""
+
+
+def namespaces_possible() -> bool:
+    """Return whether this user on this kernel can make a network namespace."""
+    return trial("true") == ""
+
+
+def refusal() -> str:
+    """Return why no platform with namespaces can run here, empty if it can; tried in a temporary namespace."""
+    if why := trial("true"):
+        return f"no network namespaces: {why}"
+    if why := trial(TRIAL):
+        return f"network namespaces without links, filters or mounts: {why}"
+    return ""
+
+
+def trial(script: str) -> str:
+    """Return the first error of a script in namespaces of its own; empty when it succeeds."""
+    command = ["unshare", "--net", "--mount", "--ipc", "sh", "-ec", script]
+    done = subprocess.run(command, env=minimal(), capture_output=True, text=True, check=False)
+    return "" if done.returncode == 0 else next(iter(done.stderr.splitlines()), f"exit code {done.returncode}")
+
+
+def busy(prefix: str) -> bool:
+    """Return whether a platform's /24 is in use: a route of the host leads there, or a server listens there."""
+    if prefix.startswith("127."):
+        addresses = [socket.laddr.ip for socket in psutil.net_connections("tcp") if socket.laddr]
+        return any(address.startswith(f"{prefix}.") for address in addresses)
+    return _ip("route", "show", "root", f"{prefix}.0/24") != ""
+
+
+def prefixes() -> Iterator[str]:
+    """Yield the first three octets of each /24 in the ranges that this machine uses for nothing else.
+
+    A proxy's tunnel has one address of its own and maps web sites to all others of that range.
+    """
+    others = _others(json.loads(_ip("-json", "-4", "route", "show", "table", "all")))
+    for range_ in map(IPv4Network, RANGES):
+        if not any(range_.overlaps(other) for other in others):
+            yield from (str(one).rpartition(".")[0] for one in range_.subnets(new_prefix=24))
+
+
+def next_host() -> str:
+    """Return the host's own address in the network of the next platform."""
+    with contextlib.suppress(OSError, PlatformError):  # without `ip` there is none yet
+        return next((f"{prefix}.254" for prefix in prefixes() if not busy(prefix)), FIRST_HOST)
+    return FIRST_HOST
+
+
+def _others(routes: list[dict[str, Any]]) -> list[IPv4Network]:
+    """Return the networks of the routes that belong to no platform."""
+    led = [route for route in routes if route.get("type") not in NOWHERE and not route.get("dev", "").startswith(LEG)]
+    found = [IPv4Network(route["dst"], strict=False) for route in led if route["dst"] != "default"]
+    return [network for network in found if network.prefixlen >= SHORTEST]
+
+
+def claim(prefix: str) -> bool:
+    """Add the blackhole route for a platform's /24; false if another platform was faster."""
+    try:
+        _ip("route", "add", "blackhole", f"{prefix}.0/24", "metric", "9999")
+    except PlatformError:
+        return False
+    return True
+
+
+def create(layout: Layout) -> None:
+    """Create the bridge, a namespace per instance, and the host's interface to it; the /24 is already claimed."""
+    fabric, leg = fabric_name(layout), host_leg(layout)
+    _ip_batch(
+        f"netns add {fabric}",
+        f"link add {leg} type veth peer name host netns {fabric}",
+        f"address add {host(layout)}/24 dev {leg}",
+        f"link set {leg} up",
+    )
+    _ip_batch("link add bridge type bridge forward_delay 0", "link set bridge up", *_joins("host"), node=fabric)
+    for index, instance in enumerate(layout.instances()):
+        node, port = instance.node, f"port{index}"
+        _ip_batch(f"netns add {node}", f"link add name {port} netns {fabric} type veth peer name eth0 netns {node}")
+        _ip_batch(*_joins(port), node=fabric)
+        _ip_batch("link set lo up", f"address add {instance.address}/24 dev eth0", "link set eth0 up", node=node)
+        # The edge binds port 443 without root's rights.
+        _run([*entering(node), "sysctl", "-qw", "net.ipv4.ip_unprivileged_port_start=0"])
+    _nft(fabric, f"add table {TABLE}\nadd chain {TABLE} cut {{ type filter hook forward priority 0; policy accept; }}")
+
+
+def _joins(port: str) -> tuple[str, str]:
+    return f"link set {port} master bridge", f"link set {port} up"
+
+
+def destroy(layout: Layout) -> None:
+    """Remove what `create` made, even if it was interrupted; no error for anything that is already gone."""
+    for command in (
+        *(f"netns delete {instance.node}" for instance in layout.instances()),
+        f"link delete {host_leg(layout)}",
+        f"netns delete {fabric_name(layout)}",
+        f"route delete blackhole {layout.prefix}.0/24 metric 9999",
+    ):
+        with contextlib.suppress(PlatformError):
+            _ip(*command.split())
+
+
+def fabric_name(layout: Layout) -> str:
+    """Return the name of the namespace that holds the bridge."""
+    return f"{layout.name}-fabric"
+
+
+def stands(name: str) -> bool:
+    """Return whether a platform of this name has namespaces on this machine, wherever its state is."""
+    return inode(f"{name}-fabric") != 0
+
+
+def host(layout: Layout) -> str:
+    """Return the host's address in the instances' network, which the run's clients use."""
+    return f"{layout.prefix}.254"
+
+
+def host_leg(layout: Layout) -> str:
+    """Return the name of the host's interface into the bridge, of at most 15 characters."""
+    return LEG + layout.prefix.removeprefix("198.18.").replace(".", "-")
+
+
+def entering(node: str) -> list[str]:
+    """Return the prefix that makes a command run in a namespace."""
+    return ["nsenter", f"--net=/run/netns/{node}"]
+
+
+def inode(node: str) -> int:
+    """Return what identifies a namespace in /proc/PID/ns/net; 0 when the namespace is gone."""
+    place = Path("/run/netns", node)
+    return place.stat().st_ino if place.exists() else 0
+
+
+def cut(layout: Layout, instance: Instance, inbound: bool, outbound: bool, clients: bool = True) -> None:
+    """Drop and count the frames that cross the bridge to or from an instance; without `clients`, not the host's own."""
+    ways = [("daddr", "saddr")] * inbound + [("saddr", "daddr")] * outbound
+    rules = []
+    for mine, theirs in ways:
+        spared = "" if clients else f" ip {theirs} != {host(layout)}"
+        match = f"ip {mine} {instance.address}{spared}"
+        rules.append(f'add rule {TABLE} cut {match} counter drop comment "{instance.name}"')
+    _nft(fabric_name(layout), "\n".join(rules))
+
+
+def lose(layout: Layout, instance: Instance, percent: int) -> None:
+    """Drop and count a random share of the frames to and from an instance."""
+    rule = f'{instance.address} numgen random mod 100 < {percent} counter drop comment "{instance.name}{LOSS}"'
+    _nft(fabric_name(layout), "\n".join(f"add rule {TABLE} cut ip {way} {rule}" for way in ("saddr", "daddr")))
+
+
+def routes(instance: Instance) -> str:
+    """Return the routing table of an instance."""
+    return _ip("-netns", instance.node, "route")
+
+
+def mend(layout: Layout, instance: Instance, kind: str = "") -> None:
+    """Remove every rule that `cut` added for an instance; with the kind `LOSS`, those of `lose`."""
+    mending(layout, instance, kind)()
+
+
+def mending(layout: Layout, instance: Instance, kind: str = "") -> Callable[[], None]:
+    """Look up the rules that `mend` removes, and return the function that removes them all in one step."""
+    script = "\n".join(f"delete rule {TABLE} cut handle {rule['handle']}" for rule in _rules(layout, instance, kind))
+    return partial(_nft, fabric_name(layout), script) if script else lambda: None
+
+
+def dropped(layout: Layout, instance: Instance, kind: str = "") -> int | None:
+    """Return how many packets `cut` has dropped so far; None while nothing is cut. `kind` as in `mend`."""
+    rules = _rules(layout, instance, kind)
+    return (
+        sum(part["counter"]["packets"] for rule in rules for part in rule["expr"] if "counter" in part)
+        if rules
+        else None
+    )
+
+
+def _rules(layout: Layout, instance: Instance, kind: str) -> list[dict]:
+    listing = json.loads(_run([*entering(fabric_name(layout)), "nft", "-j", "list", "chain", *TABLE.split(), "cut"]))
+    rules = [entry["rule"] for entry in listing["nftables"] if "rule" in entry]
+    return [rule for rule in rules if rule.get("comment") == instance.name + kind]
+
+
+def _nft(fabric: str, script: str) -> None:
+    _run([*entering(fabric), "nft", "-f", "-"], script)
+
+
+def _ip_batch(*commands: str, node: str = "") -> None:
+    _run(["ip", *(["-netns", node] if node else []), "-batch", "-"], "\n".join(commands))
+
+
+def _ip(*arguments: str) -> str:
+    return _run(["ip", *arguments])
+
+
+def _run(command: list[str], stdin: str = "") -> str:
+    """Return what a command printed; PlatformError when it fails."""
+    done = subprocess.run(command, env=minimal(), input=stdin, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise PlatformError(f"{' '.join(command[:4])} failed: {' '.join(done.stderr.split())}")
+    return done.stdout

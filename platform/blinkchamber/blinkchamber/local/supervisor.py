@@ -1,0 +1,154 @@
+"""supervisord as the local kubelet: its configuration, and the few calls made to it."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shlex
+import signal
+import subprocess
+import sys
+import time
+import xmlrpc.client
+from pathlib import Path
+from typing import Any
+
+import jinja2
+import psutil
+from supervisor.xmlrpc import Faults, SupervisorTransport
+
+from blinkchamber.local.layout import Layout, becoming, enter, environment
+from chaosblink.environment import PLATFORM, minimal
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms.processes import started
+from chaosblink.waiting import Timeout, until
+
+
+def configure(layout: Layout, state: Path) -> None:
+    """Write supervisord.conf with one program per instance, none of them started.
+
+    Each program is a script that execs the instance, because supervisord's syntax cannot express every value.
+    """
+    # the namespace frees the shared memory and semaphores of a killed server, as a pod does
+    memory = ["unshare", "--ipc"] if layout.namespaces else []
+    (state / "programs").mkdir()
+    for instance in layout.instances():
+        variables = [f"{name}={text}" for name, text in environment(layout, state, instance).items()]
+        where = [*enter(layout, state, instance), *memory, *becoming(layout, instance)]
+        words = [*variables, *_precedence(layout, instance), *where, f"{state}/files/{instance.component}/start.sh"]
+        program = state / "programs" / instance.name
+        program.write_text(f"#!/bin/sh\nexec env -i {shlex.join(words)}\n")
+        program.chmod(0o700)
+    template = jinja2.Template(
+        (PLATFORM / "local" / "supervisord.conf.j2").read_text(), undefined=jinja2.StrictUndefined
+    )
+    text = template.render(state=state, instances=layout.instances(), root=os.geteuid() == 0)
+    (state / "supervisord.conf").write_text(text)
+
+
+def _precedence(layout: Layout, instance: Instance) -> list[str]:
+    """Return a lower priority for monitoring and backup, which have small CPU requests in a cluster.
+
+    The edge, identity, PgPool, PostgreSQL and Vault get a higher one, which only root may give. The kernel shares the
+    CPU by thread. After a failover, the edge, identity's single thread, PgPool's parent and the postmaster compete
+    with dozens of new processes, while logins queue up. Each write to Vault passes through three servers, and a leader
+    that falls behind misses its heartbeats.
+    """
+    if instance.component in ("edge", "identity", "pgpool", "postgresql", "vault") and os.geteuid() == 0:
+        return ["nice", "-n", "-10"]
+    return ["nice", "-n", "5"] if layout.entry(instance.component).get("part") in ("monitoring", "backup") else []
+
+
+ALIVE = ("STARTING", "RUNNING", "STOPPING")
+"""States of a program that has a process."""
+AUTOGROUP = "-10"
+"""Nice value of the servers' session, a weight of nine processes. The kernel shares the CPU among sessions (sched(7)):
+each PostgreSQL process has its own, and all other servers together would get only as much CPU as one of them."""
+STOPS_WITHIN_S = 20.0
+"""supervisord kills a program after 10 s."""
+
+
+class Supervisor:
+    """Calls to the supervisord of one platform. PlatformError when it does not answer."""
+
+    def __init__(self, state: Path) -> None:
+        self._state = state
+
+    def launch(self) -> None:
+        """Start supervisord in the background and wait until it answers."""
+        command = [str(Path(sys.executable).with_name("supervisord")), "-c", f"{self._state}/supervisord.conf"]
+        done = subprocess.run(
+            command, env=minimal(), capture_output=True, text=True, check=False, start_new_session=True
+        )
+        if done.returncode:
+            raise PlatformError(f"supervisord did not start: {' '.join((done.stderr or done.stdout).split())}")
+        until(self.alive, within=10, what="supervisord answers")
+        with contextlib.suppress(OSError):  # only root may
+            Path("/proc", (self._state / "supervisord.pid").read_text().strip(), "autogroup").write_text(AUTOGROUP)
+
+    def alive(self) -> bool:
+        """Return whether supervisord answers."""
+        try:
+            return bool(self._call("getState"))
+        except PlatformError:
+            return False
+
+    def start(self, name: str) -> None:
+        """Start a program; no error if it already runs."""
+        self._call("startProcess", name, False, tolerate=Faults.ALREADY_STARTED)
+
+    def stop(self, name: str) -> None:
+        """Stop a program and wait until it is gone; no error when it does not run.
+
+        supervisord's own wait would use a whole core. A process that has just started may have lost the signal before
+        its exec; it has nothing to finish, and is killed.
+        """
+        self._call("stopProcess", name, False, tolerate=Faults.NOT_RUNNING)
+        asked, began = time.monotonic(), time.time()
+
+        def gone() -> bool:
+            found = self._call("getProcessInfo", name)
+            if found["statename"] not in ALIVE:
+                return True
+            if found["pid"] and found["start"] >= began - 1 and time.monotonic() - asked > 0.5:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(found["pid"], signal.SIGKILL)
+            return False
+
+        try:
+            until(gone, within=STOPS_WITHIN_S, what=f"{name} has ended", every=0.05)
+        except Timeout as timeout:
+            raise PlatformError(str(timeout)) from None
+
+    def pid(self, name: str) -> int:
+        """Return the pid of the program's main process, 0 while it is down."""
+        found = self._call("getProcessInfo", name)
+        # stopping (40) still has a process, backoff (30) and exited (100) name a dead one
+        return int(found["pid"]) if found["statename"] in ALIVE else 0
+
+    def statename(self, name: str) -> str:
+        """Return supervisord's word for the program: RUNNING, STOPPED, BACKOFF, FATAL, ..."""
+        return str(self._call("getProcessInfo", name)["statename"])
+
+    def kill(self) -> None:
+        """Kill supervisord, so that it does not restart what is killed next; no error if it is already dead."""
+        with contextlib.suppress(FileNotFoundError, ValueError, psutil.NoSuchProcess):
+            daemon = psutil.Process(int((self._state / "supervisord.pid").read_text()))
+            if str(self._state) in " ".join(daemon.cmdline()):
+                daemon.kill()
+                # a container's init often does not reap: a zombie counts as gone
+                until(lambda: started(daemon.pid) is None, within=5, what="supervisord is gone", every=0.05)
+
+    def _call(self, method: str, *arguments: Any, tolerate: int | None = None) -> Any:
+        # the name in the address is never resolved: the transport speaks to the socket
+        transport = SupervisorTransport(None, None, f"unix://{self._state}/supervisor.sock")
+        try:
+            return getattr(xmlrpc.client.ServerProxy("http://127.0.0.1", transport).supervisor, method)(*arguments)
+        except xmlrpc.client.Fault as fault:
+            if fault.faultCode == tolerate:
+                return None
+            raise PlatformError(f"supervisord refused {method} {arguments[:1]}: {fault.faultString}") from None
+        except (OSError, xmlrpc.client.ProtocolError) as error:
+            raise PlatformError(
+                f"the platform's supervisor does not answer ({error}); `chaosblink down` removes what is left"
+            ) from None

@@ -1,0 +1,269 @@
+"""The `Target` of a local platform that is up."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+import shutil
+from collections.abc import Callable, Iterator
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import filelock
+import psutil
+
+from blinkchamber.chart import description
+from blinkchamber.local import network
+from blinkchamber.local.layout import Layout, enter, environment
+from blinkchamber.local.supervisor import Supervisor
+from chaosblink import text_files
+from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.environment import forget_network
+from chaosblink.instances import Instance, Lifetime, PlatformError, Services
+from chaosblink.platforms.holding import handed_on
+from chaosblink.platforms.interface import DEFAULT_NAME, WHOLE_NODE
+from chaosblink.waiting import until
+
+ROOTS_STATE = Path("/var/lib/chaosblink")
+STOPS_WITHIN = 30.0
+"""Seconds: supervisord kills after 10 s, and needs a second request for a program that it is about to restart."""
+
+
+def state_root() -> Path:
+    """Return the folder of all local platforms' state; root's is in no home, because servers' users must reach it."""
+    if chosen := os.environ.get("CHAOSBLINK_STATE"):
+        return Path(chosen).absolute()
+    if os.geteuid() == 0:
+        return ROOTS_STATE
+    named = Path(os.environ.get("XDG_STATE_HOME", ""))
+    return (named if named.is_absolute() else Path.home().absolute() / ".local" / "state") / "chaosblink"
+
+
+def state_of(name: str) -> Path:
+    """Return the folder of one platform's state."""
+    return state_root() / name
+
+
+def standing() -> list[str]:
+    """Return the sorted names of the local platforms; none if this user may not read their folder."""
+    try:
+        return sorted(record.parent.name for record in state_root().glob("*/platform.json"))
+    except PermissionError:
+        return []
+
+
+def write_record(state: Path, layout: Layout, phase: str) -> None:
+    """Store the platform's description for later commands; `phase` is `coming up` or `up`."""
+    record = {"format": text_files.FORMAT, **asdict(layout), "phase": phase}
+    part = state / "platform.json.part"
+    part.write_text(json.dumps(record, indent=1))
+    part.replace(state / "platform.json")
+
+
+def read_record(name: str) -> tuple[Layout, str]:
+    """Return layout and phase of a platform; PlatformError if there is none or it is another user's."""
+    state = state_of(name)
+    try:
+        record = json.loads((state / "platform.json").read_text())
+        text_files.check_format(record, state / "platform.json")
+    except FileNotFoundError:
+        roots = os.geteuid() and (ROOTS_STATE / name).exists()
+        hint = "root has one: use sudo" if roots else f"bring one up with `chaosblink up --name {name}`"
+        raise PlatformError(f"no platform {name!r} here: {hint}") from None
+    except PermissionError:
+        raise _of_another_user(state) from None
+    return Layout(record["name"], record["values"], record["prefix"], record["namespaces"]), record["phase"]
+
+
+def own_state(name: str) -> Path:
+    """Return the folder of a platform that this user may change now; PlatformError says why there is none."""
+    read_record(name)
+    state = state_of(name)
+    if os.geteuid() not in (0, state.stat().st_uid):
+        raise _of_another_user(state)
+    refuse_while_coming_up(state)
+    return state
+
+
+def _of_another_user(state: Path) -> PlatformError:
+    return PlatformError(f"platform {state.name!r} in {state} is another user's: use sudo")
+
+
+@contextlib.contextmanager
+def coming_up(state: Path) -> Iterator[None]:
+    """Lock the platform while this process brings it up; the kernel frees the lock if the process dies."""
+    with (state / "coming-up").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        print(os.getpid(), file=file, flush=True)
+        yield
+
+
+def refuse_while_coming_up(state: Path) -> None:
+    """Raise PlatformError while another process brings the platform up."""
+    with contextlib.suppress(FileNotFoundError), (state / "coming-up").open() as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            if (pid := file.read().strip()) != str(os.getpid()):
+                raise PlatformError(
+                    f"platform {state.name!r} is being brought up by process {pid}: wait until it is up, "
+                    "or end that process, which removes the platform"
+                ) from None
+
+
+class LocalTarget:
+    """Supervised processes on this machine; see `chaosblink.platforms.Target` for the methods."""
+
+    kind = "local"
+    ours = True
+
+    def __init__(self, name: str) -> None:
+        forget_network()
+        self.layout, self.phase = read_record(name)
+        self.name = name
+        self.options = "" if name == DEFAULT_NAME else f"--name {name}"
+        self.settings: dict[str, Any] = self.layout.values
+        self.state = own_state(name)
+        self.ca_file = self.state / "ca.crt"
+        self.supervisor = Supervisor(self.state)
+        os.environ[TRUSTED_CA] = str(self.ca_file) if self.layout.speaks_tls_everywhere else ""
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        return self.layout.instances(component)
+
+    def lifetime(self, instance: Instance) -> Lifetime | None:
+        pid = self.supervisor.pid(instance.name)
+        try:
+            return Lifetime(pid, psutil.Process(pid).create_time()) if pid else None
+        except psutil.NoSuchProcess:
+            return None
+
+    def processes(self, instance: Instance) -> list[int]:
+        main = self.supervisor.pid(instance.name)
+        return sorted(processes_of(self.layout, self.state, [instance]), key=lambda pid: (pid != main, pid))
+
+    def whereabouts(self, instance: Instance) -> dict[str, str]:
+        if self.layout.namespaces:
+            return {"netns": f"/run/netns/{instance.node}"}
+        return {"directory": f"{self.state}/instances/{instance.name}"}
+
+    def stop(self, instance: Instance) -> None:
+        """Repeat the request if the instance has just died: supervisord must restart it before it can stop it."""
+
+        def stopped() -> bool:
+            self.supervisor.stop(instance.name)
+            return self.supervisor.statename(instance.name) in ("STOPPED", "FATAL")
+
+        until(stopped, within=STOPS_WITHIN, what=f"{instance.name} is stopped", every=0.05)
+
+    def start(self, instance: Instance) -> None:
+        self.supervisor.start(instance.name)
+
+    def removed(self, instance: Instance) -> bool:
+        return instance not in self.instances()
+
+    def empty(self, instance: Instance) -> int:
+        data = self.state / "instances" / instance.name / "data"
+        if self.processes(instance):
+            raise PlatformError(f"{instance.name} runs: its data is not removed")
+        files = sum(len(names) for _, _, names in os.walk(data))
+        shutil.rmtree(data)
+        return files
+
+    def services(self) -> Services:
+        return description.services(self)
+
+    def endpoint(self, name: str) -> tuple[str, int]:
+        edge = self.layout.edges[0]
+        ports = {"identity": edge.port, "vault": edge.port, "postgresql": 5432, "redis-master": 6379}
+        if name not in ports:
+            raise PlatformError(f"no endpoint {name!r}; there are {', '.join(ports)}")
+        return edge.address, ports[name]
+
+    def secret(self, name: str) -> str:
+        return self.secret_file(name).read_text().strip()
+
+    def secret_file(self, name: str) -> Path:
+        path = self.state / "secrets" / name
+        if not path.exists():
+            raise PlatformError(f"platform {self.name!r} has no secret {name!r}")
+        return path
+
+    @contextlib.contextmanager
+    def hold(self) -> Iterator[None]:
+        """Take a file lock, which ends with its process."""
+        try:
+            with filelock.FileLock(self.state / "lock", timeout=0), handed_on(self.state):
+                yield
+        except filelock.Timeout:
+            raise PlatformError(f"another run holds platform {self.name!r}; wait for it to end") from None
+
+    def log_file(self, instance: Instance) -> Path:
+        """Return the file to which the instance logs now."""
+        return self.state / "logs" / f"{instance.name}.log"
+
+    def log_end(self, instance: Instance) -> float:
+        return len(self.log(instance))
+
+    def log(self, instance: Instance, after: float = 0) -> str:
+        """Read the rotated part first: the supervisor rotates a log once."""
+        base = self.log_file(instance)
+        parts = [path for path in (base.with_name(base.name + ".1"), base) if path.exists()]
+        return "".join(path.read_text(errors="replace") for path in parts)[int(after) :]
+
+    def inside(self, instance: Instance, command: list[str]) -> tuple[list[str], dict[str, str]]:
+        """Return command line and environment that run `command` where the instance runs, as `kubectl exec` would.
+
+        Vault's program finds its server there (VAULT_ADDR, BAO_ADDR and the CA).
+        """
+        variables = environment(self.layout, self.state, instance)
+        if instance.component == "vault":
+            for prefix in ("VAULT", "BAO"):
+                variables[f"{prefix}_ADDR"] = f"https://{instance.address}:8200"
+                variables[f"{prefix}_CACERT"] = str(self.ca_file)
+        return [*enter(self.layout, self.state, instance), *command], variables
+
+    def isolate(self, instance: Instance, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
+        if refusal := self.cannot("isolate"):
+            raise PlatformError(refusal)
+        network.cut(self.layout, instance, inbound, outbound, clients)
+
+    def rejoin(self, instance: Instance) -> None:
+        if self.layout.namespaces:
+            network.mend(self.layout, instance)
+
+    def rejoining(self, instance: Instance) -> Callable[[], None]:
+        """Prepare `rejoin`, and return the function that finishes it within milliseconds."""
+        return network.mending(self.layout, instance)
+
+    def dropped(self, instance: Instance) -> int | None:
+        return network.dropped(self.layout, instance) if self.layout.namespaces else None
+
+    def cannot(self, fault: str) -> str:
+        if fault.startswith(WHOLE_NODE):
+            return "a local platform has no nodes of several servers; use a kind cluster"
+        if fault == "isolate" and not self.layout.namespaces:
+            return "this platform runs on loopback addresses and cannot be partitioned; `chaosblink doctor` says why"
+        return ""
+
+
+def processes_of(layout: Layout, state: Path, instances: list[Instance]) -> set[int]:
+    """Return the pids of some instances: those in their namespaces, or those whose current folder is below theirs.
+
+    Every server works below its instance's folder, so this also finds children that outlived their parent.
+    """
+    if layout.namespaces:
+        wanted = {f"net:[{network.inode(instance.node)}]" for instance in instances}
+        return {pid for pid in psutil.pids() if _link(pid, "ns/net") in wanted}
+    homes = tuple(f"{state}/instances/{instance.name}/" for instance in instances)
+    return {pid for pid in psutil.pids() if f"{_link(pid, 'cwd')}/".startswith(homes)}
+
+
+def _link(pid: int, name: str) -> str:
+    try:
+        return str(Path(f"/proc/{pid}", name).readlink())
+    except OSError:
+        return ""

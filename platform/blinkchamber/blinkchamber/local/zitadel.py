@@ -1,0 +1,58 @@
+"""Sets up ZITADEL itself on a local platform, and passes the generated ids and secrets to the other servers."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+from blinkchamber.chart import zitadel_clients, zitadel_program
+from blinkchamber.local.layout import run_as
+from blinkchamber.local.secret_files import write_private
+from blinkchamber.local.target import LocalTarget
+from chaosblink.environment import minimal
+from chaosblink.instances import PlatformError
+from chaosblink.products.identity.server import runs_program
+
+
+def program(values: dict[str, Any], namespaces: bool) -> Path | None:
+    """Return the program that the values name, None for the stand-in; PlatformError if it cannot run here."""
+    if runs_program(values) and not namespaces:
+        raise PlatformError(
+            "ZITADEL listens on every address, so its nodes need network namespaces: run as root without "
+            "`--network loopback`, or leave out zitadel.program"
+        )
+    return zitadel_program.chosen(values)
+
+
+def set_up(target: LocalTarget) -> None:
+    """Create the suite's clients and users, before the servers that need them start; PlatformError if that fails."""
+    secrets = target.state / "secrets"
+    homes = [target.state / "instances" / each.name for each in target.instances("identity")]
+    tokens = [file for home in homes for file in home.glob("data/admin-token")]
+    if not tokens:
+        raise PlatformError("ZITADEL wrote no administrator's token: remove ZITADEL_FIRSTINSTANCE_* from zitadel.env")
+    write_private(secrets / "zitadel-admin-token", tokens[0].read_bytes())
+    tokens[0].unlink()
+    order = zitadel_clients.order(target.settings, target.secret, target.secret("zitadel-admin-token"))
+    order |= {"edge": target.endpoint("identity")[0], "ca_file": str(target.ca_file)}
+    command = [sys.executable, "-m", zitadel_clients.MODULE]
+    done = subprocess.run(command, input=json.dumps(order), env=minimal(), capture_output=True, text=True, check=False)
+    if done.returncode:
+        last_line = done.stderr.strip().rpartition("\n")[2]
+        raise PlatformError(f"ZITADEL's set-up failed: {last_line}")
+    for name, text in zitadel_clients.files(json.loads(done.stdout)).items():
+        write_private(secrets / name, text.encode())
+        _hand_out(target, name, text)
+
+
+def _hand_out(target: LocalTarget, name: str, text: str) -> None:
+    for instance in target.instances():
+        if name in target.layout.secrets(instance):
+            file = target.state / "instances" / instance.name / "secrets" / name
+            write_private(file, text.encode())
+            if user := run_as(instance):
+                shutil.chown(file, user)

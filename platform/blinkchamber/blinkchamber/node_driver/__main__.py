@@ -1,0 +1,66 @@
+"""Serve the node faults of a kind cluster to its run, until that ends: `... node_driver CONTEXT`."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+import tempfile
+from pathlib import Path
+
+import filelock
+
+from blinkchamber.local.secret_files import write_private
+from blinkchamber.node_driver.nodes import Nodes, alone, open_nodes
+from blinkchamber.node_driver.verbs import Admission, HostVerbs
+from chaosblink.clients import companion
+from chaosblink.injection.agent.node import Machine
+from chaosblink.injection.agent.server import RunsToken, application, serve
+from chaosblink.injection.guardian import Guardian, arm
+from chaosblink.platforms import TARGET, PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.agent_client import PORT
+from chaosblink.platforms.kubernetes.allowing import guard
+from chaosblink.platforms.kubernetes.api import Api, of_context
+from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.names import cluster_of
+
+
+def main() -> int:
+    """Return the exit code: 0 once its run has ended and everything is undone, 2 if it cannot serve."""
+    context = sys.argv[1]
+    os.environ[TARGET] = "nodes"  # for its guardians, which open the platform named in the journal
+    try:
+        nodes = open_nodes(cluster_of(context))
+        with alone(nodes.name), tempfile.TemporaryDirectory() as tls:
+            asyncio.run(_serve(nodes, of_context(context), Path(tls)))
+    except filelock.Timeout:
+        print(f"another run breaks nodes of {context} from this machine; wait for it to end", file=sys.stderr)
+        return 2
+    except (PlatformError, OSError) as error:
+        print(f"node driver: {error}", file=sys.stderr)
+        return 2
+    return 0
+
+
+async def _serve(nodes: Nodes, api: Api, tls: Path) -> None:
+    for name, content in api.secret(names.NAMESPACE, names.AGENT_TLS).items():
+        write_private(tls / name, content)
+    suites, _ = nodes_by_use(api)
+    admission = Admission(nodes, frozenset(suites))
+
+    def machine(asked: dict[str, object]) -> Machine:
+        guard(api)
+        return admission.machine(asked)
+
+    guardian, stop = Guardian(nodes.state, lambda: nodes), asyncio.Event()
+    app = application(HostVerbs(nodes, machine, arm), guardian, RunsToken(api).holds)
+    life = asyncio.create_task(companion.watch(stop))
+    try:
+        await serve(app, guardian, tls, nodes.engine.gateway(), PORT, stop)
+    finally:
+        life.cancel()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

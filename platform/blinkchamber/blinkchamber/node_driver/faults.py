@@ -1,0 +1,176 @@
+"""Faults from a kind cluster's host: whole nodes killed or paused, and the Helm release upgraded."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import psutil
+
+from blinkchamber.cluster.release import Release, overridden
+from blinkchamber.faults.upgrade import UPGRADE
+from blinkchamber.node_driver.nodes import Nodes
+from chaosblink.faults import made
+from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, instances_of
+from chaosblink.faults.isolate import Isolate
+from chaosblink.platforms import Instance, processes
+from chaosblink.platforms.kubernetes.names import PREFIX
+from chaosblink.waiting import until
+
+DEATH_S, STATE_S = 10.0, 10.0
+"""Seconds until a killed node's first process is gone, and until the engine reports the requested state."""
+FREEZES_S = 40.0
+"""Time for four attempts. With cgroup v1, freezing is unreliable while processes keep starting: runc gives up after 9 s
+(measured), and its authors advise a retry."""
+
+LASTING_S = 30.0
+"""A process that has lived this long belongs to a server, not to a probe."""
+
+
+def of_node(name: str, target: Nodes, arguments: dict[str, Any]) -> Fault:
+    """Return the node fault of that name; FaultError for an unknown name or argument."""
+    if name == UPGRADE:
+        from blinkchamber.node_driver.faults import UpgradeRelease  # Helm's library is large
+
+        return made(name, UpgradeRelease, target, arguments)
+    kinds: dict[str, Callable[..., Fault]] = {"kill": KillNode, "pause": PauseNode, "isolate": Isolate}
+    if name not in kinds:
+        raise FaultError(f"{name} is not a node fault; there are {', '.join(kinds)}")
+    return made(name, kinds[name], target, arguments)
+
+
+class KillNode:
+    """Kill every process of a node, as if its machine lost power.
+
+    t0 is when the first long-lived process was seen gone. The kernel ends them one after another, the node's first
+    process last, which takes seconds on a busy machine. Short-lived processes may end by themselves.
+    """
+
+    def __init__(self, target: Nodes) -> None:
+        self._target = target
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Kill the node and return once the engine also reports it as down."""
+        asked, (victim,) = time.monotonic_ns(), victims
+        proof = self._kill(victim, *instances_of(self._target, victims))
+        return Effect("kill", victims, proof["first_gone_at"], {"asked": asked, "victims": [proof]})
+
+    def revert(self, effect: Effect) -> None:
+        """Start the node again, at the address it had."""
+        for instance in instances_of(self._target, effect.victims):
+            self._target.start(instance)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        lines = []
+        for instance in instances_of(self._target, victims):
+            found, before = self._target.container(instance), self._target.subject(instance)
+            if not found.runs:
+                lines.append(f"{instance.name} is down")
+            elif found.address != before.address:
+                lines.append(f"{instance.name} is at {found.address or 'no address'} and was at {before.address}")
+        return lines
+
+    def _kill(self, victim: Victim, instance: Instance) -> dict[str, Any]:
+        lasting = {pid: tick for pid, tick in victim.processes.items() if pid == victim.pid or _lasts(pid)}
+        with processes.held(lasting) as handles, ThreadPoolExecutor(max_workers=1) as watcher:
+            if victim.pid not in handles:
+                raise FaultError(f"kill: {victim.instance} ended before it was killed")
+            end = watcher.submit(processes.ends, handles, DEATH_S)
+            self._target.engine.kill(victim.instance)
+            gone = end.result()
+        if victim.pid not in gone:
+            raise FaultError(f"kill: the first process of {victim.instance} is still there")
+        until(lambda: not self._target.container(instance).runs, STATE_S, f"{victim.instance} is down")
+        return {
+            **victim.life,
+            "first_gone_at": min(gone.values()),
+            "gone_at": gone[victim.pid],
+            "processes": len(gone),
+        }
+
+
+def _lasts(pid: int) -> bool:
+    try:
+        return time.time() - psutil.Process(pid).create_time() > LASTING_S
+    except psutil.NoSuchProcess:
+        return False
+
+
+class PauseNode:
+    """Freeze every process of a node; its kernel still answers on the network.
+
+    t0 is when the engine was asked, because it confirms the freeze only afterwards and the earlier bound counts.
+    """
+
+    def __init__(self, target: Nodes) -> None:
+        self._target = target
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Freeze the node and return once the engine confirms it."""
+        asked, (victim,), (instance,) = time.monotonic_ns(), victims, instances_of(self._target, victims)
+        until(lambda: self._freeze(instance), FREEZES_S, f"{victim.instance} is frozen")
+        proof = {**victim.life, "frozen_at": time.monotonic_ns()}
+        return Effect("pause", victims, asked, {"asked": asked, "victims": [proof]})
+
+    def revert(self, effect: Effect) -> None:
+        """Thaw every frozen node."""
+        for instance in instances_of(self._target, effect.victims):
+            if self._paused(instance):
+                self._target.engine.unpause(instance.name)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        frozen = [instance.name for instance in instances_of(self._target, victims) if self._paused(instance)]
+        return [f"{name} is frozen" for name in frozen]
+
+    def _freeze(self, instance: Instance) -> bool:
+        if not self._paused(instance):
+            self._target.engine.pause(instance.name)
+        return self._paused(instance)
+
+    def _paused(self, instance: Instance) -> bool:
+        return self._target.container(instance).status == "paused"
+
+
+def release_on(nodes: Nodes) -> Release:
+    """Return the platform's release on the cluster of these nodes."""
+    return Release(f"{PREFIX}{nodes.name}", lambda _: None)
+
+
+class UpgradeRelease:
+    """Upgrade the release `blinkchamber` with other values; revert with a rollback.
+
+    The one victim is the release; its `pid` is the revision that was deployed. t0 is when Helm was asked.
+    """
+
+    def __init__(self, target: Nodes, values: dict[str, str]) -> None:
+        """`values` are those of the chart, `dotted.key: value`, as for `--set`."""
+        self._release = release_on(target)
+        self._values = values
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Upgrade and return once every pod is ready."""
+        (victim,) = victims
+        if self._release.revision() != victim.pid:
+            raise FaultError(
+                f"revision {victim.pid} of {victim.instance} is not the newest: another change is in progress"
+            )
+        asked = time.monotonic_ns()
+        self._release.upgrade(overridden({}, tuple(f"{key}={value}" for key, value in self._values.items())))
+        proof = {"instance": victim.instance, "before": victim.pid, "revision": self._release.revision()}
+        return Effect(UPGRADE, victims, asked, {"victims": [proof]})
+
+    def revert(self, effect: Effect) -> None:
+        """Roll back to the previous revision; no error if its values are already deployed."""
+        if self.residue(effect.victims):
+            self._release.rollback(effect.victims[0].pid)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        (victim,) = victims
+        status, lines = self._release.helm_status(), []
+        if status != "deployed":
+            lines.append(f"{victim.instance} is {status or 'not there'}")
+        if self._release.given() != self._release.given(victim.pid):
+            lines.append(f"{victim.instance} has other values than in revision {victim.pid}")
+        return lines

@@ -1,0 +1,101 @@
+"""Runs the node driver next to a run that was started on a kind cluster's host."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import socket
+import sys
+from collections.abc import Callable, Iterator
+
+import filelock
+
+from blinkchamber.local.target import state_root
+from blinkchamber.node_driver.nodes import Engine, alone, of_cluster, open_nodes, state_name, state_of
+from chaosblink.clients.companion import Companion
+from chaosblink.injection.driver import undo_all
+from chaosblink.platforms import PlatformError
+from chaosblink.platforms.kubernetes.agent_client import PORT
+from chaosblink.platforms.kubernetes.names import cluster_of, is_kind
+from chaosblink.waiting import Timeout, until
+
+READY_S = 60.0
+"""Long enough to undo the faults of an earlier run first."""
+UNDOING_S = 90.0
+
+
+@contextlib.contextmanager
+def driver(context: str, progress: Callable[[str], None]) -> Iterator[str]:
+    """Run a driver for the duration of the block and yield its address for pods; empty if there is none.
+
+    All its faults are undone before the block ends. PlatformError if the driver is needed but does not start.
+    """
+    if not is_kind(context):
+        yield ""
+        return
+    try:
+        engine = of_cluster(cluster_of(context))
+        address = _address(engine)
+    except PlatformError as error:
+        progress(f"whole nodes cannot be broken: {error}")
+        yield ""
+        return
+    _check_port(address)
+    log = state_of(engine.cluster) / "driver.log"
+    serving = Companion("node driver", [sys.executable, "-P", "-m", "blinkchamber.node_driver", context], log)
+    try:
+        _until_ready(serving, address)
+        yield address
+    finally:
+        serving.stop(UNDOING_S)
+
+
+def undo_left(context: str) -> list[str]:
+    """Undo the faults of a killed driver on this machine, without the cluster's API; return one line each.
+
+    PlatformError if something remains or a driver is running.
+    """
+    if not is_kind(context) or not (state_root() / state_name(cluster_of(context))).exists():
+        return []
+    try:
+        with alone(cluster_of(context)):
+            return undo_all(open_nodes(cluster_of(context)))
+    except filelock.Timeout:
+        raise PlatformError(f"a run breaks nodes of {context} from this machine; end it first") from None
+
+
+def _address(engine: Engine) -> str:
+    """Return this machine's address on the network of the nodes; PlatformError if it has none."""
+    if kind := engine.apart():
+        raise PlatformError(f"pods cannot reach this machine with {kind}; use Docker Engine as a service of Linux")
+    address = engine.gateway()
+    try:
+        socket.create_server((address, 0)).close()
+    except OSError:
+        raise PlatformError(
+            f"the nodes' gateway {address} is not this machine; run on {engine.program}'s host"
+        ) from None
+    return address
+
+
+def _check_port(address: str) -> None:
+    """Raise PlatformError if the port is in use, because its listener would be mistaken for the driver."""
+    try:
+        socket.create_server((address, PORT)).close()
+    except OSError as error:
+        if error.errno == errno.EADDRINUSE:
+            raise PlatformError(
+                f"port {PORT} of {address} is taken by another run or program: wait for it to end, or end it"
+            ) from None
+
+
+def _until_ready(serving: Companion, address: str) -> None:
+    def listens() -> bool:
+        with contextlib.closing(socket.create_connection((address, PORT), timeout=1)):
+            return True
+
+    try:
+        until(lambda: serving.ended or listens(), READY_S, f"the node driver listens on {address}", every=0.2)
+    except Timeout as timeout:
+        raise PlatformError(f"{timeout}; see {serving.log}") from None
+    serving.check()

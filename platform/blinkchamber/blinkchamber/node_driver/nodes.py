@@ -1,0 +1,229 @@
+"""The nodes of a kind cluster as targets of faults, controlled with their container engine's command line."""
+
+from __future__ import annotations
+
+import datetime
+import json
+import os
+import subprocess
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import filelock
+import psutil
+
+from blinkchamber.local.target import state_root
+from chaosblink.injection.agent.node import Machine, Subjects
+from chaosblink.injection.agent.partition import Partition, Uplink
+from chaosblink.platforms import Instance, Lifetime, PlatformError
+from chaosblink.platforms.kubernetes.names import kept
+
+CLUSTER_LABEL, ROLE_LABEL = "io.x-k8s.kind.cluster", "io.x-k8s.kind.role"
+CONTROL_PLANE = "control-plane"
+ANSWER_S = 60.0
+"""Starting a node takes the longest: some seconds on a busy machine."""
+
+
+@dataclass(frozen=True, slots=True)
+class Container:
+    """A node as the engine reports it; `pid` is 0 and `address` empty if it is not running."""
+
+    name: str
+    id: str
+    role: str
+    status: str
+    pid: int
+    started: float
+    network: str
+    address: str
+    gateway: str
+
+    @property
+    def runs(self) -> bool:
+        """Whether its processes exist, even if frozen."""
+        return self.pid > 0 and self.status in ("running", "paused")
+
+
+class Engine:
+    """The nodes of one kind cluster. PlatformError if the engine is missing or fails."""
+
+    def __init__(self, cluster: str, program: str, environment: Mapping[str, str]) -> None:
+        self.cluster, self.program = cluster, program
+        self._environment = {**os.environ, **environment}
+
+    def nodes(self) -> list[Container]:
+        """Return every node of the cluster, running or not, in order of name."""
+        chosen = self._say("ps", "--all", "--quiet", "--no-trunc", "--filter", f"label={CLUSTER_LABEL}={self.cluster}")
+        if not chosen.split():
+            return []
+        found = json.loads(self._say("inspect", "--type", "container", *chosen.split()))
+        return sorted((_container(one) for one in found), key=lambda node: node.name)
+
+    def gateway(self) -> str:
+        """Return the host's address on the network of the nodes; empty while none of them runs."""
+        return next((node.gateway for node in self.nodes() if node.gateway), "")
+
+    def apart(self) -> str:
+        """Return the kind of Docker whose nodes have a network that this machine is not on; empty for other engines."""
+        if self.program != "docker":
+            return ""
+        told = self._say("info", "--format", "{{.OperatingSystem}} {{.SecurityOptions}}")
+        return "Docker Desktop" if "Docker Desktop" in told else "rootless Docker" if "name=rootless" in told else ""
+
+    def kill(self, name: str) -> None:
+        """End every process of a node at once."""
+        self._say("kill", "--signal", "KILL", name)
+
+    def pause(self, name: str) -> None:
+        """Freeze every process of a node."""
+        self._say("pause", name)
+
+    def unpause(self, name: str) -> None:
+        """Thaw the processes."""
+        self._say("unpause", name)
+
+    def start(self, name: str, network: str, address: str) -> None:
+        """Restart a node at its old address. With another one, it reports Ready while its pods are unreachable.
+
+        Podman would assign any free address. Docker accepts a requested address only on networks with a user-defined
+        subnet, which kind's is not; it assigns the old address as long as no other container took it.
+        """
+        if self.program == "podman":
+            self._say("network", "disconnect", network, name)
+            self._say("network", "connect", "--ip", address, network, name)
+        self._say("start", name)
+
+    def _say(self, *arguments: str) -> str:
+        command = [self.program, *arguments]
+        try:
+            done = subprocess.run(
+                command, capture_output=True, text=True, check=False, timeout=ANSWER_S, env=self._environment
+            )
+        except FileNotFoundError:
+            raise PlatformError(f"{self.program} is not installed here") from None
+        except subprocess.TimeoutExpired:
+            raise PlatformError(f"{self.program} {arguments[0]} did not end within {ANSWER_S:g} s") from None
+        if done.returncode:
+            raise PlatformError(f"{self.program} {arguments[0]} refused: {' '.join(done.stderr.split())[:300]}")
+        return done.stdout
+
+
+def of_cluster(cluster: str) -> Engine:
+    """Return the engine that runs the nodes of a kind cluster; PlatformError if there is none here."""
+    cache = kept()
+    if (cache / "nodes" / cluster).is_dir():
+        files = {"CONTAINERS_CONF": cache / "containers.conf", "CONTAINERS_STORAGE_CONF": cache / "storage.conf"}
+        engines = [Engine(cluster, "podman", {name: str(file) for name, file in files.items()})]
+    else:
+        engines = [Engine(cluster, program, {}) for program in ("docker", "podman")]
+    refused = []
+    for engine in engines:
+        try:
+            if engine.nodes():
+                return engine
+        except PlatformError as error:
+            refused.append(str(error))
+    why = f" ({'; '.join(refused)})" if refused else ""
+    raise PlatformError(f"no container engine of this machine has nodes of the kind cluster {cluster}{why}")
+
+
+def _container(told: dict[str, Any]) -> Container:
+    labels, state = told["Config"]["Labels"], told["State"]
+    networks: dict[str, dict[str, Any]] = told["NetworkSettings"]["Networks"]
+    network = next(iter(networks), "")
+    settings = networks.get(network, {})
+    return Container(
+        name=told["Name"].removeprefix("/"),
+        id=told["Id"],
+        role=labels.get(ROLE_LABEL, ""),
+        status=state["Status"],
+        pid=int(state["Pid"]),
+        started=datetime.datetime.fromisoformat(state["StartedAt"]).timestamp(),
+        network=network,
+        address=settings.get("IPAddress") or "",
+        gateway=settings.get("Gateway") or "",
+    )
+
+
+class Nodes(Subjects[Machine]):
+    """The nodes that were registered with their driver."""
+
+    kind = "nodes"
+
+    def __init__(self, engine: Engine, state: Path, uplink: Partition) -> None:
+        super().__init__(engine.cluster, state, Machine)
+        self.engine, self._uplink = engine, uplink
+
+    def container(self, instance: Instance) -> Container:
+        """Return a node's current state; PlatformError if the engine has none with that name and id."""
+        machine = self.subject(instance)
+        for found in self.engine.nodes():
+            if (found.name, found.id) == (machine.name, machine.uid):
+                return found
+        raise PlatformError(f"{self.engine.program} has no node {machine.name} of cluster {self.name} any more")
+
+    def lifetime(self, instance: Instance) -> Lifetime | None:
+        """Return the node's first process; None while it is down."""
+        found = self.container(instance)
+        return Lifetime(found.pid, found.started, found.id) if found.runs else None
+
+    def processes(self, instance: Instance) -> list[int]:
+        """Return the node's processes, beginning with its first one, from which all others descend."""
+        found = self.container(instance)
+        if not found.runs:
+            return []
+        try:
+            return [found.pid, *(each.pid for each in psutil.Process(found.pid).children(recursive=True))]
+        except psutil.NoSuchProcess:  # it ended in the meantime
+            return []
+
+    def isolate(self, instance: Instance, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
+        """Drop all packets of the node; PlatformError if `clients` is false."""
+        if not clients:
+            raise PlatformError("the isolation of a node cannot spare the run's clients")
+        self._uplink.cut(self._pid(instance), inbound, outbound)
+
+    def rejoin(self, instance: Instance) -> None:
+        """Undo `isolate`; no error if the node is down, because its network is gone too."""
+        if (found := self.container(instance)).runs:
+            self._uplink.mend(found.pid)
+
+    def dropped(self, instance: Instance) -> int | None:
+        found = self.container(instance)
+        return self._uplink.dropped(found.pid) if found.runs else None
+
+    def start(self, instance: Instance) -> None:
+        """Start the node at its old address; no error if it is running."""
+        machine = self.subject(instance)
+        if not self.container(instance).runs:
+            self.engine.start(machine.name, machine.network, machine.address)
+
+    def _pid(self, instance: Instance) -> int:
+        found = self.container(instance)
+        if not found.runs:
+            raise PlatformError(f"{instance.name} is already down")
+        return found.pid
+
+
+def state_name(cluster: str) -> str:
+    """Return a kind cluster's directory for node faults, below the state's root."""
+    return f"nodes-{cluster}"
+
+
+def state_of(cluster: str) -> Path:
+    """Return the journal directory of a kind cluster's node faults on its host; create it if missing."""
+    state = state_root() / state_name(cluster)
+    state.mkdir(mode=0o700, parents=True, exist_ok=True)
+    return state
+
+
+def alone(cluster: str) -> filelock.BaseFileLock:
+    """Return the lock of a running driver; filelock.Timeout at once if another driver holds it."""
+    return filelock.FileLock(state_of(cluster) / "driver.lock", timeout=0)
+
+
+def open_nodes(cluster: str) -> Nodes:
+    """Return the nodes of a kind cluster on this machine; PlatformError if no engine here has them."""
+    return Nodes(of_cluster(cluster), state_of(cluster), Uplink())

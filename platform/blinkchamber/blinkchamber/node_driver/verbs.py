@@ -1,0 +1,74 @@
+"""The verbs of the driver on a kind cluster's host, and the nodes that may be victims."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from blinkchamber.faults.upgrade import UPGRADE
+from blinkchamber.node_driver.faults import UpgradeRelease, release_on
+from blinkchamber.node_driver.nodes import CONTROL_PLANE, Container, Nodes
+from chaosblink.faults.effect import FaultError
+from chaosblink.injection import journal
+from chaosblink.injection.agent.node import Machine
+from chaosblink.injection.agent.verbs import Body, Verbs, victims_of
+from chaosblink.platforms.kubernetes import names
+
+
+class Admission:
+    """The nodes that may be victims: those of the named cluster, but never the suite's own."""
+
+    def __init__(self, nodes: Nodes, kept: frozenset[str]) -> None:
+        """`kept` are the names of the nodes on which the suite runs."""
+        self._nodes, self._kept = nodes, kept
+
+    def machine(self, asked: dict[str, Any]) -> Machine:
+        """Return the node called `name` (with `uid`, if given), or the one with a `role`; FaultError otherwise."""
+        found = [node for node in self._nodes.engine.nodes() if _is_meant(node, asked)]
+        if len(found) != 1:
+            wanted = asked.get("name") or asked.get("role")
+            raise FaultError(
+                f"cluster {self._nodes.name} has {len(found)} nodes {wanted}, but a fault needs exactly one"
+            )
+        (node,) = found
+        if node.name in self._kept:
+            raise FaultError(f"{node.name} hosts the suite (chaosblink.io/suite=true) and is never a victim")
+        if not node.runs:
+            raise FaultError(f"{node.name} is already down: there is nothing to break")
+        return Machine(name=node.name, uid=node.id, role=node.role, network=node.network, address=node.address)
+
+
+def _is_meant(node: Container, asked: dict[str, Any]) -> bool:
+    if "name" not in asked:
+        return asked.get("role") == node.role == CONTROL_PLANE
+    return bool(node.name == asked["name"] and asked.get("uid", node.id) == node.id)
+
+
+class HostVerbs(Verbs):
+    """The driver's verbs: an agent's verbs for whole nodes, and upgrades of the release."""
+
+    def __init__(self, nodes: Nodes, *others: Any) -> None:
+        super().__init__(nodes, *others)
+        self._nodes = nodes
+        self.known["release"] = self.release
+        self.known[UPGRADE] = lambda body: self._carry_out(UPGRADE, body, victims_of(body))
+
+    def release(self, _: Body) -> Body:
+        """Return the release as a victim."""
+        return {"instance": names.RELEASE, "pid": release_on(self._nodes).revision(), "started": 0.0, "processes": {}}
+
+    def inject(self, fault: str, body: Body) -> Body:
+        """Inject a fault unless another node is already a victim, because no experiment hits more than one."""
+        with self._lock:
+            entries = [journal.load(place) for place in journal.open_faults(self._nodes)]
+            victims = [victim for entry in entries for victim in entry.victims] + victims_of(body)
+            if len(named := {victim.instance for victim in victims}) != 1:
+                raise FaultError(
+                    f"only one node may be broken at a time, but this would break: {', '.join(sorted(named))}"
+                )
+            return super().inject(fault, body)
+
+    def residue(self, body: Body) -> list[str]:
+        """Return the remains of a fault; for an upgrade, compare the release's values."""
+        if body["fault"] != UPGRADE:
+            return super().residue(body)
+        return UpgradeRelease(self._nodes, **body["arguments"]).residue(victims_of(body))

@@ -1,0 +1,63 @@
+"""Records when each ZITADEL node uses its cache, because logins also succeed if it never does."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import redis
+
+from chaosblink.history import CACHE_USE, Event, write_lines
+from chaosblink.platforms import Target
+from chaosblink.products.identity.server import runs_program
+from chaosblink.products.redis.server import Redis
+
+PROMISE = "zitadel-uses-its-cache"
+"""The promise that is judged by this recording, and only in runs that have it."""
+EVERY_S = 0.25
+"""Seconds between two looks at Redis' clients."""
+NAMED = "zitadel:"
+"""Begins the name of a node's connections, followed by its instance (platform/chart/files/identity/zitadel.py)."""
+
+
+@contextmanager
+def watched(target: Target, component: str, folder: Path) -> Iterator[None]:
+    """Record the use of the cache meanwhile, if Redis is the component under fault and ZITADEL itself runs."""
+    if component != Redis.name or not runs_program(target.settings):
+        yield
+        return
+    nodes, over = [each.name for each in target.instances("identity")], threading.Event()
+
+    def watch() -> None:
+        while not over.wait(EVERY_S):
+            using = _using(target)
+            write_lines(folder / CACHE_USE, [Event(time.monotonic_ns(), "cache", {"nodes": nodes, "using": using})])
+
+    thread = threading.Thread(target=watch, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join()
+
+
+def _using(target: Target) -> list[str]:
+    """Return the nodes that have run a script on the cache's master within the last second; none if it cannot serve.
+
+    Reading an entry also renews its lifetime, so it fails on a master that refuses writes for lack of a replica.
+    """
+    try:
+        with Redis(target).client() as master:
+            replication: Any = master.info("replication")
+            clients: Any = master.client_list()
+    except (redis.RedisError, OSError):
+        return []
+    if replication["role"] != "master" or replication.get("min_slaves_good_slaves") == 0:
+        return []
+    names = {each["name"] for each in clients if each["idle"] == "0" and each["cmd"] in ("eval", "evalsha")}
+    return sorted(name.removeprefix(NAMED) for name in names if name.startswith(NAMED))

@@ -1,0 +1,197 @@
+"""Hunts for races in a store's failover: one round for each staged experiment and stage, until the time is up."""
+
+from __future__ import annotations
+
+import itertools
+import random
+import shutil
+import time
+from collections.abc import Callable, Generator, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import click
+
+from blinkchamber.cluster import cluster_life
+from blinkchamber.runs.platform_life import at_hand
+from chaosblink.history import ELAPSED
+from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, WITHIN_S
+from chaosblink.judgement.checkers.durability import LEADERS
+from chaosblink.judgement.recorded_run import read_run
+from chaosblink.judgement.verdicts import Verdict
+from chaosblink.platforms import PlatformError, Target
+from chaosblink.report.publish import publish
+from chaosblink.runs import experiment, run_folder
+from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.options import Options
+from chaosblink.runs.run import BROKEN, opened
+
+Progress = Callable[[str], None]
+LATEST_S = 0.5
+"""After every stage was hit at once, each further attempt comes up to this many seconds later."""
+PRECISION_S = 0.05
+"""A sweep has found its moment once it knows it this precisely; a failover varies by more."""
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """One round of a staged experiment, with its stage and the delay after it."""
+
+    experiment: str
+    stage: str
+    delay_s: float = 0.0
+
+    def __str__(self) -> str:
+        later = f" + {self.delay_s:g} s" if self.delay_s else ""
+        when = f"{self.delay_s:g} s" if self.stage == ELAPSED else f"{self.stage}{later}"
+        return f"{self.experiment} at {when}"
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """What an attempt showed. `replaced` is whether another server led in the end; None if the round did not end."""
+
+    attempt: Attempt
+    verdicts: list[Verdict]
+    replaced: bool | None
+    folder: Path
+
+    @property
+    def finds(self) -> list[Verdict]:
+        """The promises that were broken or could not be judged."""
+        return [each for each in self.verdicts if each.verdict in ("fail", "unknown")]
+
+
+Attempts = Generator[Attempt, bool, None]
+"""Yields attempts, and is told after each whether the old leader was replaced."""
+
+
+def through_stages(experiments: list[Experiment], chance: random.Random) -> Attempts:
+    """Yield every experiment at each of its stages, and then the same again and again with random delays."""
+    first = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
+    for turn in itertools.count():
+        for attempt in chance.sample(first, len(first)):
+            yield replace(attempt, delay_s=round(chance.uniform(0, LATEST_S), 3)) if turn else attempt
+
+
+def sweep(name: str, chance: random.Random) -> Attempts:
+    """Narrow in on the length of a fault after which the old leader is replaced, then try lengths close to it."""
+    short, long = 0.0, 1.0
+    while not (yield Attempt(name, ELAPSED, long)):
+        if long == WITHIN_S:
+            raise PlatformError(f"the leader is not replaced even after {WITHIN_S:g} s: check its failover with `run`")
+        short, long = long, min(2 * long, WITHIN_S)
+    while long - short > PRECISION_S:
+        middle = round((short + long) / 2, 3)
+        short, long = (short, middle) if (yield Attempt(name, ELAPSED, middle)) else (middle, long)
+    while True:
+        yield Attempt(name, ELAPSED, round(min(max(0.0, long + chance.uniform(-LATEST_S, LATEST_S)), WITHIN_S), 3))
+
+
+def staged_experiments(store: str, progress: Progress) -> list[Experiment]:
+    """Return the experiments that a hunt can use for a store; PlatformError if there is none."""
+    every = [each for each in experiment.every(progress) if each.hunt_at]
+    if not (found := [each for each in every if each.component == store]):
+        stores = ", ".join(sorted({each.component for each in every}))
+        raise PlatformError(f"there is no staged experiment for {store!r}: choose one of {stores}")
+    return found
+
+
+def hunt(
+    name: str,
+    store: str,
+    budget_s: float,
+    seed: int | None,
+    sweeping: bool,
+    keep: bool,
+    overrides: tuple[str, ...],
+    progress: Progress,
+) -> int:
+    """Hunt until no further round fits into the budget; return 1 if anything was found, else 0."""
+    deadline, options = time.monotonic() + budget_s, Options(seed=seed).settled()
+    experiments, chance = staged_experiments(store, progress), random.Random(options.seed)
+    if cluster_life.of(name):
+        raise PlatformError(f"{NEEDS_LOCAL}: use --target local")
+    outcomes: list[Outcome] = []
+    with at_hand(name, overrides, keep, progress) as target:
+        usable = _usable(experiments, target, sweeping, progress)
+        attempts = sweep(usable[0].name, chance) if sweeping else through_stages(usable, chance)
+        progress(f"hunting in {store} for {budget_s:g} s, seed {options.seed}")
+        try:
+            for outcome in _tried(target, attempts, chance, deadline):
+                outcomes.append(outcome)
+                progress(f"{outcome.attempt}: {_result(outcome)}")
+        finally:
+            click.echo("\n".join(summary(outcomes, [] if sweeping else usable)))
+    return BROKEN if any(each.finds for each in outcomes) else 0
+
+
+def _usable(experiments: list[Experiment], target: Target, sweeping: bool, progress: Progress) -> list[Experiment]:
+    """Return the experiments that can run here; a sweep needs one whose fault ends at the stage."""
+    usable = []
+    for each in experiments:
+        if why := each.refused_by(target):
+            progress(f"{each.name} is not run: {why}")
+        elif not sweeping or (each.staging and each.staging.then == REVERT):
+            usable.append(each)
+    if not usable:
+        raise PlatformError("no staged experiment can run on this platform: `chaosblink doctor` says why")
+    return usable
+
+
+def _tried(target: Target, attempts: Attempts, chance: random.Random, deadline: float) -> Iterator[Outcome]:
+    """Make the first attempt, and others while the longest so far still fits. A round that does not end is the last."""
+    attempt, longest, folder = next(attempts), 0.0, run_folder.place("hunt")
+    try:
+        for number in itertools.count(1):
+            began = time.monotonic()
+            outcome = _try(target, attempt, chance.randrange(10**6), folder / f"{number:02d}-{attempt.experiment}")
+            yield outcome
+            longest = max(longest, time.monotonic() - began)
+            if outcome.replaced is None or time.monotonic() + longest > deadline:
+                return
+            attempt = attempts.send(outcome.replaced)
+    finally:
+        run_folder.begun(folder)
+
+
+def _try(target: Target, attempt: Attempt, seed: int, folder: Path) -> Outcome:
+    """Run one round. Its folder stays, with a report, only if it has found something."""
+    variables = (f"stage={attempt.stage}", f"delay={attempt.delay_s:g}")
+    options = Options((attempt.experiment,), only_round=1, seed=seed, variables=variables)
+    with opened(target, [experiment.find(attempt.experiment, variables)], options, lambda _: None, folder) as session:
+        verdicts = session.recording(attempt.experiment).verdicts
+    recorded = read_run(folder).experiments[0].rounds[0]
+    leaders = [read.instance for read in recorded.final_reads if read.store == recorded.store and read.role in LEADERS]
+    replaced = recorded.settings["victims"][0] not in leaders if leaders else None
+    outcome = Outcome(attempt, verdicts, replaced, folder)
+    publish(folder) if outcome.finds else shutil.rmtree(folder)
+    return outcome
+
+
+def _result(outcome: Outcome) -> str:
+    if outcome.finds:
+        return "FOUND " + ", ".join(each.promise for each in outcome.finds)
+    late = [each.promise for each in outcome.verdicts if each.verdict == "not timed"]
+    leader = "the leader was replaced" if outcome.replaced else "the old leader leads again"
+    return f"nothing found; {leader}" + (f"; not timed here: {', '.join(late)}" if late else "")
+
+
+def summary(outcomes: list[Outcome], experiments: list[Experiment]) -> Iterator[str]:
+    """Yield the lines that end a hunt: what was not tried, what a sweep saw, and each find with its command."""
+    found = [each for each in outcomes if each.finds]
+    yield f"\nattempts: {len(outcomes)}, finds: {len(found)}"
+    tried = {replace(each.attempt, delay_s=0.0) for each in outcomes}
+    every = [Attempt(each.name, stage) for each in experiments for stage in each.hunt_at]
+    if left := [str(attempt) for attempt in every if attempt not in tried]:
+        yield f"not tried: {', '.join(left)}"
+    swept = [each for each in outcomes if each.attempt.stage == ELAPSED]
+    if stayed := [each.attempt.delay_s for each in swept if each.replaced is False]:
+        yield f"longest fault after which the old leader led again: {max(stayed):g} s"
+    if lost := [each.attempt.delay_s for each in swept if each.replaced]:
+        yield f"shortest fault after which it was replaced: {min(lost):g} s"
+    for outcome in found:
+        yield f"\n{outcome.attempt}"
+        yield from (f"  {each.verdict}: {each.promise}: {each.why}" for each in outcome.finds)
+        yield f"  report: {outcome.folder / 'index.html'}"
+        yield f"  replay: {outcome.finds[0].reproduce}"

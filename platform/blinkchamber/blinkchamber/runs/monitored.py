@@ -1,0 +1,50 @@
+"""Reads from the platform's own monitoring what happened in a round: delivered alerts, and metrics of promises."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+
+from blinkchamber.components.prometheus import Prometheus
+from blinkchamber.components.receiver import Receiver
+from chaosblink.history import Event
+from chaosblink.judgement import promises
+from chaosblink.platforms import PlatformError, Target
+
+STEP_S = 5
+"""Seconds between samples, as in Prometheus."""
+
+
+def monitored(target: Target, experiment: str, since: float) -> list[Event]:
+    """Return alerts and samples since a moment (Unix time), timed by this machine's monotonic clock.
+
+    The first event says whether monitoring is deployed; its `why` names data that could not be read.
+    """
+    now, began = time.monotonic_ns(), time.time()
+    if not target.instances(Prometheus.name) or not target.instances(Receiver.name):
+        return [Event(now, "monitoring", {"deployed": False, "why": "monitoring is not deployed"})]
+
+    def at(moment: float) -> int:
+        return now - int((began - moment) * 1e9)
+
+    found, why = [], ""
+    try:
+        found += [Event(at(alert.pop("at")), "alert", alert) for alert in Receiver(target).alerts(since)]
+        found += [Event(at(moment), "sample", data) for moment, data in _samples(target, experiment, since)]
+    except PlatformError as error:
+        why = str(error)
+    return [Event(now, "monitoring", {"deployed": True, "why": why}), *found]
+
+
+def _samples(target: Target, experiment: str, since: float) -> Iterator[tuple[float, dict[str, object]]]:
+    """Yield the metrics that this experiment's promises use."""
+    asked = {
+        str(promise.arguments["expression"])
+        for promise in promises.load()
+        if promise.checker == "metric" and experiment in promise.experiments
+    }
+    for expression in sorted(asked):
+        for series in Prometheus(target).query(expression, start=since, end=time.time(), step=STEP_S):
+            name = ", ".join(f"{label}={value}" for label, value in sorted(series["metric"].items()))
+            for moment, value in series["values"]:
+                yield float(moment), {"expression": expression, "series": name, "value": float(value)}

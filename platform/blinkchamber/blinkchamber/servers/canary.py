@@ -1,0 +1,61 @@
+"""Performs a complete login whenever Prometheus scrapes it, and exports `login_succeeded` and `login_seconds`."""
+
+from __future__ import annotations
+
+import json
+import os
+import threading
+import time
+from pathlib import Path
+
+import aiohttp
+
+from blinkchamber.servers.exporter import exporter
+from chaosblink.clients.spec import LoginRoute
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.login_path import login_once
+
+FRESH_S = 10.0
+"""Two Prometheus servers share one login, because each login costs the platform 0.1 s of CPU."""
+HTTPS = 443
+
+
+class Canary:
+    """The last login and its result."""
+
+    def __init__(self, route: LoginRoute) -> None:
+        self._route, self._one = route, threading.Lock()
+        self._at, self._text = -FRESH_S, ""
+
+    def metrics(self) -> str:
+        """Log in, unless the last login is recent, and return the result in Prometheus' format."""
+        with self._one:
+            began = time.monotonic()
+            if began - self._at >= FRESH_S:
+                succeeded = self._log_in()
+                self._at = time.monotonic()
+                self._text = f"login_succeeded {succeeded:d}\nlogin_seconds {self._at - began:.3f}\n"
+            return self._text
+
+    def _log_in(self) -> bool:
+        try:
+            login_once(self._route, within_s=3.0)
+        except (LoginFailed, aiohttp.ClientError, OSError, TimeoutError) as error:
+            print(f"the login failed: {str(error) or type(error).__name__}", flush=True)
+            return False
+        return True
+
+
+def main() -> None:
+    """Serve at ADDRESS and PORT until the process is ended."""
+    told = os.environ
+    edges = ",".join(server.partition("=")[2] for server in told["EDGE_SERVERS"].split())
+    secrets = (f"{told['SECRETS']}/user-password", f"{told['SECRETS']}/login-client-token")
+    port = int(told.get("EDGE_PORT", HTTPS))
+    file = Path(told["SECRETS"], "client-ids")  # missing on a platform from an earlier release
+    ids = json.loads(file.read_text()) if file.exists() else {}
+    exporter(Canary(LoginRoute(edges, port, f"{told['TLS']}/ca.crt", *secrets, **ids)).metrics).serve_forever()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,60 @@
+"""The platform's certificates in a cluster: one Secret each, and copies of the CA wherever it is trusted."""
+
+from __future__ import annotations
+
+import base64
+from contextlib import suppress
+
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from blinkchamber.cluster import cert_manager, generated
+from chaosblink._moved import moved_names
+from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.api import Api, Missing
+from chaosblink.platforms.kubernetes.changes import restart
+
+PLACES = {name.removesuffix("-tls"): (namespace, name) for namespace, name, _ in generated.CERTIFICATES}
+"""Namespace and name of each server's Secret."""
+
+
+class Secrets:
+    """The counterpart of `certificates.Folders` for a cluster."""
+
+    look_s = 15.0
+    seen_s = 100.0
+    """A kubelet updates a changed Secret in its pods within 90 s."""
+
+    def __init__(self, api: Api) -> None:
+        self._api = api
+
+    def trusted(self) -> list[x509.Certificate]:
+        return x509.load_pem_x509_certificates(self._api.config_map(names.NAMESPACE, names.CA)["ca.crt"].encode())
+
+    def trust(self, authorities: list[x509.Certificate]) -> None:
+        """Write the suite's copy last, because `trusted` reads it.
+
+        Restart the injector, which reads the CA for its pods only at start.
+        """
+        pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
+        for server in self.certificates():
+            generated.put_secret(self._api, *PLACES[server], {"ca.crt": pem}, generated.TLS)
+        generated.put_webhook_ca(self._api, base64.b64encode(pem).decode())
+        cert_manager.trust(self._api, pem)
+        for namespace in generated.HOLDERS:
+            generated.put_ca(self._api, namespace, pem.decode())
+        with suppress(Missing):
+            restart(self._api, "Deployment", "blinkchamber", names.INJECTOR)
+
+    def certificates(self) -> dict[str, x509.Certificate]:
+        found = {}
+        for server, place in PLACES.items():
+            with suppress(Missing):
+                found[server] = x509.load_pem_x509_certificate(self._api.secret(*place)["tls.crt"])
+        return found
+
+    def install(self, server: str, certificate: bytes, key: bytes) -> None:
+        generated.put_secret(self._api, *PLACES[server], {"tls.crt": certificate, "tls.key": key}, generated.TLS)
+
+
+__getattr__ = moved_names(__name__, WEBHOOK="blinkchamber.cluster.generated")

@@ -1,0 +1,266 @@
+"""Renews the platform's certificates through Vault's PKI, and replaces their CA on SIGUSR1.
+
+Servers and clients check their files periodically and do not report when they have. So each step waits long enough for
+all of them: a new CA is trusted everywhere before it signs anything, and the old one stays trusted until no server
+presents a certificate of it.
+"""
+
+from __future__ import annotations
+
+import datetime
+import os
+import re
+import signal
+import ssl
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, Protocol
+
+import hvac
+import requests
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.x509.oid import NameOID
+from requests.adapters import HTTPAdapter
+
+from blinkchamber.servers.exporter import exporter
+from chaosblink.environment import forget_network
+from chaosblink.instances import PlatformError
+
+NO_CHECK_TIME = 0x200000
+"""OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name."""
+
+
+class Place(Protocol):
+    """Where the platform's certificates are stored. `look_s` is the interval at which they are checked."""
+
+    look_s: float
+    seen_s: float
+    """Seconds after which every server has read a change."""
+
+    def trusted(self) -> list[x509.Certificate]:
+        """Return the CAs that are trusted everywhere, newest last."""
+
+    def trust(self, authorities: list[x509.Certificate]) -> None:
+        """Make every server trust exactly these CAs."""
+
+    def certificates(self) -> dict[str, x509.Certificate]:
+        """Return each server's certificate by its name."""
+
+    def install(self, server: str, certificate: bytes, key: bytes) -> None:
+        """Give a server its next certificate."""
+
+
+class Folders:
+    """On a local platform each server has a folder, and the suite its own copy of the CA."""
+
+    look_s = 2.0
+    seen_s = 12.0
+    """Servers and clients look at their files every 5 s."""
+
+    def __init__(self, state: Path) -> None:
+        self._state = state
+
+    def trusted(self) -> list[x509.Certificate]:
+        return x509.load_pem_x509_certificates((self._state / "ca.crt").read_bytes())
+
+    def trust(self, authorities: list[x509.Certificate]) -> None:
+        """Write the suite's copy last, because `trusted` reads it."""
+        pem = b"".join(each.public_bytes(Encoding.PEM) for each in authorities)
+        for file in (*self._state.glob("instances/*/tls/ca.crt"), self._state / "ca.crt"):
+            replace(file, pem)
+
+    def certificates(self) -> dict[str, x509.Certificate]:
+        found = sorted(self._state.glob("instances/*/tls/tls.crt"))
+        return {file.parent.parent.name: x509.load_pem_x509_certificate(file.read_bytes()) for file in found}
+
+    def install(self, server: str, certificate: bytes, key: bytes) -> None:
+        """Write the certificate last, because servers watch that file."""
+        folder = self._state / "instances" / server / "tls"
+        for name, text in {"tls.key": key, "tls.pem": certificate + key, "tls.crt": certificate}.items():
+            replace(folder / name, text)
+
+
+def replace(file: Path, text: bytes) -> None:
+    """Replace a file atomically and keep its owner and mode."""
+    old, part = file.stat(), file.with_name(f"{file.name}.new")
+    part.unlink(missing_ok=True)
+    with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as written:
+        os.fchown(written.fileno(), old.st_uid, old.st_gid)
+        os.fchmod(written.fileno(), old.st_mode & 0o777)
+        written.write(text)
+    part.replace(file)
+
+
+class Tolerant(HTTPAdapter):
+    """Also accepts expired certificates of the platform's CA, because this connection renews them."""
+
+    def init_poolmanager(self, *arguments: Any, **options: Any) -> None:
+        """Use this check for every connection."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.verify_flags |= NO_CHECK_TIME
+        super().init_poolmanager(*arguments, **options, ssl_context=context)
+
+
+class Signer:
+    """Vault's PKI engine, at the first server that answers."""
+
+    def __init__(self, servers: list[str], ca_file: str, password: str, hours: float) -> None:
+        self._servers, self._ca_file, self._password, self._hours = servers, ca_file, password, hours
+
+    def sign(self, old: x509.Certificate) -> tuple[bytes, bytes, x509.Certificate]:
+        """Return a new certificate with the same names and addresses, its key, and the CA that signed it."""
+        names = old.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        told = self._write(
+            "issue/server",
+            common_name=names.get_values_for_type(x509.DNSName)[0],
+            alt_names=",".join(names.get_values_for_type(x509.DNSName)),
+            ip_sans=",".join(map(str, names.get_values_for_type(x509.IPAddress))),
+            ttl=f"{self._hours * 3600:.0f}s",
+            private_key_format="pkcs8",
+        )
+        authority = x509.load_pem_x509_certificate(told["issuing_ca"].encode())
+        return f"{told['certificate']}\n".encode(), f"{told['private_key']}\n".encode(), authority
+
+    def next_authority(self) -> x509.Certificate:
+        """Create another CA, which signs nothing yet."""
+        name = f"BlinkChaos CA of {datetime.datetime.now(datetime.UTC):%Y-%m-%dT%H:%M:%S}"
+        told = self._write(
+            "root/rotate/internal", common_name=name, issuer_name=_reference(name), ttl="87600h", key_type="ec"
+        )
+        return x509.load_pem_x509_certificate(told["certificate"].encode())
+
+    def sign_by(self, authority: x509.Certificate) -> None:
+        """Make a CA that was created here the issuer of all new certificates."""
+        (name,) = authority.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
+        self._write("root/replace", default=_reference(str(name.value)))
+
+    def _write(self, path: str, **body: str) -> dict[str, Any]:
+        """Return Vault's answer; ConnectionError if no server answers."""
+        for server in self._servers:
+            client = hvac.Client(f"https://{server}:8200", token="", cert=(), verify=self._ca_file, timeout=5)
+            client.session.mount("https://", Tolerant())
+            try:
+                client.auth.approle.login(role_id="certificates", secret_id=self._password)
+                answer: dict[str, Any] = client.write_data(f"pki/{path}", data=body)["data"]
+            except (requests.ConnectionError, requests.Timeout, hvac.exceptions.VaultDown):
+                continue
+            return answer
+        raise ConnectionError("no Vault server answers")
+
+
+class Renewal:
+    """Takes one step at a time, derived from the files, so that it can continue after any interruption."""
+
+    def __init__(self, place: Place, signer: Signer) -> None:
+        self._place, self._signer = place, signer
+        self._changed_at = time.monotonic()
+        self._seen = place.certificates()
+
+    def next_authority(self) -> None:
+        """Create another CA and make every server trust it; `look` does the rest."""
+        self._trust(self._signer.next_authority())
+
+    def look(self) -> None:
+        """Renew certificates after two thirds of their lifetime, or if an old CA signed them; then drop that CA."""
+        if time.monotonic() - self._changed_at < self._place.seen_s:
+            return
+        authorities, self._seen = self._place.trusted(), self._place.certificates()
+        old = {name: one for name, one in self._seen.items() if due(one) or not signed(one, authorities[-1])}
+        if due(authorities[-1]):
+            self.next_authority()
+        elif old:
+            self._renew(old, authorities)
+        elif authorities[1:]:
+            self._place.trust(authorities[-1:])
+            self._changed("the old CA is no longer trusted")
+
+    def metrics(self) -> str:
+        """Return when each server's certificate expires, in Prometheus' format."""
+        return "".join(self._ends())
+
+    def _ends(self) -> Iterator[str]:
+        for name, one in self._seen.items():
+            yield f'certificate_ends_seconds{{server="{name}"}} {one.not_valid_after_utc.timestamp():.0f}\n'
+
+    def _renew(self, old: dict[str, x509.Certificate], trusted: list[x509.Certificate]) -> None:
+        for name, certificate in old.items():
+            renewed, key, authority = self._signer.sign(certificate)
+            if authority != trusted[-1]:
+                if authority in trusted:  # the new CA only had to wait until all servers trust it
+                    self._signer.sign_by(trusted[-1])
+                else:  # something else has changed it
+                    self._trust(authority)
+                break
+            self._place.install(name, renewed, key)
+        else:
+            self._changed(f"renewed: {', '.join(old)}")
+
+    def _trust(self, authority: x509.Certificate) -> None:
+        self._place.trust([*self._place.trusted(), authority])
+        self._changed("a new CA is trusted")
+
+    def _changed(self, what: str) -> None:
+        self._changed_at = time.monotonic()
+        print(what, flush=True)
+
+
+def _reference(name: str) -> str:
+    """Return Vault's id of the CA with this common name."""
+    return re.sub(r"\W+", "-", name)
+
+
+def due(certificate: x509.Certificate) -> bool:
+    """Return whether two thirds of its lifetime have passed."""
+    begins, ends = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+    return datetime.datetime.now(datetime.UTC) >= begins + (ends - begins) * 2 / 3
+
+
+def signed(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
+    """Return whether this CA signed the certificate."""
+    try:
+        certificate.verify_directly_issued_by(authority)
+    except (ValueError, InvalidSignature):
+        return False
+    return True
+
+
+def place_of(told: Mapping[str, str]) -> Place:
+    """Return the certificates that a process with this environment manages."""
+    if "KUBERNETES_SERVICE_HOST" not in told:
+        return Folders(Path(told["TLS"]).parents[2])
+    from blinkchamber.servers.certificate_secrets import Secrets
+    from chaosblink.platforms.kubernetes.api import of_this_pod
+
+    return Secrets(of_this_pod())
+
+
+def main() -> None:
+    """Manage all certificates until the process ends."""
+    told = os.environ
+    forget_network()
+    servers = [server.partition("=")[2] for server in told["VAULT_SERVERS"].split()]
+    password = Path(told["SECRETS"], "vault-certificates-password").read_text()
+    signer = Signer(servers, f"{told['TLS']}/ca.crt", password, float(told.get("CERTIFICATE_HOURS", "24")))
+    place = place_of(told)
+    renewal = Renewal(place, signer)
+    # A handler would not end the wait below if one of the exporter's threads received the signal.
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    threading.Thread(target=exporter(renewal.metrics).serve_forever, daemon=True).start()
+    asked = False
+    while True:
+        asked = bool(signal.sigtimedwait([signal.SIGUSR1], place.look_s)) or asked
+        try:
+            if asked:
+                renewal.next_authority()
+                asked = False
+            renewal.look()
+        except (OSError, PlatformError, hvac.exceptions.VaultError) as error:  # requests' errors are OSErrors
+            print(f"not now: {type(error).__name__}: {error}", flush=True)
+
+
+if __name__ == "__main__":
+    main()
