@@ -30,6 +30,9 @@ class _Deployed(Mapping[str, type[Server]]):
     def __len__(self) -> int:
         return len(NAMES)
 
+    def __or__(self, more: Mapping[str, type[Server]]) -> dict[str, type[Server]]:
+        return {**self, **more}
+
 
 ALL = _Deployed()
 

@@ -14,7 +14,8 @@ from typing import cast
 import filelock
 import pytest
 
-from blinkchamber.conformance import job, tls
+from blinkchamber.conformance import job
+from blinkchamber.conformance import wire as tls
 from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 from blinkchamber.conformance.wire import fires, names, samples, wire
 from blinkchamber.local.certificates import Authority
