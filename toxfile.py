@@ -7,7 +7,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from chaosblink.environment import ENCODING, give_back_at_exit, pip_settings
+from chaosblink.ownership import give_back_at_exit
+from chaosblink.pip_settings import pip_settings
+from chaosblink.terminal import ENCODING
 
 
 def uv_settings(pip: dict[str, str]) -> dict[str, str]:

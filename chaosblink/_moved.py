@@ -191,6 +191,7 @@ MOVED = {
     "runs.described.round": "runs.round",
     "runs.described.routes": "clients.routes",
     "runs.described.run": "runs.from_file",
+    "runs.given": "runs.experiment_environment",
     "runs.hunt": "blinkchamber.runs.hunt",
     "runs.monitored": "blinkchamber.runs.monitored",
     "runs.move_to_worker": "blinkchamber.cluster.move_to_worker",

@@ -20,7 +20,7 @@ from chaoslib.exceptions import ActivityFailed
 from chaosblink import components, faults, scalars
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import selectors
-from chaosblink.text_files import did_you_mean
+from chaosblink.schemas import did_you_mean
 
 OURS = "chaosblink."
 """Prefix of the modules whose functions are checked."""

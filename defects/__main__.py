@@ -14,8 +14,9 @@ from pathlib import Path
 import click
 
 from chaosblink.cli.options import clear_errors
-from chaosblink.environment import ROOT, give_back_at_exit
 from chaosblink.instances import PlatformError
+from chaosblink.locations import ROOT
+from chaosblink.ownership import give_back_at_exit
 from defects import catalog, planting
 
 

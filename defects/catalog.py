@@ -10,9 +10,9 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
-from chaosblink import scalars, text_files
-from chaosblink.environment import ROOT
+from chaosblink import scalars, yaml_files
 from chaosblink.instances import PlatformError
+from chaosblink.locations import ROOT
 
 FOLDER = ROOT / "defects"
 Text = Annotated[str, msgspec.Meta(min_length=1)]
@@ -66,7 +66,7 @@ def load(names: Sequence[str] = (), folder: Path = FOLDER) -> dict[str, Defect]:
     for name in names or files:
         if name not in files:
             raise PlatformError(f"no defect {name!r}: --list shows all")
-        content = text_files.read_yaml(files[name], written=True)
+        content = yaml_files.read_yaml(files[name], written=True)
         try:
             found[name] = msgspec.convert(_typed(scalars.as_written(content)), Defect)
             patched(found[name].patches)

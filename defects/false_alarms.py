@@ -12,11 +12,11 @@ from pathlib import Path
 import click
 
 from chaosblink.cli.options import clear_errors
-from chaosblink.environment import RUNS
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import RUN, Run, read_run
 from chaosblink.judgement.verdicts import Verdict, judge_experiment
+from chaosblink.locations import RUNS
 from chaosblink.report.combining import SHARDS
 from defects.planting import PLANTED
 

@@ -18,8 +18,11 @@ from xml.etree import ElementTree
 
 from blinkchamber.local.bring_up import down, undisturbed
 from blinkchamber.local.target import state_of
-from chaosblink.environment import ROOT, commit, for_tools, usual_umask
+from chaosblink.environment import for_tools
 from chaosblink.judgement import verdicts
+from chaosblink.locations import ROOT
+from chaosblink.ownership import usual_umask
+from chaosblink.version import commit
 from defects.catalog import Defect, Patch, patched
 
 FOLDERS = ("chaosblink", "experiments", "loadtests", "platform", "scripts", "suites", "tests")

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import click
 
-from chaosblink import text_files
+from chaosblink import text_files, yaml_files
 from chaosblink.cli.options import clear_errors_of
-from chaosblink.environment import EXPERIMENTS, ROOT
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.recorded_run import PLAN, Run, check_folder, read_run
 from chaosblink.judgement.verdicts import judge, read_verdicts
+from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.report import answers
 from chaosblink.report.answers import seconds
 from chaosblink.report.conditions import text
@@ -93,7 +93,7 @@ def _interrupted(figures: ExperimentFigures) -> bool:
 
 def tagged(tag: str) -> set[str]:
     """Return the names of the shipped experiments with a tag."""
-    return {file.stem for file in EXPERIMENTS.rglob("*.yaml") if tag in text_files.read_yaml(file).get("tags", ())}
+    return {file.stem for file in EXPERIMENTS.rglob("*.yaml") if tag in yaml_files.read_yaml(file).get("tags", ())}
 
 
 def blocks(results: Results, page: str) -> dict[str, str]:

@@ -28,7 +28,7 @@ def runs_programs(folder: Path) -> bool:
 def main(folder: Path) -> None:
     """Create the environment; print one line and exit with code 2 if that is impossible."""
     sys.path.insert(0, str(ROOT))
-    from chaosblink.environment import for_pip
+    from chaosblink.pip_settings import for_pip
 
     if folder.is_file() and folder.read_text().startswith(".tox/"):  # left by the user's own tox, for editors
         folder.unlink()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.environment import ENCODING
+from chaosblink.terminal import ENCODING
 from tests.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
 

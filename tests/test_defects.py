@@ -10,9 +10,10 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from chaosblink.environment import CHART, ROOT, SUITES
+from blinkchamber.locations import CHART, SUITES
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
+from chaosblink.locations import ROOT
 from defects import __main__ as runner
 from defects import catalog, false_alarms, planting
 from tests.synthetic_run import build

@@ -24,8 +24,8 @@ from click.testing import CliRunner, Result
 
 from chaosblink.cli import errors
 from chaosblink.cli.errors import CommandLine, foreseen, without_secrets
-from chaosblink.environment import ROOT
 from chaosblink.instances import PlatformError
+from chaosblink.locations import ROOT
 from chaosblink.waiting import Timeout, until
 
 CHAOSBLINK = str(Path(sys.executable).parent / "chaosblink")

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.locations import CHART
 from chaosblink._moved import present_name
-from chaosblink.environment import CHART
 from chaosblink.judgement.checkers import checker
 
 RELEASED = (Path(__file__).parent / "released_modules.txt").read_text().split()

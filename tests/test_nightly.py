@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaosblink.environment import ROOT
+from chaosblink.locations import ROOT
 from chaosblink.runs import experiment
 from tests.no_skips import VARIABLE
 

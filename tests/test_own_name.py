@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 from eventrelay import status
 
+from blinkchamber.locations import CHART
 from chaosblink.clients import exporter
-from chaosblink.environment import CHART
 
 
 @pytest.fixture(autouse=True)

@@ -4,7 +4,7 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.cli import deploy
-from chaosblink import scalars, text_files
+from chaosblink import scalars, yaml_files
 from chaosblink.cli import main
 from chaosblink.platforms.kubernetes import platform_file
 
@@ -42,11 +42,11 @@ def test_a_doubtful_whole_number_is_refused(text):
 
 
 def test_yaml_has_no_octal_and_no_base_60(tmp_path):
-    assert text_files.parsed("[010, 12:30, '010', 8_000, no]", tmp_path) == [10, "12:30", "010", 8000, False]
+    assert yaml_files.parsed("[010, 12:30, '010', 8_000, no]", tmp_path) == [10, "12:30", "010", 8000, False]
 
 
 def test_yaml_can_keep_what_was_written(tmp_path):
-    found = text_files.parsed("base: &base {on: [no, 1.10, 010, ~]}\nmine: {<<: *base}", tmp_path, written=True)
+    found = yaml_files.parsed("base: &base {on: [no, 1.10, 010, ~]}\nmine: {<<: *base}", tmp_path, written=True)
     assert scalars.as_written(found["mine"]) == {"on": ["no", "1.10", "010", None]}
     assert scalars.meant(found["mine"]) == {"on": [False, 1.1, 8, None]}
 

@@ -2,7 +2,8 @@
 
 import ast
 
-from chaosblink.environment import CHART, ROOT
+from blinkchamber.locations import CHART
+from chaosblink.locations import ROOT
 
 
 def test_every_text_that_an_entry_replaces_is_in_the_chart():

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import environment
+from chaosblink import version
 
 
 @pytest.fixture(autouse=True)
@@ -18,12 +18,12 @@ def _no_pod(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def commit_of(checkout: Path) -> str:
-    return str(runpy.run_path(str(checkout / "chaosblink/environment.py"))["commit"]())
+    return str(runpy.run_path(str(checkout / "chaosblink/version.py"))["commit"]())
 
 
 def copied(folder: Path) -> Path:
     (folder / "chaosblink").mkdir(parents=True)
-    shutil.copy(environment.__file__, folder / "chaosblink")
+    shutil.copy(version.__file__, folder / "chaosblink")
     return folder
 
 
@@ -41,7 +41,7 @@ def test_a_checkout_names_its_commit_and_what_differs_from_it(tmp_path: Path) ->
     assert commit_of(checkout) == head
     (checkout / "notes").write_text("not of the repository")
     assert commit_of(checkout) == head
-    with (checkout / "chaosblink/environment.py").open("a") as file:
+    with (checkout / "chaosblink/version.py").open("a") as file:
         file.write("# changed\n")
     assert commit_of(checkout) == f"{head} with uncommitted changes"
 
@@ -49,14 +49,14 @@ def test_a_checkout_names_its_commit_and_what_differs_from_it(tmp_path: Path) ->
 def test_a_repository_around_an_unpacked_archive_is_not_asked(tmp_path: Path) -> None:
     checkout = copied(tmp_path / "unpacked")
     committed(tmp_path)
-    assert commit_of(checkout) == environment.UNKNOWN
+    assert commit_of(checkout) == version.UNKNOWN
 
 
 def test_without_git_no_commit_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     checkout = copied(tmp_path)
     committed(checkout)
     monkeypatch.setenv("PATH", "")
-    assert commit_of(checkout) == environment.UNKNOWN
+    assert commit_of(checkout) == version.UNKNOWN
 
 
 def test_an_installed_package_names_the_commit_that_the_build_wrote_down(tmp_path: Path) -> None:

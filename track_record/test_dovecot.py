@@ -7,7 +7,7 @@ import smtplib
 
 import pytest
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.products.postgresql import libpq

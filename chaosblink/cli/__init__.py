@@ -8,10 +8,12 @@ from pathlib import Path
 import click
 
 from blinkchamber.cli import doctor, hunt_command, platform_commands
-from chaosblink import __version__, environment
+from chaosblink import __version__, environment, terminal
 from chaosblink.cli import cluster_commands, combine_command, completion, run_commands, signoff_commands
 from chaosblink.cli.help_page import ByTask
-from chaosblink.environment import ROOT, RUNS, UNKNOWN, commit, give_back_at_exit
+from chaosblink.locations import ROOT, RUNS
+from chaosblink.ownership import give_back_at_exit
+from chaosblink.version import UNKNOWN, commit
 
 
 def _print_version(context: click.Context, _option: click.Parameter, asked: bool) -> None:
@@ -41,7 +43,7 @@ def main() -> None:
       chaosblink down            remove the platform
     """
     environment.isolate()
-    environment.use_utf8()
+    terminal.use_utf8()
     give_back_at_exit(ROOT)
     give_back_at_exit(Path(sys.prefix))  # or users could not remove what Python compiled there as root
     give_back_at_exit(RUNS.parents[1], RUNS.parent.name)

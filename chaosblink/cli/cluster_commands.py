@@ -9,8 +9,8 @@ from pathlib import Path
 
 import click
 
+from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import clear_errors, name_option, platform_option, progress
-from chaosblink.environment import SCRIPTS
 from chaosblink.platforms import TARGET, PlatformError, open_target
 
 

@@ -22,10 +22,11 @@ import click
 from blinkchamber.local.preflight import nearest
 from blinkchamber.local.target import state_root
 from chaosblink import __version__
-from chaosblink.environment import RUNS, commit
 from chaosblink.instances import PlatformError
+from chaosblink.locations import RUNS
 from chaosblink.platforms.kubernetes import names
 from chaosblink.text_files import FULL, REMEDIES, unwritten
+from chaosblink.version import commit
 from chaosblink.waiting import Timeout
 
 BAD_INPUT = 2

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from blinkchamber.locations import CHART
 from chaosblink.components import plugins
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.foreign import Foreign, Pooler
 from chaosblink.components.server import Bound, Component, Group, Redundancy, Server
-from chaosblink.environment import CHART
 from chaosblink.instances import PlatformError, is_ours
 from chaosblink.plugins import load
 

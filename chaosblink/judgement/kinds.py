@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
 
-from chaosblink import text_files
-from chaosblink.text_files import Schema, did_you_mean
+from chaosblink import text_files, yaml_files
+from chaosblink.schemas import Schema, did_you_mean
 
 EVERY = "every"
 """As a promise's `applies_to`: all experiments that have another promise."""
@@ -83,7 +83,7 @@ def _tags(file: Path) -> tuple[str, ...]:
 def _tags_of(text: str, file: Path) -> tuple[str, ...]:
     for part in (text, *re.findall(r"(?m)^tags:.*", text)):
         try:
-            content = json.loads(part) if file.suffix == ".json" else text_files.parsed(part, file)
+            content = json.loads(part) if file.suffix == ".json" else yaml_files.parsed(part, file)
         except ValueError:
             continue
         if isinstance(content, dict) and isinstance(content.get("tags"), list):

@@ -10,11 +10,11 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink import text_files
-from chaosblink.environment import EXPERIMENTS, PLATFORM
+from chaosblink import text_files, yaml_files
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers import UnknownChecker, checker
-from chaosblink.text_files import Schema, did_you_mean, problems
+from chaosblink.locations import EXPERIMENTS, PLATFORM
+from chaosblink.schemas import Schema, did_you_mean, problems
 
 PROMISES = PLATFORM / "promises.yaml"
 OWN = "promises.json"
@@ -158,7 +158,7 @@ def entries(path: Path) -> list[dict[str, Any]]:
     """Return the entries of a file as written; PromiseError for an invalid one."""
     text = text_files.read_text(path)
     if text not in _CHECKED:
-        _CHECKED[text] = _checked(text_files.parsed(text, path), path)
+        _CHECKED[text] = _checked(yaml_files.parsed(text, path), path)
     return deepcopy(_CHECKED[text])
 
 

@@ -8,7 +8,7 @@ import tempfile
 from dataclasses import replace
 from pathlib import Path
 
-from chaosblink import text_files
+from chaosblink import schemas, text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.recorded_run import check_folder
 from chaosblink.judgement.verdicts import write_verdicts
@@ -104,7 +104,7 @@ def _check_waivers(decision: Decision, rows: list[Row]) -> None:
     words = _words(rows)
     for waiver in decision.waivers:
         if not any(map(waiver.covers, words)):
-            hint = text_files.did_you_mean(waiver.promise, [*words, *(key.partition("/")[2] for key in words)])
+            hint = schemas.did_you_mean(waiver.promise, [*words, *(key.partition("/")[2] for key in words)])
             raise PlatformError(f"the run has no promise {waiver.promise}{hint or '; verdicts.json lists them'}")
     if not decision.accepted:
         return

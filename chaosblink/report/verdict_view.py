@@ -10,10 +10,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from chaosblink import text_files
-from chaosblink.environment import EXPERIMENTS
+from chaosblink import yaml_files
 from chaosblink.judgement.checkers.durability import WEAKER
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
+from chaosblink.locations import EXPERIMENTS
 
 Row = dict[str, Any]
 
@@ -66,7 +66,7 @@ def title(experiment: str) -> str:
     """Return the title from an experiment's file or, without such a file, the experiment's name."""
     for file in EXPERIMENTS.rglob("*.yaml"):
         if file.stem == experiment:
-            return str(text_files.read_yaml(file).get("title") or experiment)
+            return str(yaml_files.read_yaml(file).get("title") or experiment)
     return experiment
 
 

@@ -18,21 +18,21 @@ from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from blinkchamber.chart import capacity
-from chaosblink import actions, arguments, components, scalars, text_files
+from chaosblink import actions, arguments, components, scalars, text_files, yaml_files
 from chaosblink.clients.spec import usable_paths
-from chaosblink.environment import EXPERIMENTS, ROOT
 from chaosblink.faults import BY_CLUSTER, NAMES, OF_NODES, refusal
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
 from chaosblink.judgement import promises
+from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.platforms import PlatformError, Target, selectors
 from chaosblink.platforms.kubernetes.names import selects_kind
-from chaosblink.runs.given import OURS, as_callers, by_environment, for_commands, with_variables
+from chaosblink.runs.experiment_environment import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
 from chaosblink.runs.variables import check_used
-from chaosblink.text_files import did_you_mean
+from chaosblink.schemas import did_you_mean
 
 DEFAULT = "default"
 ROUNDS = 3
@@ -141,7 +141,7 @@ class Experiment:
 def read(file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = ()) -> Experiment:
     """Return the experiment of a file; where it cannot be used, `broken` names the file and what is wrong."""
     try:
-        content = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file, written=True)
+        content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
         if not isinstance(content, dict) or not content:
             what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
             raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")

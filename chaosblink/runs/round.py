@@ -36,7 +36,7 @@ from chaosblink.products.identity import sessions
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.runs import false_start, ledger, scratch, specs, storm_plan
 from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.given import for_commands
+from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
 from chaosblink.runs.watch import Unwell

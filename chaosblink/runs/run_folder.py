@@ -24,13 +24,14 @@ from blinkchamber.chart.stand_ins import STAND_INS as STAND_INS
 from blinkchamber.local import preflight
 from chaosblink import __version__, text_files
 from chaosblink._moved import moved_names
-from chaosblink.environment import RUNS, commit
 from chaosblink.history import CACHE_USE
 from chaosblink.instances import is_ours
 from chaosblink.judgement.checkers.rounds import ADDED
+from chaosblink.locations import RUNS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.server import runs_program
+from chaosblink.version import commit
 
 if TYPE_CHECKING:
     from chaosblink.report.earlier import Earlier

@@ -9,7 +9,8 @@ from typing import Any
 
 import pytest
 
-from chaosblink.environment import ROOT, SUITES
+from blinkchamber.locations import SUITES
+from chaosblink.locations import ROOT
 
 SHIPPED = ("test_conformance*.py", "findings/*", "procedures/*", "test_promises.py", "*/test_soak.py")
 """The product's own suites; all other files are the users' rules for experiments (docs/extending.md)."""

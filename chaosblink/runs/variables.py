@@ -15,7 +15,7 @@ from chaoslib import convert_vars
 from dotenv.parser import parse_stream
 from dotenv.variables import Variable, parse_variables
 
-from chaosblink import arguments, scalars, text_files
+from chaosblink import arguments, scalars, text_files, yaml_files
 from chaosblink.environment import CALLERS
 from chaosblink.scalars import Written
 from chaosblink.text_files import FileError
@@ -91,7 +91,7 @@ class _Reads:
     def of(cls, files: list[Path]) -> _Reads:
         found = cls()
         for file in files:
-            content = text_files.read_json(file) if file.suffix == ".json" else text_files.read_yaml(file, written=True)
+            content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
             settings = content.get("configuration")
             for name, value in settings.items() if isinstance(settings, dict) else ():
                 if not isinstance(value, dict | list):
@@ -140,7 +140,7 @@ def of_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
     Such a line also sets the value of that name in the `configuration`, unless the experiment reads it elsewhere.
     """
     if (suffix := file.suffix.lower()) in BLOCKS:
-        found = text_files.read_json(file) if suffix == ".json" else text_files.read_yaml(file, written=True)
+        found = text_files.read_json(file) if suffix == ".json" else yaml_files.read_yaml(file, written=True)
         found = found if scalars.meant(found) is not None else {}
         if isinstance(found, dict) and set(found) <= {"configuration", "secrets"}:
             found = {name: block for name, block in found.items() if scalars.meant(block) is not None}

@@ -10,7 +10,7 @@ from typing import Any, cast
 import pytest
 
 from blinkchamber.conformance import cluster
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.target import KubernetesTarget

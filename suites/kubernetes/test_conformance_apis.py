@@ -9,8 +9,8 @@ import httpx
 import pytest
 
 from blinkchamber.conformance import cluster
-from chaosblink import text_files
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
+from chaosblink import yaml_files
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 
@@ -26,7 +26,7 @@ def manifest(target: Target) -> list[dict[str, Any]]:
     with helm.Chart.load(CHART) as chart:
         rendered = chart.render(target.settings, name=names.RELEASE, namespace="blinkchamber")
     texts = [text for name, text in rendered.items() if name.endswith(".yaml")]
-    found = [each for text in texts for each in text_files.load_all(text) if each]
+    found = [each for text in texts for each in yaml_files.load_all(text) if each]
     assert len(found) > 50
     return found
 

@@ -8,7 +8,7 @@ import pytest
 from blinkchamber.cluster.release import NAMESPACE, Release
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.server import Identity

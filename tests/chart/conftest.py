@@ -13,8 +13,8 @@ import pytest
 from kubernetes import client
 
 from blinkchamber.cluster.release import NAMESPACE, RELEASE
-from chaosblink import text_files
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
+from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes.api import Api
 from tests.chart.kept import Kept
 
@@ -55,7 +55,7 @@ def render(chart: helm.Chart) -> Callable[[str], Objects]:
         values.setdefault("tls", {})["caBundle"] = CA
         chart.validate_schema(values)
         texts = chart.render(values, name=RELEASE, namespace=NAMESPACE)
-        documents = [d for name, text in texts.items() if not name.endswith(".txt") for d in text_files.load_all(text)]
+        documents = [d for name, text in texts.items() if not name.endswith(".txt") for d in yaml_files.load_all(text)]
         return [document for document in documents if document]
 
     return lambda sets: deepcopy(rendered(sets))

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from blinkchamber.local.certificates import Authority
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from tests.clients.conftest import free_port
 
 FILES = CHART / "files" / "edge"

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.locations import CHART
 from chaosblink import components
 from chaosblink.cli import main
-from chaosblink.environment import CHART
 
 RULES = CHART / "files" / "prometheus" / "rules.yml"
 DAY = 86400
@@ -186,9 +186,9 @@ def test_a_404_counts_only_where_users_cannot_cause_it(
 
 
 def test_every_alert_is_tested_and_says_what_to_do() -> None:
-    from chaosblink import text_files
+    from chaosblink import yaml_files
 
-    rules = text_files.read_yaml(RULES)["groups"][0]["rules"]
+    rules = yaml_files.read_yaml(RULES)["groups"][0]["rules"]
     alerts = {rule["alert"]: rule for rule in rules if "alert" in rule}
     assert set(alerts) == {name for names, _ in WRONG.values() for name in names} | {"LoginsFail"}
     assert all(rule["annotations"]["runbook"] and rule["annotations"]["summary"] for rule in alerts.values())

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.local.layout import Layout, load_values
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.platforms import PlatformError
 from tests.chart.conftest import Render, pod_templates
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 
 FILES = CHART / "files" / "backup"
 

@@ -8,8 +8,8 @@ import pytest
 from blinkchamber.chart.chart_values import complete, defaults, given, means_itself, webhook_host
 from blinkchamber.cluster.release import values as for_cluster
 from blinkchamber.local.layout import Layout, environment, load_values
+from blinkchamber.locations import CHART
 from blinkchamber.runs.platform_life import unreachable_webhook
-from chaosblink.environment import CHART
 from chaosblink.platforms import PlatformError
 
 

@@ -6,7 +6,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 
 FILES = CHART / "files" / "postgresql"
 PG_CONTROLDATA = """#!/bin/sh

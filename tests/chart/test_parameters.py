@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.local.layout import pg_bin
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.waiting import until
 
 PEERS = "one-1=127.0.0.1 one-2=127.0.0.2"

@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 
 TIMED_READ = re.compile(r"(?<!\()\bread (?:-\w+ )*-\w*t (?![1-9])")
 """A `read` outside a subshell, with a timeout that may be less than a second."""

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 
 FILES = CHART / "files" / "pgpool"
 HERE = "127.0.0.1"

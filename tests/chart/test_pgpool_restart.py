@@ -6,7 +6,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 
 PGPOOL = "while :; do sleep 60 & done"
 """Like a PgPool whose processes all fail at once: it replaces them as fast as it can."""

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster import generated
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.platforms.kubernetes.names import STARTS_AS_ROOT
 from tests.chart.conftest import Objects, container, env, of_kind, pod_templates
 

@@ -8,7 +8,7 @@ import subprocess
 import httpx
 import pytest
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.waiting import until
 from tests.chart.conftest import container, of_kind, pod_templates
 from tests.clients.conftest import free_port

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 import redis
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import Timeout, until
 

@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.local.certificates import Authority
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from tests.chart.conftest import Render, env, pod_templates
 from tests.kubernetes.fake_api import STOPS_WITHIN_S
 

@@ -15,7 +15,7 @@ import yaml
 from blinkchamber.chart.chart_values import complete, merged
 from blinkchamber.clients.zitadel_setup import BCRYPT_COST
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
-from chaosblink import text_files
+from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes import names
 from tests.chart.conftest import Objects, env, of_kind, pod_templates
 from tests.chart.pod_security import refused
@@ -55,7 +55,7 @@ def value(name: str, path: str) -> Any:
 
 
 def test_every_release_is_pinned() -> None:
-    later = text_files.read_yaml(UPSTREAM / "releases.yaml")["later"]
+    later = yaml_files.read_yaml(UPSTREAM / "releases.yaml")["later"]
     for release in [*RELEASES.values(), *later]:
         assert re.fullmatch(r"v?\d+\.\d+\.\d+", release["version"]), release["name"]
         assert release["repository"].startswith("https://")
@@ -76,7 +76,7 @@ def test_values_hold_no_secret_and_only_hosts_that_exist(name: str, render: Call
 
 
 def objects_of(file: str) -> Objects:
-    return list(text_files.load_all((UPSTREAM / file).read_text()))
+    return list(yaml_files.load_all((UPSTREAM / file).read_text()))
 
 
 def test_our_chart_can_be_installed_beside_them(render: Callable[[str], Objects]) -> None:

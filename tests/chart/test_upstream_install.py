@@ -16,7 +16,7 @@ from blinkchamber.chart.chart_values import complete
 from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import Order
 from blinkchamber.cluster import generated, release, upstream, zitadel
-from chaosblink import text_files
+from chaosblink import yaml_files
 from chaosblink.clients.spec import LoginRoute
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, Missing
@@ -204,7 +204,7 @@ def test_shared_releases_are_left_alone(platform: SimpleNamespace, kept: Cluster
 def test_zitadel_gets_its_passwords_and_keeps_its_master_key(platform: SimpleNamespace, kept: Cluster) -> None:
     install(platform)
     held = kept.secrets["database", generated.SECRET]
-    settings = text_files.load(base64.b64decode(kept.secrets["identity", "zitadel-config"]["config.yaml"]).decode())
+    settings = yaml_files.load(base64.b64decode(kept.secrets["identity", "zitadel-config"]["config.yaml"]).decode())
     assert settings["Database"]["Postgres"]["User"]["Password"] == base64.b64decode(held["zitadel-password"]).decode()
     assert settings["Caches"]["Connectors"]["Redis"]["Password"] == base64.b64decode(held["redis-password"]).decode()
     administrator = base64.b64decode(kept.secrets["identity", "zitadel-config"]["admin-password"]).decode()

@@ -17,7 +17,7 @@ import pytest
 from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster import generated, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
-from chaosblink import text_files
+from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes import layouts, names
 from tests.chart.conftest import Objects, pod_templates
 from tests.chart.pod_security import refused
@@ -39,7 +39,7 @@ def documents(texts: dict[str, str]) -> Iterator[dict[str, Any]]:
     """Every object of a rendered chart but its tests."""
     for name, text in texts.items():
         if not name.endswith(".txt"):
-            for each in text_files.load_all(re.sub("^---(?=#)", "---\n", text, flags=re.MULTILINE)):
+            for each in yaml_files.load_all(re.sub("^---(?=#)", "---\n", text, flags=re.MULTILINE)):
                 if each and "test" not in (each["metadata"].get("annotations") or {}).get("helm.sh/hook", ""):
                     yield each
 
@@ -54,7 +54,7 @@ def deployed(chart: helm.Chart) -> Objects:
         for each in documents(texts):
             found.append(merged({"metadata": {"namespace": release["namespace"]}}, each))
         if "beside" in release:
-            found += text_files.load_all((UPSTREAM / release["beside"]).read_text())
+            found += yaml_files.load_all((UPSTREAM / release["beside"]).read_text())
     return found
 
 

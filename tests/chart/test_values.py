@@ -7,7 +7,7 @@ from typing import Any
 import helm_python as helm
 import pytest
 
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from tests.chart.conftest import Objects, Render, container, env, named, pod_templates
 
 

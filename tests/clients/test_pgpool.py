@@ -19,9 +19,9 @@ import psycopg
 import pytest
 from psycopg.rows import dict_row
 
+from blinkchamber.locations import CHART
 from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
-from chaosblink.environment import CHART
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import connect, cut, parameters
 from chaosblink.waiting import until

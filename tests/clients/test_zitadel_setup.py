@@ -15,7 +15,7 @@ from blinkchamber.clients import zitadel_setup
 from blinkchamber.clients.credentials import IDS, PATH, SECRETS
 from blinkchamber.clients.zitadel_setup import Order, Setup
 from blinkchamber.conformance.scratch import ScratchVault, vaults
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.environment import SUITES
+from blinkchamber.locations import SUITES
 
 TRIED = """
 import pytest

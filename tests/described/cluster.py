@@ -14,7 +14,7 @@ from typing import Any
 import helm_python as helm
 
 from blinkchamber.chart.chart_values import merged
-from chaosblink import text_files
+from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes import names
 from chaosblink.waiting import until
 from tests.chart.test_upstream_rendered import CHARTS
@@ -130,7 +130,7 @@ def install_vault(folder: Path) -> None:
 
 def _values() -> dict[str, Any]:
     """Return the values of `--upstream` for one node and the local image, without our label and the injector."""
-    values, image = text_files.read_yaml(ROOT / "platform/upstream/vault.yaml"), images()["vault"]
+    values, image = yaml_files.read_yaml(ROOT / "platform/upstream/vault.yaml"), images()["vault"]
     server, (repository, tag) = values["server"], image.split(":")
     del server["extraLabels"]
     server["extraContainers"][0]["image"] = image

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.environment import RUNS
+from chaosblink.locations import RUNS
 from chaosblink.platforms.kubernetes import names
 from tests.described import cluster
 from tests.described.cluster import call, kubectl

@@ -17,8 +17,8 @@ from typing import Any
 import pytest
 import yaml
 
-from chaosblink.environment import RUNS
 from chaosblink.history import read_operations
+from chaosblink.locations import RUNS
 from chaosblink.platforms.kubernetes import names, platform_file
 from chaosblink.waiting import until
 from tests.described import cluster

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.environment import PLATFORM
+from chaosblink.locations import PLATFORM
 
 RECIPES = sorted(PLATFORM.rglob("*Containerfile"))
 

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.platforms.kubernetes.platform_file import SCHEMA
-from chaosblink.text_files import problems
+from chaosblink.schemas import problems
 from tests.kubernetes.fake_api import CONTEXT
 
 Json = dict[str, Any]

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from chaosblink.environment import ROOT
+from chaosblink.locations import ROOT
 
 TOOLS = "bash cat cp cut dirname env find git grep mkdir rm sed sha256sum sort tail timeout touch xargs basename"
 

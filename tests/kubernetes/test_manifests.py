@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from blinkchamber.cluster.values import settle
-from chaosblink import text_files
+from chaosblink import yaml_files
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
@@ -79,7 +79,7 @@ def test_a_job_is_not_repeated_and_sits_on_the_suites_node() -> None:
     assert pod["volumes"][0]["secret"]["defaultMode"] == 0o400
     (nightly,) = render("nightly", schedule="0 2 * * *", arguments=["run"], **variables)
     assert nightly["spec"]["jobTemplate"]["spec"]["template"]["spec"]["restartPolicy"] == "Never"
-    assert text_files.load(yaml.safe_dump(nightly)) == nightly
+    assert yaml_files.load(yaml.safe_dump(nightly)) == nightly
 
 
 KINDS = [

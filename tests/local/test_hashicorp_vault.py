@@ -14,7 +14,8 @@ import pytest
 
 from blinkchamber.chart import vault_program
 from blinkchamber.local.layout import load_values
-from chaosblink.environment import CHART, minimal
+from blinkchamber.locations import CHART
+from chaosblink.environment import minimal
 from chaosblink.platforms import PlatformError
 
 

@@ -15,7 +15,9 @@ import yaml
 from blinkchamber.chart import zitadel_program
 from blinkchamber.local import zitadel
 from blinkchamber.local.layout import Layout, environment, load_values
-from chaosblink.environment import CHART, PLATFORM, minimal
+from blinkchamber.locations import CHART
+from chaosblink.environment import minimal
+from chaosblink.locations import PLATFORM
 from chaosblink.platforms import PlatformError
 
 SECRETS = {f"{name}_FILE": name for name in ("MASTERKEY", "DATABASE_PASSWORD", "REDIS_PASSWORD")}

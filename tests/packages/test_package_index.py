@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.local.certificates import Authority
-from chaosblink import environment
+from chaosblink import pip_settings
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = next((p.parent for p in (ROOT / ".venv/bin/uv", Path(sys.executable).parent / "uv") if p.exists()), None)
@@ -99,7 +99,7 @@ def test_pip_uses_the_given_target_and_the_configured_source(home: Path, monkeyp
         monkeypatch.setenv(name, value)
     for name in [name for name in os.environ if name.startswith("PIP_") and name != "PIP_REQUIRE_HASHES"]:
         monkeypatch.delenv(name)
-    found = environment.for_pip(Path(f"{BIN}/python"))
+    found = pip_settings.for_pip(Path(f"{BIN}/python"))
     assert {name for name in found if name.startswith(("PIP_", "PYTHON"))} == {
         *("PIP_CONFIG_FILE", "PIP_DISABLE_PIP_VERSION_CHECK", "PIP_EXTRA_INDEX_URL", "PIP_INDEX_URL")
     }

@@ -11,7 +11,8 @@ import pytest
 
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.local import secret_files
-from chaosblink.environment import CHART, minimal
+from blinkchamber.locations import CHART
+from chaosblink.environment import minimal
 from chaosblink.waiting import until
 
 FILES = CHART / "files" / "vault"

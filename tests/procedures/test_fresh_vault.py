@@ -8,8 +8,8 @@ from typing import Any, cast
 import pytest
 
 from blinkchamber.conformance import fresh_vault
-from chaosblink import text_files
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
+from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes.api import Api
 
 
@@ -26,7 +26,7 @@ class Secrets:
 
 @pytest.mark.parametrize("unseals_itself", [True, False])
 def test_it_stands_alone(unseals_itself: bool) -> None:
-    settings = text_files.read_yaml(CHART / "values.yaml")
+    settings = yaml_files.read_yaml(CHART / "values.yaml")
     made = fresh_vault._objects(cast(Api, Secrets()), "fresh", settings, unseals_itself)
     assert made[0]["kind"] == "Namespace"
     assert {each["metadata"].get("namespace", "fresh") for each in made} == {"fresh"}

@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.environment import EXPERIMENTS
+from chaosblink.locations import EXPERIMENTS
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.publish import mirror, publish, render
 from chaosblink.report.summary import read

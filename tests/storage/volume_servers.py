@@ -17,7 +17,7 @@ import urllib.request
 from pathlib import Path
 
 from blinkchamber.components.volume import GIVEN_UP_S, PING_S
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
 from chaosblink.waiting import until
 
 SIZE = 64 * 2**20

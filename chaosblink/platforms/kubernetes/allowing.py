@@ -8,7 +8,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from chaosblink.environment import DESCRIPTION, SCRIPTS
+from blinkchamber.locations import SCRIPTS
+from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates as certificates

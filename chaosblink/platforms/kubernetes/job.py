@@ -10,12 +10,12 @@ from typing import Any
 import yaml
 
 from blinkchamber.cluster import values
-from chaosblink.environment import commit
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Away, Missing
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier, config_map, render
+from chaosblink.version import commit
 from chaosblink.waiting import Timeout, until
 
 STARTED_WITHIN_S = 300.0

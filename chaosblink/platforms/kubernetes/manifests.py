@@ -8,8 +8,8 @@ from typing import Any
 
 import jinja2
 
-from chaosblink import text_files
-from chaosblink.environment import PLATFORM
+from chaosblink import yaml_files
+from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPLY, Api, Json, Missing
 
@@ -41,7 +41,7 @@ def render(template: str, **variables: Any) -> list[dict[str, Any]]:
         autoescape=False,
     )
     text = environment.get_template(f"{template}.yaml.j2").render({**NAMES, **variables})
-    return [each for each in text_files.load_all(text) if each]
+    return [each for each in yaml_files.load_all(text) if each]
 
 
 def secret(name: str, content: dict[str, bytes]) -> dict[str, Any]:

@@ -11,10 +11,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from blinkchamber.chart import chart_values
-from chaosblink import components, scalars, text_files
+from chaosblink import components, scalars, schemas, yaml_files
 from chaosblink.components import plugins
 from chaosblink.platforms.kubernetes import label_selectors
-from chaosblink.text_files import FileError, Schema
+from chaosblink.schemas import Schema
+from chaosblink.text_files import FileError
 
 
 class Kind(NamedTuple):
@@ -202,14 +203,14 @@ def read(path: Path) -> Parts:
     """Return the file's entries by kind; FileError names the first mistake."""
     if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
         raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
-    content = scalars.as_written(text_files.read_yaml(path, written=True))
+    content = scalars.as_written(yaml_files.read_yaml(path, written=True))
     entries = [each for name, each in content.items() if name != LOCUSTFILE] if isinstance(content, dict) else []
     if not entries or not all(isinstance(each, dict) for each in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe --context NAME` prints a first one")
     content = {str(name): _with_types(entry) for name, entry in content.items()}
     added = {name: _entry(name) for name in content if name not in SCHEMA["properties"] and name in plugins.installed()}
     schema = SCHEMA | {"properties": SCHEMA["properties"] | added}
-    if wrong := next(_nested(content), "") or next(text_files.problems(content, schema), ""):
+    if wrong := next(_nested(content), "") or next(schemas.problems(content, schema), ""):
         raise FileError(f"{path}: {wrong}")
     parts = Parts(content)
     if wrong := next(_contradictions(parts), ""):

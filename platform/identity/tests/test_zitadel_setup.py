@@ -19,7 +19,8 @@ from blinkchamber.clients.credentials import PATH
 from blinkchamber.clients.zitadel_setup import Order, Setup
 from blinkchamber.conformance.scratch import ScratchVault, vaults
 from blinkchamber.local import secret_files
-from chaosblink.environment import CHART, minimal
+from blinkchamber.locations import CHART
+from chaosblink.environment import minimal
 from suites.identity import sdk
 from suites.identity.contract_parties import Issuer
 

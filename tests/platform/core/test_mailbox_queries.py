@@ -9,8 +9,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from blinkchamber.locations import CHART
 from chaosblink.components.tls import for_libpq
-from chaosblink.environment import CHART
 from chaosblink.platforms import entrance, open_target
 
 PERSON = "user-1@blinkchamber.test"

@@ -14,8 +14,8 @@ from socket import gethostname
 from typing import Any
 from urllib.parse import urlsplit
 
-from chaosblink import scalars, text_files
-from chaosblink.environment import CHART
+from blinkchamber.locations import CHART
+from chaosblink import scalars, schemas, text_files, yaml_files
 from chaosblink.instances import PlatformError
 
 Values = dict[str, Any]
@@ -38,10 +38,10 @@ def given(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]
     chosen: Values = {}
     for file in files:
         text = text_files.read_text(Path("/dev/stdin") if file == Path("-") else file)
-        written = text_files.parsed(text, file, written=True)  # Helm names no line, and accepts duplicate keys
+        written = yaml_files.parsed(text, file, written=True)  # Helm names no line, and accepts duplicate keys
         if not isinstance(scalars.meant(written) or {}, dict):
             raise PlatformError(f"{file}: not a file of values; write `edge: {{replicaCount: 3}}`")
-        _refuse_empty_sections(written, text_files.read_yaml(CHART / "values.yaml"), file)
+        _refuse_empty_sections(written, yaml_files.read_yaml(CHART / "values.yaml"), file)
         found = _as_typed(_read(helm.values_from_yaml, text, str(file)), written, schema())
         _check(found, f"{file}: ", partial=True)
         chosen = laid_over(chosen, found)
@@ -63,17 +63,17 @@ def _refuse_empty_sections(written: Any, usual: Any, file: Path, before: str = "
         _refuse_empty_sections(inner, usual.get(key), file, f"{before}{key}.")
 
 
-def _as_typed(value: Any, written: Any, node: text_files.Schema, name: str = "") -> Any:
+def _as_typed(value: Any, written: Any, node: schemas.Schema, name: str = "") -> Any:
     """Return Helm's values with what was written where the schema takes text (no, 1.10), and with 010 as ten."""
     if isinstance(value, dict):
         texts = written if isinstance(written, dict) else {}
         return {
-            key: _as_typed(inner, texts.get(key), text_files.below(node, key, schema()), key)
+            key: _as_typed(inner, texts.get(key), schemas.below(node, key, schema()), key)
             for key, inner in value.items()
         }
     if isinstance(value, list):
         items = written if isinstance(written, list) else []
-        inside = text_files.below(node, None, schema())
+        inside = schemas.below(node, None, schema())
         return [_as_typed(inner, item, inside) for inner, item in zip_longest(value, items[: len(value)])]
     kinds, text = node.get("type", ()), str(written if isinstance(written, str) else value)
     if "integer" in kinds and re.fullmatch("0[0-9]{1,18}", text):
@@ -100,7 +100,7 @@ def overridden(chosen: Values, overrides: tuple[str, ...]) -> Values:
 
 def complete(chosen: Values) -> Values:
     """Return all values of a platform: the chart's, with the chosen ones over them; PlatformError for invalid ones."""
-    values = with_text_variables(merged(text_files.read_yaml(CHART / "values.yaml"), chosen))
+    values = with_text_variables(merged(yaml_files.read_yaml(CHART / "values.yaml"), chosen))
     if chosen:
         _check(values)
         _refuse_impossible(values)
@@ -153,7 +153,7 @@ def _text(setting: Any) -> Any:
 
 
 @cache
-def schema() -> text_files.Schema:
+def schema() -> schemas.Schema:
     """Return the chart's schema."""
     return dict(text_files.read_json(CHART / "values.schema.json"))
 
@@ -161,7 +161,7 @@ def schema() -> text_files.Schema:
 def defaults() -> dict[str, str]:
     """Return the keys for `--set` with the chart's values; empty if there is no value or it is a list."""
     values, found = complete({}), {}
-    for key in text_files.keys(schema(), schema()):
+    for key in schemas.keys(schema(), schema()):
         place: Any = values
         for name in key.split("."):
             place = place.get(name) if isinstance(place, dict) else None
@@ -191,7 +191,7 @@ def _read(parse: Callable[[str], Values], text: str, source: str, hint: str = ""
 
 
 def _check(values: Values, source: str = "", partial: bool = False) -> None:
-    if wrong := list(text_files.problems(without_nulls(values), schema(), partial)):
+    if wrong := list(schemas.problems(without_nulls(values), schema(), partial)):
         raise PlatformError(f"{source}{'; '.join(wrong)} (see platform/chart/values.yaml)")
 
 

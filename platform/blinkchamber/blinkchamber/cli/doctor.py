@@ -22,7 +22,8 @@ from blinkchamber.chart import capacity, vault_program
 from blinkchamber.local import network, preflight
 from blinkchamber.local.layout import pg_bin
 from blinkchamber.local.target import read_record, standing, state_root
-from chaosblink.environment import PLATFORM, for_tools
+from chaosblink.environment import for_tools
+from chaosblink.locations import PLATFORM
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
 from chaosblink.products.vault.server import is_hashicorp
 

@@ -23,7 +23,7 @@ from chaosblink.cli.options import (
     values_options,
 )
 from chaosblink.cli.programs import exit_code_of
-from chaosblink.environment import PLATFORM
+from chaosblink.locations import PLATFORM
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding, refuse_while_held
 

@@ -17,10 +17,10 @@ import click
 from blinkchamber.cluster import values
 from blinkchamber.local.bring_up import undisturbed
 from blinkchamber.local.target import state_root
+from blinkchamber.locations import SCRIPTS
 from blinkchamber.node_driver.launch import driver as node_driver
 from blinkchamber.node_driver.launch import undo_left
 from blinkchamber.node_driver.nodes import state_name
-from chaosblink.environment import SCRIPTS
 from chaosblink.platforms import TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.allowing import allow, command_options, guard

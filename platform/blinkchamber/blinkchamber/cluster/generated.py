@@ -14,9 +14,9 @@ from blinkchamber.components.edge import Edge
 from blinkchamber.local import secret_files
 from blinkchamber.local.certificates import Authority
 from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
-from chaosblink import components, text_files
+from blinkchamber.locations import CHART
+from chaosblink import components, yaml_files
 from chaosblink.components.server import CA as CA_FILE
-from chaosblink.environment import CHART
 from chaosblink.platforms.kubernetes import names as known
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.products.postgresql.server import PASSWORDS
@@ -26,7 +26,7 @@ WEBHOOK = f"{WEBHOOKS}/{known.INJECTOR}"
 SECRET, CA = known.SECRETS, known.CA
 TLS = "kubernetes.io/tls"
 """The type of a Secret with a certificate."""
-VALUES = text_files.read_yaml(CHART / "values.yaml")
+VALUES = yaml_files.read_yaml(CHART / "values.yaml")
 SERVERS: dict[str, Json] = {
     name: {"namespace": "blinkchamber", "secrets": (), "hosts": (), **entry}
     for name, entry in VALUES["servers"].items()

@@ -19,9 +19,10 @@ from blinkchamber.chart.chart_values import complete, laid_over, overridden, wit
 from blinkchamber.chart.zitadel_program import refuse_unfit
 from blinkchamber.cluster import cert_manager, generated, zitadel
 from blinkchamber.cluster.values import settle
-from chaosblink import text_files
-from chaosblink.environment import CHART, PLATFORM
+from blinkchamber.locations import CHART
+from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
+from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
 from chaosblink.platforms.kubernetes.listing import PART_OF, Workload, pods, unready, workloads
@@ -48,7 +49,7 @@ def images(file: Path) -> dict[str, Any]:
         lines = text_files.read_text(file).splitlines()
     except text_files.FileError as error:
         raise PlatformError(f"{error}; build the images first") from None
-    defaults = text_files.read_yaml(CHART / "values.yaml")
+    defaults = yaml_files.read_yaml(CHART / "values.yaml")
     used = {*defaults["images"], *defaults["servers"]}
     chosen = {}
     for line in filter(None, (line.strip() for line in lines)):
@@ -65,7 +66,7 @@ def usual(context: str) -> dict[str, Any]:
     """Return the default values for a kind cluster, whose nodes share this machine; none for other clusters."""
     if not is_kind(context):
         return {}
-    return laid_over(text_files.read_yaml(PLATFORM / "kind" / "values.yaml"), fitting(KIND, here()))
+    return laid_over(yaml_files.read_yaml(PLATFORM / "kind" / "values.yaml"), fitting(KIND, here()))
 
 
 def values(context: str, overrides: tuple[str, ...], images_file: Path | None, upgrade: bool = False) -> dict[str, Any]:
@@ -268,7 +269,7 @@ class Release:
     def _settle(self, chart: helm.Chart, chosen: dict[str, Any]) -> None:
         with _helm_errors("rendering the chart"):
             texts = chart.render(chosen, name=RELEASE, namespace=NAMESPACE)
-        found = [each for name, text in texts.items() if name.endswith(".yaml") for each in text_files.load_all(text)]
+        found = [each for name, text in texts.items() if name.endswith(".yaml") for each in yaml_files.load_all(text)]
         settle(Applier(self.api), [each for each in found if each])
 
     def _apply_webhook(self, chart: helm.Chart, chosen: dict[str, Any]) -> None:
@@ -278,7 +279,7 @@ class Release:
         """
         with _helm_errors("rendering the chart"):
             text = chart.render(chosen, name=RELEASE, namespace=NAMESPACE).get(WEBHOOK, "")
-        body = text_files.load(text)
+        body = yaml_files.load(text)
         if not body:
             return
         owner = {"meta.helm.sh/release-name": RELEASE, "meta.helm.sh/release-namespace": NAMESPACE}

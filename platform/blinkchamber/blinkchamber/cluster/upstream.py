@@ -15,9 +15,10 @@ from blinkchamber.cluster import zitadel
 from blinkchamber.cluster.generated import held_secret, put_secret
 from blinkchamber.cluster.release import Progress, Release
 from blinkchamber.cluster.values import of_release
-from chaosblink import text_files
-from chaosblink.environment import PLATFORM, SCRIPTS
+from blinkchamber.locations import SCRIPTS
+from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
+from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing, of_context
 from chaosblink.platforms.kubernetes.listing import COMPONENT, PART_OF, ready, why_not_ready
@@ -32,13 +33,13 @@ DEFINED_WITHIN_S = 60
 
 def releases() -> list[dict[str, Any]]:
     """Return the pinned releases in the order of installation."""
-    found: list[dict[str, Any]] = text_files.read_yaml(UPSTREAM / "releases.yaml")["releases"]
+    found: list[dict[str, Any]] = yaml_files.read_yaml(UPSTREAM / "releases.yaml")["releases"]
     return found
 
 
 def values_of(release: dict[str, Any]) -> dict[str, Any]:
     """Return our values for a release."""
-    found: dict[str, Any] = text_files.read_yaml(UPSTREAM / release["values"])
+    found: dict[str, Any] = yaml_files.read_yaml(UPSTREAM / release["values"])
     return found
 
 
@@ -150,7 +151,7 @@ def _unready(api: Api, release: Json) -> str:
 
 def _beside(release: Json) -> list[Json]:
     """Return the objects that belong to a release but not to its chart."""
-    return list(text_files.load_all(text_files.read_text(UPSTREAM / release["beside"]))) if "beside" in release else []
+    return list(yaml_files.load_all(text_files.read_text(UPSTREAM / release["beside"]))) if "beside" in release else []
 
 
 def _define(api: Api, address: str) -> None:
@@ -159,7 +160,7 @@ def _define(api: Api, address: str) -> None:
         text = httpx.get(address, follow_redirects=True, timeout=30).raise_for_status().text
     except httpx.HTTPError as error:
         raise PlatformError(f"{address}: {_line(error)} (--upstream needs the internet)") from None
-    wanted = [each for each in text_files.load_all(text) if each]
+    wanted = [each for each in yaml_files.load_all(text) if each]
     Applier(api).apply([each for each in wanted if not _exists(api, each)])
     kinds = [each["spec"] for each in wanted if each["kind"] == DEFINITION]
     try:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart.chart_values import merged
-from chaosblink import text_files
+from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Json, Missing
@@ -32,7 +32,7 @@ def of_release(api: Api) -> dict[str, Any]:
 
 def mounted() -> dict[str, Any]:
     """Return the release's values as they were when this pod was started."""
-    found: dict[str, Any] = text_files.read_yaml(names.mounted("values", "values.yaml"))
+    found: dict[str, Any] = yaml_files.read_yaml(names.mounted("values", "values.yaml"))
     return found
 
 

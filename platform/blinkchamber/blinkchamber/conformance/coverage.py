@@ -6,9 +6,10 @@ import ast
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaosblink import text_files
-from chaosblink.environment import CHART, ROOT
+from blinkchamber.locations import CHART
+from chaosblink import yaml_files
 from chaosblink.judgement import promises
+from chaosblink.locations import ROOT
 
 TARGETS = ("local", "kubernetes")
 NOTHING = "none yet"
@@ -94,8 +95,8 @@ def _experiments(root: Path, target: str) -> Experiments:
     files = sorted((root / "experiments").glob("*.yaml"))
     if target == "kubernetes":
         files += sorted((root / "experiments" / "kubernetes").glob("*.yaml"))
-    found = {path.stem: list(text_files.read_yaml(path).get("tags", [])) for path in files}
-    servers = text_files.read_yaml(CHART / "values.yaml")["servers"]
+    found = {path.stem: list(yaml_files.read_yaml(path).get("tags", [])) for path in files}
+    servers = yaml_files.read_yaml(CHART / "values.yaml")["servers"]
     elsewhere = {name for name, entry in servers.items() if entry.get("onlyOn", target) != target}
     elsewhere |= set(TARGETS) - {target}  # a target as a tag: the experiment runs only there
     return {name: tags for name, tags in found.items() if not elsewhere & set(tags)}

@@ -15,9 +15,9 @@ import httpx
 
 from blinkchamber.cluster.values import merged
 from blinkchamber.conformance.cluster import Kubectl, Where
-from chaosblink import text_files
+from blinkchamber.locations import CHART
+from chaosblink import yaml_files
 from chaosblink.components import https
-from chaosblink.environment import CHART
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
@@ -132,7 +132,7 @@ def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Jso
     chosen = merged(settings, {"vault": {**alone, "env": {AUTOMATIC: "true" if unseals_itself else "false"}}})
     with helm.Chart.load(CHART) as chart:
         texts = chart.render(chosen, name=names.RELEASE, namespace="blinkchamber")
-    found = [each for each in text_files.load_all(texts["blinkchamber/templates/vault.yaml"]) if each]
+    found = [each for each in yaml_files.load_all(texts["blinkchamber/templates/vault.yaml"]) if each]
     by_kind = {each["kind"]: each for each in found}
     return by_kind["StatefulSet"], by_kind["ConfigMap"]
 

@@ -17,9 +17,10 @@ from blinkchamber.cluster import cluster_life
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import writings, writings_at_hand
 from blinkchamber.conformance.verdict_list import ONLY_AGAIN, VerdictList, by_pytest
+from blinkchamber.locations import SUITES
 from blinkchamber.runs.platform_life import at_hand
-from chaosblink.environment import IN_CHECKOUT, SUITES
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
+from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.report.junit import add_failure
 from chaosblink.report.publish import publish

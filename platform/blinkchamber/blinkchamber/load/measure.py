@@ -21,8 +21,9 @@ import psutil
 
 from blinkchamber.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
 from chaosblink import components, text_files
-from chaosblink.environment import LOADTESTS, clean
+from chaosblink.environment import clean
 from chaosblink.instances import PlatformError, authority
+from chaosblink.locations import LOADTESTS
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

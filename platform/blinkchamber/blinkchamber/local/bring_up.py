@@ -34,8 +34,9 @@ from blinkchamber.local.target import (
     state_root,
     write_record,
 )
-from chaosblink.environment import CHART, usual_umask
+from blinkchamber.locations import CHART
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.ownership import usual_umask
 from chaosblink.products.identity.server import runs_program
 from chaosblink.waiting import Timeout, until
 

@@ -16,8 +16,9 @@ import psutil
 from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, load_values, pg_bin
 from blinkchamber.local.target import state_of, state_root
+from blinkchamber.locations import CHART
 from chaosblink import components, text_files
-from chaosblink.environment import CHART, minimal
+from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import DEFAULT_NAME
 

@@ -18,8 +18,9 @@ import psutil
 from supervisor.xmlrpc import Faults, SupervisorTransport
 
 from blinkchamber.local.layout import Layout, becoming, enter, environment
-from chaosblink.environment import PLATFORM, minimal
+from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.locations import PLATFORM
 from chaosblink.platforms.processes import started
 from chaosblink.waiting import Timeout, until
 

@@ -16,7 +16,8 @@ from collections.abc import Callable, Iterable
 from functools import cache
 from pathlib import Path
 
-from chaosblink.environment import CHART, for_tools
+from blinkchamber.locations import CHART
+from chaosblink.environment import for_tools
 from chaosblink.instances import PlatformError
 
 FIRST_ID = 65000

@@ -1,0 +1,9 @@
+"""Where BlinkChamber's files are. Only the whole product has them, beside the engine's data."""
+
+from __future__ import annotations
+
+from chaosblink.locations import PLATFORM, ROOT
+
+CHART = PLATFORM / "chart"
+SUITES = ROOT / "suites"
+SCRIPTS = ROOT / "scripts"
