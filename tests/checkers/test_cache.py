@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -45,3 +46,12 @@ def test_one_node_leaves_the_cache_unused(
 
 def test_a_round_without_its_recording_proves_nothing(tmp_path: Path) -> None:
     assert cache_in_use(faulted(tmp_path), 9000).verdict == "unknown"
+
+
+@pytest.mark.parametrize(("missed", "verdict"), [(None, "pass"), (21, "fail")])
+def test_the_time_between_sparse_logins_is_no_pause(tmp_path: Path, missed: int | None, verdict: str) -> None:
+    using = {second: NODES if second % 3 == 0 and second != missed else [] for second in range(31)}
+    looks = [Event(second * SECOND, "cache", {"nodes": NODES, "using": nodes}) for second, nodes in using.items()]
+    write_lines(tmp_path / CACHE_USE, looks)
+    recorded = replace(faulted(tmp_path), settings={"paths": {"login": {"interval_ms": 3000}}})
+    assert cache_in_use(recorded, 9000).verdict == verdict

@@ -9,7 +9,7 @@ from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds,
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 PAUSE_NS = 2_000_000_000
-"""A node that is not seen using the cache for longer has stopped using it: Redis counts idle time in whole seconds."""
+"""How long a node that uses the cache may go unseen after a login is due: Redis counts idle time in whole seconds."""
 
 
 @checks(CACHE_USE, TIMELINE, T0, timing=True)
@@ -19,21 +19,26 @@ def cache_in_use(recorded: Round, bound: float) -> Finding:
         looks = read_events(recorded.folder / CACHE_USE)
     except (HistoryError, OSError) as error:
         return unknown(f"the use of the cache was not recorded: {error}")
-    t0 = recorded.hit_at
-    if not looks or not looks[0].at < t0 < looks[-1].at - PAUSE_NS:
+    t0, pause = recorded.hit_at, _longest_pause(recorded)
+    if not looks or not looks[0].at < t0 < looks[-1].at - pause:
         return unknown("the use of the cache was not recorded both before and after the fault")
     used = {node: _times(looks, node) for node in looks[0].data["nodes"]}
-    if idle := [node for node, times in used.items() if not any(t0 - PAUSE_NS <= at <= t0 for at in times)]:
+    if idle := [node for node, times in used.items() if not any(t0 - pause <= at <= t0 for at in times)]:
         return Finding("fail", None, f"{names(idle)} did not use Redis before the fault, so its loss proves nothing")
-    if gone := [node for node, times in used.items() if times[-1] < looks[-1].at - PAUSE_NS]:
+    if gone := [node for node, times in used.items() if times[-1] < looks[-1].at - pause]:
         waited = milliseconds(looks[-1].at - t0)
         told = f"{names(gone)} did not use Redis again until the round ended, {waited:g} ms after the fault"
         return Finding("fail", None, told) if waited > bound else unknown(told)
-    ends = [after for times in used.values() for before, after in pairwise(times) if after - before > PAUSE_NS]
+    ends = [after for times in used.values() for before, after in pairwise(times) if after - before > pause]
     back = milliseconds(max([t0, *ends]) - t0)
-    since = f"again {back:g} ms after it" if back else f"never paused for more than {PAUSE_NS / 1e9:g} s after it"
+    since = f"again {back:g} ms after it" if back else f"never paused for more than {pause / 1e9:g} s after it"
     return Finding("pass" if back <= bound else "fail", back, f"every node used Redis before the fault, and {since}")
 
 
 def _times(looks: list[Event], node: str) -> list[int]:
     return [look.at for look in looks if node in look.data["using"]]
+
+
+def _longest_pause(recorded: Round) -> int:
+    """Return the ns after which an unseen node has stopped using the cache. Between two logins it has no need to."""
+    return PAUSE_NS + int(recorded.settings.get("paths", {}).get("login", {}).get("interval_ms", 0) * 1e6)
