@@ -25,18 +25,12 @@ from chaosblink.report.figures import ExperimentFigures, measure_run
 from chaosblink.report.summary import with_promises
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import FAIL, NOT_TIMED, UNKNOWN, Row, amount, word_of
-from chaosblink.runs import experiment
-from measurements import red_runs
-from measurements.red_runs import BROKEN, NOT_JUDGED, RED, TARGETS, Red
+from measurements import outcomes
+from measurements.outcomes import INTERRUPTED, OUTCOMES, Entry, besides, tally
 
-INTERRUPTED, KEPT = "interrupted", "kept"
-OUTCOMES = (BROKEN, INTERRUPTED, NOT_JUDGED, "not timed", KEPT)
-"""How a run or one of its experiments ended; the first that applies."""
+PAGE = ROOT / "docs" / "results.md"
 INCIDENTAL = ("--seed", "--name", "--context", "--baseline", "--history", "--experiment")
 """Options whose values do not change what is measured, or stand in the table's rows."""
-ROW = re.compile(r"^\| `([\w.-]+)` \| ([^|]+) \| ([^|]+) \|$", re.MULTILINE)
-"""An experiment with its results on both targets."""
-UNSUPPORTED, NO_RUNS = "-", (answers.NOT_MEASURED, answers.NOT_MEASURED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,10 +49,13 @@ class Result:
         return "local" if self.run.target == "local" else "kind"
 
     @property
-    def entry(self) -> Red:
-        """Its row in the list of red runs."""
-        started = plain(text(self.run.facts.get("wall"))).replace("\\", "").replace("|", "/")
-        return Red(_name(self), self.target, self.outcome, _commits([self]).replace("|", "/"), started)
+    def entry(self) -> Entry:
+        """Its row in the record of outcomes."""
+        return Entry(_name(self), self.target, self.outcome, self.commit, plain(text(self.run.facts.get("wall"))))
+
+    @property
+    def commit(self) -> str:
+        return plain(text(self.run.facts.get("commit")))
 
 
 Results = Sequence[Result]
@@ -96,7 +93,7 @@ def tagged(tag: str) -> set[str]:
     return {file.stem for file in EXPERIMENTS.rglob("*.yaml") if tag in yaml_files.read_yaml(file).get("tags", ())}
 
 
-def blocks(results: Results, page: str) -> dict[str, str]:
+def blocks(results: Results, earlier: list[Entry]) -> dict[str, str]:
     """Return the Markdown for each pair of markers that has results."""
     default = tagged("default")
     staged = tagged("staged") | {each.figures.name for each in results if any(one.hits for one in each.figures.rounds)}
@@ -105,55 +102,28 @@ def blocks(results: Results, page: str) -> dict[str, str]:
         whole = {each.name for each in result.run.experiments} | {*result.run.plan.get("not_run", ())} == default
         return "staged" if result.figures.name in staged else "default" if whole else ""
 
-    cells = {name: both for name, *both in ROW.findall(page.partition("<!-- results: experiments -->")[2])}
-    given = {each.entry for each in results if each.outcome in RED}
-    earlier = [each for each in red_runs.listed(page, cells) if each not in given]
-    tables = {
+    return {
         name: "\n\n".join(
-            _table(name, alike, earlier) for alike in _grouped(mine, lambda each, n=name: _setup(each, n)).values()
+            _table(name, alike, earlier)
+            for alike in _grouped(mine, lambda each, n=name: f"{_setup(each, n)} {each.commit}").values()
         )
         for name, mine in _grouped(results, block_of).items()
         if name
     }
-    lines = [*_by_target(results, cells, earlier), *red_runs.table([*earlier, *given])]
-    return tables | {"experiments": "\n".join(lines)}
 
 
-def _by_target(results: Results, old_cells: dict[str, list[str]], earlier: list[Red]) -> list[str]:
-    """Return a row for each shipped experiment. A cell without new results keeps what the page says."""
-    columns = [_cells([each for each in results if each.target == target]) for target in TARGETS]
-    lines = ["| experiment | local | kind |", "|---|---|---|"]
-    for each in sorted(map(experiment.read, EXPERIMENTS.rglob("*.yaml")), key=lambda each: each.name):
-        supported = (not each.needs_cluster, not each.needs_local)
-        cells = [
-            (new[each.name] + _besides(earlier, each.name, target) if each.name in new else old)
-            if runs
-            else UNSUPPORTED
-            for target, new, old, runs in zip(
-                TARGETS, columns, old_cells.get(each.name, NO_RUNS), supported, strict=True
-            )
-        ]
-        lines.append(f"| `{each.name}` | {' | '.join(cells)} |")
-    return lines
-
-
-def _besides(earlier: list[Red], name: str, target: str) -> str:
-    """Return what follows an experiment's result if other runs of it were red."""
-    outcomes = [each.outcome for each in earlier if (each.experiment, each.target) == (name, target)]
-    return f"; besides: {_tally(outcomes)}" if outcomes else ""
+def entries(results: Results) -> list[Entry]:
+    """Return how each experiment of these runs ended, or why it was not run, oldest first."""
+    left_out = [
+        each.entry._replace(experiment=name, outcome=f"not run: {plain(why).replace('|', '/')}")
+        for each in results
+        for name, why in each.run.plan.get("not_run", {}).items()
+    ]
+    return sorted(dict.fromkeys([*left_out, *(each.entry for each in results)]), key=lambda each: each.started)
 
 
 def _name(result: Result) -> str:
     return re.sub(r"[^\w.-]", "-", result.figures.name)
-
-
-def _cells(results: Results) -> dict[str, str]:
-    """Return how each experiment of these runs ended, or why it was not run."""
-    left_out = {name: why for each in results for name, why in each.run.plan.get("not_run", {}).items()}
-    return {name: f"not run: {plain(why).replace('|', '/')}" for name, why in left_out.items()} | {
-        name: f"{_tally((each.outcome for each in mine), counted=len(mine) > 1)} ({_commits(mine)})"
-        for name, mine in _grouped(results, lambda each: each.figures.name).items()
-    }
 
 
 def _grouped(results: Results, key: Callable[..., str]) -> dict[str, list[Result]]:
@@ -175,7 +145,7 @@ def _setup(result: Result, block: str) -> str:
 def _command(run: Run, block: str) -> str:
     """Return the run's command without what is incidental; earlier releases recorded only some of its options."""
     options = run.facts.get("options") or {}
-    rebuilt = ["chaosblink", "run", *["--strict"] * bool(options.get("strict"))]
+    rebuilt = ["chaosblink", "run", *(["--strict"] if options.get("strict") else [])]
     rebuilt += ["--rounds", str(options["rounds"])] if options.get("rounds") else []
     words = iter(shlex.split(run.facts["command"]) if run.facts.get("command") else rebuilt)
     names, kept = {each.name for each in run.experiments}, []
@@ -184,38 +154,28 @@ def _command(run: Run, block: str) -> str:
             next(words, None)
         elif word.partition("=")[0] not in INCIDENTAL and Path(word).stem not in names:
             kept.append(re.sub(r"(^|=)/\S*/", r"\1", word))
-    named = " NAME" * (block != "default" and "--all" not in kept)
+    named = "" if block == "default" or "--all" in kept else " NAME"
     return f"`{' '.join(shlex.join(kept).replace('`', '').split())}{named}`"
 
 
-def _table(block: str, results: Results, earlier: list[Red]) -> str:
+def _table(block: str, results: Results, earlier: list[Entry]) -> str:
     columns = COLUMNS[block]
-    commits = _commits(results)
     rows = [
         [f"`{name}`", *(CELLS[column](mine) for column in columns), _runs(mine, earlier)]
         for name, mine in _grouped(results, _name).items()
     ]
     runs = {each.run.folder: each.run_outcome for each in results}
     commands = sorted({_command(each.run, block) for each in results})
-    caption = _setup(results[0], block) + f": {', '.join(commands)}" * (block != "default")
-    caption += f" at commit{'s' * (', ' in commits)} {commits}"
-    caption += f". {len(runs)} run{'s' * (len(runs) > 1)}: {_tally(runs.values())}."
+    caption = _setup(results[0], block)
+    if block != "default":
+        caption += f": {', '.join(commands)}"
+    caption += f" at commit {results[0].commit}. Runs: {tally(runs.values())}."
     lines = [f"| {' | '.join(row)} |" for row in [["experiment", *columns, "runs"], *rows]]
     return "\n".join([caption, "", lines[0], "|---" * (len(columns) + 2) + "|", *lines[1:]])
 
 
-def _tally(outcomes: Iterable[str], counted: bool = True) -> str:
-    counts = Counter(outcomes)
-    said = {word: f"{counts[word]} " * counted + word for word in reversed(OUTCOMES) if counts[word]}
-    return ", ".join(red_runs.bold(word, told) for word, told in said.items())
-
-
-def _runs(results: Results, earlier: list[Red]) -> str:
-    return _tally(each.outcome for each in results) + _besides(earlier, _name(results[0]), results[0].target)
-
-
-def _commits(results: Results) -> str:
-    return ", ".join(dict.fromkeys(plain(text(each.run.facts.get("commit"))) for each in results))
+def _runs(results: Results, earlier: list[Entry]) -> str:
+    return tally(each.outcome for each in results) + besides(earlier, _name(results[0]), results[0].target)
 
 
 def _rounds(results: Results) -> str:
@@ -229,11 +189,12 @@ def _without_writes(results: Results) -> str:
     if not rounds:
         return answers.NOT_MEASURED
     low, high = (seconds(pick(away.ms for away in rounds)) for pick in (min, max))
-    high = "over " * (not all(away.complete for away in rounds)) + high
+    if not all(away.complete for away in rounds):
+        high = f"over {high}"
     bounds = (seconds(each.bound) + answers.AFTER.get(each.checker, "") for each in found if each.bound)
     limit = ", ".join(dict.fromkeys(bounds))
     said = high if high.endswith(f" {low}") or high == low else f"{low.removesuffix(' s')} to {high}"
-    return said + f" ({limit})" * bool(limit)
+    return f"{said} ({limit})" if limit else said
 
 
 def _answer(question: Callable[..., answers.Answer], results: Results) -> answers.Answer:
@@ -319,19 +280,27 @@ def runs_in(folders: Iterable[Path]) -> Iterator[Path]:
 @click.option(
     "--page",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    default=ROOT / "docs" / "results.md",
+    default=PAGE,
     help="The page with the markers  [default: docs/results.md]",
 )
 @clear_errors_of("results", "the page is unchanged")
 def main(folders: tuple[Path, ...], page: Path) -> None:
     """Rewrite each table for which FOLDERS hold runs, from all those runs and no others.
 
-    In the table of all experiments, only the cells of these runs change. Red runs stay listed and counted.
+    The page of all experiments is generated again, from these runs and the record of earlier ones.
     """
     runs, old = list(runs_in(folders)), text_files.read_text(page)
-    tables = blocks([result for run in runs for result in read(run)], old)
-    text_files.write_text(page, filled(old, tables))
-    click.echo(f"{page}: wrote {', '.join(tables)} from {len(runs)} run{'s' * (len(runs) > 1)}")
+    results = [result for run in runs for result in read(run)]
+    new, record = entries(results), page.parent / "reference" / "outcomes.csv"
+    earlier = outcomes.remaining(outcomes.read(record), new)
+    text_files.write_text(page, filled(old, blocks(results, earlier)))
+    record.parent.mkdir(exist_ok=True)
+    outcomes.write(record, [*earlier, *new])
+    reference = record.with_name("results-by-experiment.md")
+    text_files.write_text(
+        reference, outcomes.page([*earlier, *new], {file.stem for file in EXPERIMENTS.rglob("*.yaml")})
+    )
+    click.echo(f"wrote {page} and {reference}")
 
 
 if __name__ == "__main__":
