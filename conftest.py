@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from blinkchamber.components import ALL
 from blinkchamber.conformance import job
-from chaosblink import components, scalars
+from chaosblink import scalars
 from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
 from chaosblink.runs import experiment, plan
 from chaosblink.runs.options import JUDGING, Options
@@ -183,7 +184,7 @@ def _not_here(item: pytest.Item, target: Target) -> str:
     """
     needed = [item.callspec.params.get("component")] if hasattr(item, "callspec") else []
     for name in [*needed, *getattr(item, "fixturenames", ())]:
-        if name in components.ALL and not target.instances(name):
+        if name in ALL and not target.instances(name):
             return f"{name} is not deployed"
     needs = [marker.args for marker in item.iter_markers("only_on") if marker.args[0] != target.kind]
     return "; ".join(f"needs a {kind} platform, this one is {target.kind}: {why}" for kind, why in needs)

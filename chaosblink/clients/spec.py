@@ -379,7 +379,7 @@ def patient_paths(focus: list[PathSpec], redis_wait: bool = False) -> list[PathS
 
 def usable_paths() -> dict[str, int]:
     """Return the paths that an experiment may add (`dovecot/fresh`) and their deadlines. Redis always has writers."""
-    kinds = [kind for kind in components.ALL.values() if not kind.has_sets]
+    kinds = [kind for kind in components.KNOWN.values() if not kind.has_sets]
     return {f"{kind.name}/{client}": kind.deadline_ms for kind in kinds for client in kind.intervals}
 
 

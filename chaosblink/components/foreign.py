@@ -7,8 +7,9 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Protocol, cast
 
+from chaosblink._moved import moved_names
 from chaosblink.components.deployment import Deployment
-from chaosblink.components.server import PATIENCE_S, Answer, Known, Page, Position, Question, Redundancy, Server, Sql
+from chaosblink.components.server import PATIENCE_S, Answer, Known, Page, Position, Question, Redundancy, Server
 from chaosblink.instances import Instance, Services
 from chaosblink.waiting import Timeout, until
 
@@ -24,14 +25,6 @@ class Described(Protocol):
 
     def lacks(self, component: str) -> list[str]:
         """Return a line for each of a component's servers that is missing or not ready."""
-
-
-class Pooler(Server):
-    """Any proxy in front of PostgreSQL; it works if it passes a query on."""
-
-    name = "pooler"
-    port = 6432
-    question = Sql(b"SELECT 1 AS one")
 
 
 class Foreign(Server):
@@ -124,3 +117,6 @@ class Foreign(Server):
 def one_line(error: BaseException) -> str:
     """Return the first line of a client library's error."""
     return (str(error).strip() or type(error).__name__).splitlines()[0][:300]
+
+
+__getattr__ = moved_names(__name__, Pooler="products.postgresql.pooler")

@@ -9,9 +9,9 @@ from typing import Any, ClassVar, NamedTuple
 
 from chaosblink import plugins
 from chaosblink.components.deployment import Deployment, LocalPlan
+from chaosblink.components.entry import CA as CA
+from chaosblink.components.entry import Entry
 from chaosblink.instances import Instance, PlatformError, Service, name_at
-
-CA = "ca.crt"
 
 
 @dataclass(frozen=True, slots=True)
@@ -169,6 +169,8 @@ class Server:
     port: int
     title: str = ""
     """Its name in a sentence; by default its `name`."""
+    entry: type[Entry] = Entry
+    """What a platform file may say about it."""
     groups: tuple[Group, ...] = ()
     """By default one group, defined by the component's entry in `servers` of the chart's values."""
     question: Question = Line()

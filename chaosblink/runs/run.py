@@ -14,6 +14,7 @@ import click
 import pytest
 
 from blinkchamber.cluster import cluster_life
+from blinkchamber.components import ALL
 from blinkchamber.runs import cache_watch
 from blinkchamber.runs.platform_life import at_hand
 from chaosblink import components
@@ -333,6 +334,6 @@ def _rates(target: Target, folder: Path | None, progress: Progress) -> rates.Rat
 def versions(target: Target) -> dict[str, str]:
     """Return every component's version, as one of its instances reports it."""
     cluster = {"kubernetes": target.version()} if in_cluster(target) else {}
-    with ThreadPoolExecutor(len(components.ALL)) as pool:
-        told = pool.map(lambda name: components.of(target, name).version(), components.ALL)
-        return cluster | dict(zip(components.ALL, told, strict=True))
+    with ThreadPoolExecutor(len(ALL)) as pool:
+        told = pool.map(lambda name: components.of(target, name).version(), ALL)
+        return cluster | dict(zip(ALL, told, strict=True))

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
+from blinkchamber.components import ALL
 from chaosblink import components
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError, Target
@@ -37,7 +38,7 @@ def test_the_live_configuration_keeps_the_promise_of(
 
 
 def test_every_component_has_a_formula_or_says_whose_it_belongs_to(target: Target) -> None:
-    for name in components.ALL:
+    for name in ALL:
         if not target.instances(name):
             continue
         if name in (*WITH_FORMULA, *BOUND_BY_IT):

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.components import ALL
 from blinkchamber.locations import CHART
-from chaosblink import components
 from chaosblink.cli import main
 
 RULES = CHART / "files" / "prometheus" / "rules.yml"
@@ -199,4 +199,4 @@ def test_runbooks_name_only_commands_that_work() -> None:
     assert named
     for command, word in named:
         assert command in main.commands
-        assert command != "status" or word not in components.ALL, "status takes no component"
+        assert command != "status" or word not in ALL, "status takes no component"

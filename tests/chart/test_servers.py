@@ -7,6 +7,7 @@ import pytest
 
 from blinkchamber.chart.chart_values import complete
 from blinkchamber.cluster import cert_manager, generated
+from blinkchamber.components import ALL, NAMES
 from chaosblink import components
 from tests.chart.conftest import Objects, Render, container, env, named, of_kind, pod_templates
 
@@ -41,7 +42,7 @@ def test_it_has_a_certificate_of_its_own(objects: Objects) -> None:
     assert [source["secret"]["name"] for source in sources if "secret" in source] == ["thing-tls"]
 
 
-@pytest.mark.parametrize("kind", components.ALL.values(), ids=components.NAMES)
+@pytest.mark.parametrize("kind", ALL.values(), ids=NAMES)
 def test_a_server_listens_where_its_module_says(render: Render, kind: type[components.Server]) -> None:
     pods = [pod for pod in pod_templates(render("")).values() if container(pod)["name"] == kind.name]
     only_on = complete({})["servers"].get(kind.name, {}).get("onlyOn", "")

@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.components import ALL
 from chaosblink import components
 from chaosblink.clients import stores
 from chaosblink.clients.__main__ import PATHS, path_of
@@ -65,7 +66,7 @@ def of_observer(folder: Path, name: str, address: str) -> None:
     spec = ObserverSpec(str(folder), [], [instance], {}, str(folder / "ca.crt"), secret, secret)
 
     async def ask() -> None:
-        asked = link(components.ALL[name].asks(spec.known), instance, spec.known)
+        asked = link(ALL[name].asks(spec.known), instance, spec.known)
         try:
             await asyncio.wait_for(asked.reply(), WITHIN_S)
         finally:
@@ -81,7 +82,7 @@ def spec_of(folder: Path, path: str, address: str) -> Spec:
         "run",
         str(folder),
         [PathSpec(path, 100, 1000)],
-        [Instance(f"{name}-0", name, 0, address, PORT, "") for name in components.ALL],
+        [Instance(f"{name}-0", name, 0, address, PORT, "") for name in ALL],
         PostgresqlRoute(address, PORT, secret),
         VaultRoute(address, PORT, ca_file, secret, secret),
         RedisRoute(secret, "", address, PORT),
@@ -126,8 +127,8 @@ def clients(folder: Path) -> Iterator[tuple[str, str, Callable[[], None]]]:
     """Name, address and call of every client."""
     every = [*stores.SHIPPED, *PATHS]
     kinds: list[tuple[Callable[[Path, str, str], None], list[str]]] = [
-        (of_component, list(components.ALL)),
-        (of_observer, list(components.ALL)),
+        (of_component, list(ALL)),
+        (of_observer, list(ALL)),
         (of_path, [{"redis": "redis-1/fresh", "login": "login"}.get(name, f"{name}/fresh") for name in every]),
         (of_final_read, ["postgresql/fresh", "vault/fresh", "redis-1/fresh"]),
         (of_login, ["probe"]),

@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
+from blinkchamber.components import ALL
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
-from chaosblink import components, faults
+from chaosblink import faults
 from chaosblink.clients.spec import bystander_paths, focus_paths
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.judgement import promises
@@ -30,7 +31,7 @@ def test_the_toolkit_accepts_it(one: Experiment) -> None:
 @each
 def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert one.component == one.tags[0]
-    assert one.component in components.ALL
+    assert one.component in ALL
     assert one.seconds > 0
     first, *others = [control["provider"]["module"] for control in one.content["controls"]]
     assert first == "chaosblink.controls"

@@ -10,8 +10,9 @@ from chaoslib.configuration import load_configuration
 from chaoslib.exceptions import ActivityFailed, InterruptExecution
 from chaoslib.secret import load_secrets
 
+from blinkchamber.components import ALL
 from blinkchamber.faults.switchover import check_successor
-from chaosblink import actions, arguments, components, controls, environment, probes
+from chaosblink import actions, arguments, controls, environment, probes
 from chaosblink.instances import PlatformError
 from chaosblink.runs import experiment, variables
 from chaosblink.runs.options import Options
@@ -209,8 +210,8 @@ def test_a_switchover_needs_a_server_that_can_take_over(monkeypatch, down, said)
         return [SimpleNamespace(name=f"{s}-{n}", component=component, ordinal=n) for s in stems for n in range(3)]
 
     for name in names:
-        monkeypatch.setattr(components.ALL[name], "healthy", lambda _, each: each.name not in down)
-    monkeypatch.setattr(components.ALL["redis"], "role", lambda _, each: each.name.split("-")[1])
+        monkeypatch.setattr(ALL[name], "healthy", lambda _, each: each.name not in down)
+    monkeypatch.setattr(ALL["redis"], "role", lambda _, each: each.name.split("-")[1])
     if not said:
         check_successor(SimpleNamespace(instances=instances), "redis/master@1")
         return

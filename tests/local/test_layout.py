@@ -1,8 +1,8 @@
 """A local platform has room for every number of servers that the values allow, and opens with invalid values too."""
 
+from blinkchamber import components
 from blinkchamber.local import unpacked
 from blinkchamber.local.layout import Layout, group_of, load_values
-from chaosblink import components
 from chaosblink.components import Server
 
 

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from chaosblink import components
+from blinkchamber.components import ALL
 from chaosblink.instances import Instance
 from chaosblink.platforms.kubernetes import layouts, names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Away, Json
 from chaosblink.platforms.kubernetes.layouts import COMPONENT, Layout
 from chaosblink.platforms.kubernetes.watched import Watched
 
-PORTS = {name: kind.port for name, kind in components.ALL.items()}
+PORTS = {name: kind.port for name, kind in ALL.items()}
 """Each component's port, unless its container declares another."""
 NOWHERE = "127.255.255.254"
 """Address of instances without one: nothing listens there, so connections are refused immediately."""

@@ -12,6 +12,7 @@ from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Bound, Group, Http, Known, Library, Page, Server
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance, Service
+from chaosblink.products.identity.entry import IdentityEntry
 
 if TYPE_CHECKING:
     import httpx
@@ -44,6 +45,7 @@ class Identity(Server):
 
     name = "identity"
     port = 8080
+    entry = IdentityEntry
     groups = (Group("identity", 20, "zitadel.replicaCount", "zitadel.env"),)
     question = Http("/debug/ready")
     uses_edge = True

@@ -23,6 +23,7 @@ from chaosblink.components.server import (
 )
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.postgresql.entry import PostgresqlEntry
 
 if TYPE_CHECKING:
     import psycopg
@@ -51,6 +52,7 @@ class Postgresql(Server):
     name = "postgresql"
     title = "PostgreSQL"
     port = 5432
+    entry = PostgresqlEntry
     groups = (
         Group(
             "postgresql",

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Commands, Group, Known, Library, Redundancy, Server
 from chaosblink.instances import Instance, Service
+from chaosblink.products.redis.entry import SentinelEntry
 from chaosblink.products.redis.server import Redis, connection, version
 
 if TYPE_CHECKING:
@@ -22,6 +23,7 @@ class Sentinel(Server):
     name = "sentinel"
     title = "Sentinel"
     port = 26379
+    entry = SentinelEntry
     groups = (Group("sentinel", 80, "redis.sentinel.replicaCount", "redis.sentinel.env", ("redis-password",), "redis"),)
     question = Commands((), needs=())
 

@@ -21,6 +21,7 @@ from chaosblink.components.server import (
 from chaosblink.components.tls import for_redis
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.redis.entry import RedisEntry
 
 if TYPE_CHECKING:
     import redis
@@ -37,6 +38,7 @@ class Redis(Server):
     name = "redis"
     title = "Redis"
     port = 6379
+    entry = RedisEntry
     groups = (
         Group("redis-master", 60, "redis.master.replicaCount", "redis.env", ("redis-password",), "redis"),
         Group("redis-replica", 70, "redis.replica.replicaCount", "redis.env", ("redis-password",), "redis"),

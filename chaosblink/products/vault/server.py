@@ -25,6 +25,7 @@ from chaosblink.components.server import (
 )
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError, authority
+from chaosblink.products.vault.entry import VaultEntry
 
 if TYPE_CHECKING:
     import httpx
@@ -48,6 +49,7 @@ class Vault(Server):
     name = "vault"
     title = "Vault"
     port = 8200
+    entry = VaultEntry
     groups = (Group("vault", 30, "vault.server.ha.replicas", "vault.env", ("seal-key",)),)
     question = Http("/v1/sys/leader", HOST)
     leading = "leader"

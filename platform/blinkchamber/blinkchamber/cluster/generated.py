@@ -10,12 +10,13 @@ from pathlib import Path
 
 from cryptography import x509
 
+from blinkchamber.components import ALL
 from blinkchamber.components.edge import Edge
 from blinkchamber.local import secret_files
 from blinkchamber.local.certificates import Authority
 from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 from blinkchamber.locations import CHART
-from chaosblink import components, yaml_files
+from chaosblink import yaml_files
 from chaosblink.components.server import CA as CA_FILE
 from chaosblink.platforms.kubernetes import names as known
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
@@ -59,7 +60,7 @@ _HOLDERS: dict[str, tuple[str, ...]] = {
     "ingress": ("redis-password",),
     "mail": (),
     "chaosblink": (
-        *(name for kind in components.ALL.values() for name in kind.question.needs if name != CA_FILE),
+        *(name for kind in ALL.values() for name in kind.question.needs if name != CA_FILE),
         "postgres-password",
         "zitadel-password",
         "user-password",

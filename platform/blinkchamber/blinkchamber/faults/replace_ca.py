@@ -6,8 +6,8 @@ import dataclasses
 import socket
 from collections.abc import Callable
 
+from blinkchamber.components import ALL
 from blinkchamber.faults.switchover import Switchover
-from chaosblink import components
 from chaosblink.components.server import Http
 from chaosblink.components.tls import trust
 from chaosblink.faults.effect import Effect, Victim
@@ -53,7 +53,7 @@ def _trusted(target: Target) -> set[str]:
 
 def speaking_tls(target: Target) -> list[tuple[Instance, str]]:
     """Return every server that uses TLS from the first byte, with the name in its certificate."""
-    asked = {name: kind.question.host for name, kind in components.ALL.items() if isinstance(kind.question, Http)}
+    asked = {name: kind.question.host for name, kind in ALL.items() if isinstance(kind.question, Http)}
     return [(instance, host) for name, host in asked.items() if host for instance in target.instances(name)]
 
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from blinkchamber import components
 from blinkchamber.chart.chart_values import complete, overridden
 from blinkchamber.local import network, unpacked
-from chaosblink import components
 from chaosblink.components import Group, Server
 from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError

@@ -13,11 +13,12 @@ from pathlib import Path
 
 import psutil
 
+from blinkchamber.components import ALL
 from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, load_values, pg_bin
 from blinkchamber.local.target import state_of, state_root
 from blinkchamber.locations import CHART
-from chaosblink import components, text_files
+from chaosblink import text_files
 from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import DEFAULT_NAME
@@ -148,7 +149,7 @@ def _unusable(place: Path) -> str:
 def _servers_users() -> str:
     """Return why the users of the servers that root starts cannot work here."""
     place = nearest(state_root())
-    users = {group.user for kind in components.ALL.values() for group in kind.groups if group.user}
+    users = {group.user for kind in ALL.values() for group in kind.groups if group.user}
     for user in sorted(users) if os.geteuid() == 0 else ():
         try:
             group = pwd.getpwnam(user).pw_gid

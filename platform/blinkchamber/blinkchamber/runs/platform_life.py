@@ -15,6 +15,7 @@ from rich.console import Console
 from rich.table import Table
 
 from blinkchamber.chart import capacity, chart_values
+from blinkchamber.components import ALL
 from blinkchamber.local import bring_up as local
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.network import host as host_address
@@ -40,7 +41,7 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
     progress(capacity.said("local", machine, values))
     target = local.up(name, values, network, progress)
     try:
-        for component in components.ALL:
+        for component in ALL:
             _until_redundant(target, component)
     except BaseException as error:
         with local.undisturbed():
@@ -128,8 +129,8 @@ def _survey_once(target: Target) -> tuple[list[dict[str, Any]], dict[str, str]]:
     instances = target.instances()
     with ThreadPoolExecutor(len(instances)) as pool:
         rows = list(pool.map(lambda instance: _row(target, instance), instances))
-        answers = list(pool.map(lambda component: components.of(target, component).whole(), components.ALL))
-    gaps = {c: a.why for c, a in zip(components.ALL, answers, strict=True) if not a.ok}
+        answers = list(pool.map(lambda component: components.of(target, component).whole(), ALL))
+    gaps = {c: a.why for c, a in zip(ALL, answers, strict=True) if not a.ok}
     return rows, gaps
 
 

@@ -1,0 +1,83 @@
+"""What a platform file may say about a product, wherever its servers run. Each `Server` declares it as `entry`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import ClassVar
+
+from chaosblink.instances import Service
+
+CA = "ca.crt"
+Values = dict[str, str]
+"""An entry's settings and the values of its account, by name."""
+
+
+@dataclass(frozen=True, slots=True)
+class Setting:
+    """A key of a product's entry. Its value is one line of text and no secret."""
+
+    description: str
+    """What it takes, for the message about a wrong value: `the path of a KV v2 engine, as in secret`."""
+    pattern: str = r"[^\x00-\x1f]+"
+    default: str = ""
+    required: bool = False
+    from_account: bool = False
+    """Whether an account's value of the same name serves if the file has none."""
+    is_endpoint: bool = False
+    """Whether it names a host and a port, which the place resolves like the entry's own service."""
+
+
+USERNAME = Setting("a name", from_account=True)
+
+
+class Entry:
+    """A product's entry in a platform file. The defaults fit a store with an optional account.
+
+    The place adds the keys that find the servers and the account, and the bounds of time.
+    """
+
+    settings: ClassVar[Mapping[str, Setting]] = {"username": USERNAME}
+    """The product's own keys. Clients read them with `Service.value`."""
+    has_service: ClassVar[bool] = True
+    """Whether clients need one address that leads to the working servers."""
+    needs_account: ClassVar[bool] = False
+    account: ClassVar[tuple[str, ...]] = ()
+    """The values that an account must have, if the entry names one."""
+    optional_account: ClassVar[tuple[str, ...]] = (CA,)
+    account_of: ClassVar[str] = ""
+    """The product whose account and settings this one uses; the file must describe that too."""
+    has_data: ClassVar[bool] = True
+    """Whether it is a store, so that its entry takes `hand_over`."""
+    takes_may_lose: ClassVar[bool] = True
+    """Whether its entry may tolerate the loss of the last writes."""
+
+    @classmethod
+    def values(cls, written: Mapping[str, str], found: Mapping[str, str], named: Mapping[str, str]) -> Values:
+        """Merge the file's settings, all that was `found` in the account's source, and what the file `named` there."""
+        only_in_file = {name for name, setting in cls.settings.items() if not setting.from_account}
+        defaults = {name: setting.default for name, setting in cls.settings.items() if setting.default}
+        account = {name: value for name, value in found.items() if name not in only_in_file}
+        return {**defaults, **account, **named, **{name: written[name] for name in cls.settings if written.get(name)}}
+
+    @classmethod
+    def needed(cls, values: Values) -> tuple[str, ...]:  # noqa: ARG003
+        """Return the names that `values` must have, if the entry names an account."""
+        return cls.account
+
+    @classmethod
+    def contradictions(cls, written: Mapping[str, str]) -> Iterator[str]:  # noqa: ARG003
+        """Yield a line for each key that does not fit the others; it starts with that key."""
+        yield from ()
+
+    @classmethod
+    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+        """Return a `Service`'s settings, and the content of its private files. `host` is the service's DNS name."""
+        settings = {name: value for name, value in values.items() if name in cls.settings}
+        secrets = {name: value for name, value in values.items() if name not in cls.settings}
+        return {"host": host} | settings, {"password": ""} | secrets
+
+    @classmethod
+    def environment(cls, service: Service) -> dict[str, str]:  # noqa: ARG003
+        """Return the variables that every process of a run needs for this product's clients."""
+        return {}

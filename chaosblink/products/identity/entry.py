@@ -1,0 +1,53 @@
+"""What a platform file may say about an OpenID provider."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import ClassVar
+
+from chaosblink.components.entry import CA, Entry, Setting, Values
+
+ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
+"""Further values of the account; the first one selects ZITADEL's way to log in."""
+LOGIN = ("login", "login_service")
+"""The settings that choose one of ZITADEL's ways to log in."""
+ISSUER = r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?"
+
+
+class IdentityEntry(Entry):
+    """The issuer, a test user and a client, and the way to log in."""
+
+    settings: ClassVar = {
+        "issuer": Setting("a URL, as in https://id.example.com", ISSUER, required=True),
+        "login": Setting("forms or api", "forms|api"),
+        "login_service": Setting(
+            "a Service and its port, as in zitadel-login:3000", r"[a-z0-9][a-z0-9.-]*:\d{1,5}", is_endpoint=True
+        ),
+    }
+    needs_account = True
+    account = ("username", "password", "client_id")
+    optional_account = ("client_secret", *ZITADEL, CA)
+    has_data = takes_may_lose = False
+
+    @classmethod
+    def needed(cls, values: Values) -> tuple[str, ...]:
+        """Add what the entry's way to log in needs."""
+        if values.get("login") == "forms":
+            return (*cls.account, "redirect_uri")
+        if any(name in values for name in (*LOGIN, ZITADEL[0])):
+            return (*cls.account, *ZITADEL)
+        return cls.account
+
+    @classmethod
+    def contradictions(cls, written: Mapping[str, str]) -> Iterator[str]:
+        """Refuse two ways to log in."""
+        if written.get("login") and written.get("login_service"):
+            yield f"login_service is not used with `login: {written['login']}`; remove one of them"
+
+    @classmethod
+    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+        """Add the whole account as one file, which the logins and Locust read."""
+        settings, secrets = super().for_clients(values, host)
+        account = secrets | {name: values[name] for name in LOGIN if name in values}
+        return settings, secrets | {"account": json.dumps(account)}
