@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.local.secret_files import write_private
+from chaosblink.components import KNOWN
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import Instance, PlatformError, Service, Services
@@ -54,6 +55,7 @@ class DescribedTarget(KubernetesTarget):
     """The pods of a platform file, with the cluster's lease and agents."""
 
     ours = False
+    component_classes = KNOWN
 
     def __init__(self, api: Api, name: str, parts: Parts, state: Path, private: Path | None = None) -> None:
         """`state` gets the journal of faults. `private` gets the accounts, for all processes of a run."""

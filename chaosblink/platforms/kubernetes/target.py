@@ -15,6 +15,7 @@ from typing import Any, NoReturn
 
 from blinkchamber.chart import description
 from blinkchamber.cluster import values
+from blinkchamber.components import ALL
 from blinkchamber.local.secret_files import write_private
 from blinkchamber.local.target import state_root
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
@@ -43,6 +44,7 @@ class KubernetesTarget:
 
     kind = "kubernetes"
     ours = True
+    component_classes = ALL
 
     def __init__(self, api: Api, name: str, options: str) -> None:
         self.api, self.name, self.options = api, name, options

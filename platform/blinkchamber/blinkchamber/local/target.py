@@ -16,6 +16,7 @@ import filelock
 import psutil
 
 from blinkchamber.chart import description
+from blinkchamber.components import ALL
 from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, enter, environment
 from blinkchamber.local.supervisor import Supervisor
@@ -119,6 +120,7 @@ class LocalTarget:
 
     kind = "local"
     ours = True
+    component_classes = ALL
 
     def __init__(self, name: str) -> None:
         forget_network()
