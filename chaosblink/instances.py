@@ -27,6 +27,16 @@ class Instance:
         return host == self.address or host.split(".")[0] == self.name
 
 
+FACTS = {
+    "data_may_stay": "the test data need not be removed",
+    "administrator": "the account may run any command",
+    "never_evicts": "the servers never delete data to make room",
+    "keeps_idle_connections": "the servers never close a connection because it is idle",
+    "takes_prepared_statements": "no pooler on the way breaks prepared statements",
+}
+"""What the description of a store's service may state. Without a fact, the clients behave as careful guests."""
+
+
 @dataclass(frozen=True, slots=True)
 class Service:
     """How clients reach one component, and with which account. `address` may list several, separated by commas."""
@@ -42,6 +52,10 @@ class Service:
         if name in self.files:
             return Path(self.files[name]).read_text(encoding="utf-8").strip("\n")
         return self.settings.get(name, default)
+
+    def states(self, fact: str) -> bool:
+        """Return whether the description states one of the `FACTS`."""
+        return self.settings.get(fact, "").lower() not in ("", "no", "false")
 
     @property
     def ca_file(self) -> str:

@@ -21,6 +21,7 @@ __all__ = [
     "Store",
     "Vault",
     "kind",
+    "names",
     "of",
     "written_to",
 ]
@@ -31,6 +32,11 @@ SHIPPED: dict[str, type[Store]] = {each.server.name: each for each in (Postgresq
 def kind(component: str) -> type[Store] | None:
     """Return a component's store; None if it is not one."""
     return SHIPPED.get(component) or (plugins.store(component) if component in plugins.installed() else None)
+
+
+def names() -> list[str]:
+    """Return the names of all stores that are installed."""
+    return list(dict.fromkeys([*SHIPPED, *plugins.installed()]))
 
 
 def of(spec: Spec, store: str) -> Store:

@@ -35,12 +35,26 @@ class Store:
     """Whether a writer always learns which leader acknowledged a write, so that two leaders would show."""
     may_lose: ClassVar[bool] = False
     """Whether it acknowledges writes that only one server has, with any settings."""
+    options: ClassVar[dict[str, str]] = {}
+    """Its own keys in a platform file's entry, with their defaults."""
+    stock_clients: ClassVar[tuple[str, ...]] = ()
+    """The names of the client libraries that write beside the probers, with their usual settings."""
     standby_reads = True
     """False if a follower cannot be read, so that `wait` must prove that it has its leader's data."""
 
     def __init__(self, spec: Spec, store: str) -> None:
         """`store` is its name in the history: the server's name, followed by the set's number if it has sets."""
-        self._spec, self._store = spec, store
+        self.spec, self.name = self._spec, self._store = spec, store
+
+    @property
+    def servers(self) -> list[Instance]:
+        """Its servers, where they are now."""
+        every = self.spec.of(self.server.name)
+        return [one for one in every if self.name in (one.component, f"{one.component}-{one.ordinal + 1}")]
+
+    def option(self, key: str) -> str:
+        """Return the value of one of its `options` in the platform file."""
+        return self.service.value(key, self.options[key])
 
     @property
     def service(self) -> Service:

@@ -37,6 +37,7 @@ class Postgresql(Store):
 
     server = postgresql.Postgresql
     scratch = "the tables chaosblink_scratch_ops and chaosblink_scratch_accounts"
+    stock_clients = ("psycopg_pool", "SQLAlchemy")
     names_servers = True
 
     def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:

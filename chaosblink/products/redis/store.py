@@ -31,6 +31,7 @@ class Redis(Store):
 
     server = Servers
     scratch = "the keys chaos:{run}:*"
+    stock_clients = ("redis-py", "redis-py+Sentinel")
     names_servers = may_lose = True
 
     def __init__(self, spec: Spec, store: str) -> None:

@@ -37,6 +37,7 @@ class Vault(Store):
 
     server = vault.Vault
     scratch = "the secrets below chaos/{run}"
+    stock_clients = ("hvac",)
 
     def __init__(self, spec: Spec, store: str) -> None:
         super().__init__(spec, store)

@@ -1,0 +1,57 @@
+"""What a target adds to a round. A target offers its own subclass through the method `extras`."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager, nullcontext
+from pathlib import Path
+from typing import Any
+
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.instances import Services
+from chaosblink.platforms import Target
+
+
+class Extras:
+    """Adds nothing."""
+
+    def __init__(self, target: Target) -> None:
+        self.target = target
+
+    @property
+    def servers_move(self) -> bool:
+        """Whether a server may come back at another address, so that the clients need an address book."""
+        return True
+
+    @property
+    def secrets(self) -> str:
+        """The folder with the secrets of components that have no service, one file each."""
+        return ""
+
+    @property
+    def ca_file(self) -> str:
+        """The file of the CA that signed the certificates of those components."""
+        return ""
+
+    def services(self) -> Services:
+        """Return the description's services, with whatever only the clients need."""
+        return self.target.services()
+
+    def focus_paths(self, component: str, whole_node: bool) -> list[PathSpec]:  # noqa: ARG002
+        """Return the paths that measure a fault instead of the component's own; none to keep those."""
+        return []
+
+    def prepare(self, controls: list[dict[str, Any]], folder: Path) -> bool:  # noqa: ARG002
+        """Do what an experiment's controls need before a round, and return whether clients may have noticed it."""
+        return False
+
+    def watching(self, component: str, folder: Path) -> AbstractContextManager[None]:  # noqa: ARG002
+        """Record further evidence in a round's folder while its writers run."""
+        return nullcontext()
+
+    def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:
+        """Add further evidence to the writers' folder after recovery. The round began at `since` (Unix time)."""
+
+
+def of(target: Target) -> Extras:
+    """Return what a target adds."""
+    return target.extras() if hasattr(target, "extras") else Extras(target)
