@@ -19,9 +19,9 @@ from blinkchamber.clients.restore import Backups
 from blinkchamber.components.receiver import Receiver
 from chaosblink import components
 from chaosblink.arguments import convert_calls
-from chaosblink.clients.final_reads import read_restored, stores
 from chaosblink.clients.routes import openid_route
 from chaosblink.clients.spec import LoginRoute, OpenIdRoute, read_spec
+from chaosblink.clients.stores.final_reads import read_restored, stores
 from chaosblink.faults import FaultError
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.history import RESTORED, write_lines

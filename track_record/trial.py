@@ -12,9 +12,9 @@ from typing import Any
 
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components, faults
-from chaosblink.clients.companion import Companion
-from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import DEADLINE, PathSpec, PostgresqlRoute, RedisRoute, Spec
+from chaosblink.clients.stores.final_reads import read_all
+from chaosblink.companions.companion import Companion
 from chaosblink.faults.effect import snapshot
 from chaosblink.history import Event, read_operations, write_lines
 from chaosblink.instances import Instance

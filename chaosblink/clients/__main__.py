@@ -16,12 +16,13 @@ from pathlib import Path as File
 
 import uvloop
 
-from chaosblink.clients.companion import quieten, take_precedence, watch
 from chaosblink.clients.paths import PATHS as PATHS
 from chaosblink.clients.paths import path_of as path_of
 from chaosblink.clients.patient import PatientProber
 from chaosblink.clients.prober import Prober, Recorder, watchdog
-from chaosblink.clients.spec import Spec, follow, read_spec, update_instances
+from chaosblink.clients.spec import Spec, read_spec
+from chaosblink.companions.address_book import follow, update_instances
+from chaosblink.companions.companion import quieten, take_precedence, watch
 from chaosblink.products.postgresql.sweeper import Sweeper
 
 FLUSH_S = 0.2

@@ -28,10 +28,11 @@ import sqlalchemy
 from redis.sentinel import Sentinel
 
 from chaosblink.clients import stores
-from chaosblink.clients.companion import watch
 from chaosblink.clients.connections import Refused
 from chaosblink.clients.prober import Recorder
-from chaosblink.clients.spec import Spec, follow, read_spec, secret, update_instances
+from chaosblink.clients.spec import Spec, read_spec, secret
+from chaosblink.companions.address_book import follow, update_instances
+from chaosblink.companions.companion import watch
 from chaosblink.components.https import Named
 from chaosblink.components.tls import for_libpq, for_redis
 from chaosblink.history import APPLICATIONS, Operation, Outcome, store_of

@@ -7,7 +7,7 @@ from blinkchamber.clients.mail import MailPath
 from blinkchamber.clients.videoapp import VideoappPath
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Path
-from chaosblink.clients.http_path import HttpPath
+from chaosblink.clients.https.own_path import HttpPath
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import store_of
 from chaosblink.products.identity.login_path import LoginPath

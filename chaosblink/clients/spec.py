@@ -2,59 +2,20 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
 from chaosblink import components
 from chaosblink._moved import moved_names
+from chaosblink.companions.address_book import current
 from chaosblink.components import tls
 from chaosblink.components.server import Known
 from chaosblink.history import BEHIND, DIRECT, EDGE_REDIS, PATIENT_KINDS, PLAIN, THROUGH_EDGE, kind_of, store_of
 from chaosblink.instances import Instance, Service, Services, name_at
 from chaosblink.products.postgresql import libpq
-
-LOOK_EVERY_S = 0.2
-
-
-def read_book(path: Path) -> list[Instance]:
-    """The instances of an address book; OSError or ValueError when it cannot be read."""
-    return [Instance(**item) for item in json.loads(path.read_text(encoding="utf-8"))]
-
-
-def update_instances(known: list[Instance], now: list[Instance]) -> None:
-    """Update `known` in place to the current instances, followed by the earlier ones.
-
-    An answer may still mention the address of a deleted pod, which must be resolved to a name. `current` omits the
-    earlier ones.
-    """
-    earlier = [each for each in known if each not in now]
-    known[:] = [*now, *earlier]
-
-
-def current(known: list[Instance], component: str) -> list[Instance]:
-    """Return a component's current instances: the first of each name."""
-    found: dict[str, Instance] = {}
-    for each in known:
-        if each.component == component:
-            found.setdefault(each.name, each)
-    return list(found.values())
-
-
-async def follow(book: str, update: Callable[[list[Instance]], None]) -> None:
-    """Call `update` with the current instances whenever the address book changes; without a book, never."""
-    seen = 0
-    while book:
-        await asyncio.sleep(LOOK_EVERY_S)
-        path = Path(book)
-        changed = path.stat().st_mtime_ns
-        if changed != seen:
-            seen = changed
-            update(read_book(path))
-    await asyncio.Event().wait()
 
 
 @dataclass(frozen=True, slots=True)
@@ -388,4 +349,10 @@ def login_path() -> PathSpec:
     return PathSpec("login", LOGIN, LOGIN_DEADLINE)
 
 
-__getattr__ = moved_names(__name__, CLUSTER_PACE="_retired", pace="_retired", paced="_retired")
+__getattr__ = moved_names(
+    __name__,
+    **dict.fromkeys(("read_book", "update_instances", "follow", "LOOK_EVERY_S"), "companions.address_book"),
+    CLUSTER_PACE="_retired",
+    pace="_retired",
+    paced="_retired",
+)

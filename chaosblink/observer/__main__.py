@@ -15,9 +15,9 @@ from typing import Any
 
 import uvloop
 
-from chaosblink.clients.companion import quieten, take_precedence, watch
 from chaosblink.clients.prober import Recorder
-from chaosblink.clients.spec import follow
+from chaosblink.companions.address_book import follow
+from chaosblink.companions.companion import quieten, take_precedence, watch
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler

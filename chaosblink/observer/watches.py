@@ -6,7 +6,7 @@ import asyncio
 import time
 from typing import Protocol
 
-from chaosblink.clients.spec import update_instances
+from chaosblink.companions.address_book import update_instances
 from chaosblink.components import KNOWN, Server
 from chaosblink.components.asking import is_down, link, reply_or_error
 from chaosblink.components.server import Answer, Known

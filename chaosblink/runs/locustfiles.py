@@ -13,7 +13,7 @@ from typing import Any
 
 from blinkchamber.load import measure
 from chaosblink import text_files
-from chaosblink.clients.companion import Companion
+from chaosblink.companions.companion import Companion
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.platforms.kubernetes.described_target import GRANTED
 from chaosblink.runs.streams import LOCUSTFILE

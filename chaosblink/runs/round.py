@@ -22,8 +22,8 @@ from blinkchamber.runs.monitored import monitored
 from chaosblink import components
 from chaosblink._moved import moved_names, present_name
 from chaosblink.clients import routes, spec, stores
-from chaosblink.clients.companion import Companion, what_went_wrong
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.stores.final_reads import read_all
+from chaosblink.companions.companion import Companion, what_went_wrong
 from chaosblink.components.foreign import one_line
 from chaosblink.history import METRICS, OWN_LOAD, PATIENT, SESSIONS, Event, read_events, read_operations, write_lines
 from chaosblink.injection.journal import GO, awaited

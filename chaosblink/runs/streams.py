@@ -21,7 +21,7 @@ from typing import Any
 from blinkchamber.load import measure
 from chaosblink._moved import moved_names
 from chaosblink.clients import spec, stores
-from chaosblink.clients.companion import Companion
+from chaosblink.companions.companion import Companion
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, BEHIND
 from chaosblink.judgement.checkers.finding import names

@@ -10,7 +10,7 @@ import aiohttp
 
 from chaosblink.clients import routes
 from chaosblink.clients.connections import Attempt, Refused
-from chaosblink.clients.http_path import HttpPath
+from chaosblink.clients.https.own_path import HttpPath
 from chaosblink.clients.spec import OpenIdRoute, PathSpec, Spec
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget

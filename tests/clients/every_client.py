@@ -20,8 +20,8 @@ from chaosblink import components
 from chaosblink.clients import stores
 from chaosblink.clients.__main__ import PATHS, path_of
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.spec import LoginRoute, MailRoute, PathSpec, PostgresqlRoute, RedisRoute, Spec, VaultRoute
+from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.components.asking import link
 from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec

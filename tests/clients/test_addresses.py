@@ -19,7 +19,8 @@ import uvloop
 
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import Addresses
-from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, update_instances
+from chaosblink.clients.spec import PathSpec, RedisRoute, Spec
+from chaosblink.companions.address_book import update_instances
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.writer import Connection, cut_off
 from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath, RedisReadPath

@@ -10,8 +10,8 @@ import pytest
 import redis
 
 from blinkchamber.conformance.scratch import ScratchVault, vaults
-from chaosblink.clients.final_reads import Secrets, read_all
 from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, VaultRoute
+from chaosblink.clients.stores.final_reads import Secrets, read_all
 from chaosblink.instances import Instance
 from chaosblink.products.redis.writer import key
 from chaosblink.products.vault.server import HOST

@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from chaosblink.clients.prober import Recorder
-from chaosblink.clients.spec import Spec, current, follow, read_book, update_instances
+from chaosblink.clients.spec import Spec
+from chaosblink.companions.address_book import current, follow, read_book, update_instances
 from chaosblink.history import read_events
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.observer.watches import Watches

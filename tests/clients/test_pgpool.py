@@ -20,8 +20,8 @@ import pytest
 from psycopg.rows import dict_row
 
 from blinkchamber.locations import CHART
-from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
+from chaosblink.companions.companion import Companion
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import connect, cut, parameters
 from chaosblink.waiting import until

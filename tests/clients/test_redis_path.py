@@ -13,9 +13,9 @@ import redis
 import uvloop
 
 from chaosblink.clients.__main__ import path_of
-from chaosblink.clients.final_reads import read_all
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, RedisRoute, Spec
+from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.history import Operation, read_operations
 from chaosblink.judgement.checkers.outage import outage
 from chaosblink.platforms import Instance

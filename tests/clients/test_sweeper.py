@@ -14,8 +14,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
+from chaosblink.companions.companion import Companion
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import connect, parameters
@@ -33,7 +33,7 @@ PATHS = [
 A_RUN = """
 import sys, time
 from pathlib import Path
-from chaosblink.clients.companion import Companion
+from chaosblink.companions.companion import Companion
 clients = Companion("writers", [sys.executable, "-m", "chaosblink.clients", sys.argv[1]], Path(sys.argv[2]))
 time.sleep(600)
 """

@@ -21,8 +21,8 @@ from click.testing import CliRunner
 from blinkchamber.local import preflight
 from chaosblink.cli import main
 from chaosblink.clients import applications, routes, spec, stores
-from chaosblink.clients.companion import Companion
 from chaosblink.clients.connections import Attempt
+from chaosblink.companions.companion import Companion
 from chaosblink.components import https, tls
 from chaosblink.components.server import Known, Page
 from chaosblink.environment import DESCRIPTION

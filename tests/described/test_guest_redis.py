@@ -11,9 +11,9 @@ import pytest
 import redis
 
 from chaosblink.clients import routes, spec, stores
-from chaosblink.clients.companion import Companion
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.final_reads import read_all
+from chaosblink.clients.stores.final_reads import read_all
+from chaosblink.companions.companion import Companion
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.platforms.kubernetes import platform_file

@@ -9,8 +9,8 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 
 from blinkchamber.load.measure import SCRIPT
-from chaosblink.clients.companion import Companion
 from chaosblink.clients.spec import OpenIdRoute
+from chaosblink.companions.companion import Companion
 from chaosblink.history import read_requests
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import described

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.clients.companion import Companion
+from chaosblink.companions.companion import Companion
 from chaosblink.runs import experiment, round
 
 SECRET = "correct-horse-battery"

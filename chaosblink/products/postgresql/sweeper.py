@@ -22,8 +22,9 @@ from pathlib import Path
 import psycopg
 from psycopg.sql import SQL
 
-from chaosblink.clients.companion import take_precedence
-from chaosblink.clients.spec import Spec, follow, update_instances
+from chaosblink.clients.spec import Spec
+from chaosblink.companions.address_book import follow, update_instances
+from chaosblink.companions.companion import take_precedence
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.libpq import Connection, connect_async
 

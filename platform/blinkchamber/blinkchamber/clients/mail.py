@@ -21,9 +21,9 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.components.mailfront import HOST
-from chaosblink.clients.companion import take_precedence
 from chaosblink.clients.connections import Attempt, Refused, turns
 from chaosblink.clients.spec import MailRoute, PathSpec, Spec, secret
+from chaosblink.companions.companion import take_precedence
 from chaosblink.components import tls
 from chaosblink.history import Outcome, read_operations
 from chaosblink.instances import Instance

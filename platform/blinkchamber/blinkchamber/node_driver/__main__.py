@@ -13,7 +13,7 @@ import filelock
 from blinkchamber.local.secret_files import write_private
 from blinkchamber.node_driver.nodes import Nodes, alone, open_nodes
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
-from chaosblink.clients import companion
+from chaosblink.companions import companion
 from chaosblink.injection.agent.node import Machine
 from chaosblink.injection.agent.server import RunsToken, application, serve
 from chaosblink.injection.guardian import Guardian, arm

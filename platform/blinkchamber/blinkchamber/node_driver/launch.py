@@ -12,7 +12,7 @@ import filelock
 
 from blinkchamber.local.target import state_root
 from blinkchamber.node_driver.nodes import Engine, alone, of_cluster, open_nodes, state_name, state_of
-from chaosblink.clients.companion import Companion
+from chaosblink.companions.companion import Companion
 from chaosblink.injection.driver import undo_all
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import PORT

@@ -16,8 +16,8 @@ import threading
 from pathlib import Path
 from typing import Any
 
-from chaosblink.clients.forked import Forked
-from chaosblink.platforms import PlatformError
+from chaosblink.companions.forked import Forked
+from chaosblink.instances import PlatformError
 
 _STAMP = re.compile(r"(?:\x1b\[\d*m)*\[[\d: -]+ (ERROR|CRITICAL)\] ")
 """The beginning of an error line in the Chaos Toolkit's log: colour, time, level."""
@@ -30,7 +30,7 @@ def what_went_wrong(log: str) -> str:
 
 
 FORKED = ("chaosblink.clients", "chaosblink.clients.applications", "chaosblink.observer", "chaostoolkit")
-"""Modules that need the libraries of `chaosblink.clients.forked`. Not Locust, which patches some of them."""
+"""Modules that need the libraries of `chaosblink.companions.forked`. Not Locust, which patches some of them."""
 
 
 def _start(command: list[str], log: Path, env: dict[str, str]) -> subprocess.Popen[bytes] | Forked:
