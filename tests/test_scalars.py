@@ -6,7 +6,7 @@ from click.testing import CliRunner
 from blinkchamber.cli import deploy
 from chaosblink import scalars, yaml_files
 from chaosblink.cli import main
-from chaosblink.platforms.kubernetes import platform_file
+from chaosblink.platforms import platform_file
 
 
 @pytest.mark.parametrize(

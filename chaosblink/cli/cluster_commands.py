@@ -39,7 +39,8 @@ def allow(
     cluster's lease, and undoes everything when that run is lost. With --platform, it lists all rights and asks first.
     """
     from blinkchamber.cluster import values
-    from chaosblink.platforms.kubernetes import allowing, described_rights, platform_file
+    from chaosblink.platforms import platform_file
+    from chaosblink.platforms.kubernetes import allowing, described_rights
     from chaosblink.platforms.kubernetes.api import connect
 
     if (pull_secret or also) and not file:

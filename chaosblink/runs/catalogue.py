@@ -13,7 +13,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.faults.kill import BACK_OFF_S
-from chaosblink.platforms.kubernetes.platform_file import Part, Parts, seconds
+from chaosblink.platforms.platform_file import Part, Parts, seconds
 from chaosblink.probes import FAILOVER_S, LONGEST_FAILOVER_S
 from chaosblink.runs import experiment, storm_plan
 from chaosblink.runs.experiment import CONTROL, DEFAULT, STORM, Experiment

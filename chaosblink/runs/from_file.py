@@ -18,12 +18,12 @@ from chaosblink import components, text_files
 from chaosblink.history import BEHIND
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import anywhere
-from chaosblink.platforms import open_target
-from chaosblink.platforms.kubernetes import described, described_rights, names, platform_file
+from chaosblink.platforms import open_target, platform_file
+from chaosblink.platforms.kubernetes import described, described_rights, names
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, DescribedTarget, refusal
-from chaosblink.platforms.kubernetes.platform_file import KINDS, Part, Parts, seconds
+from chaosblink.platforms.platform_file import KINDS, Part, Parts, seconds
 from chaosblink.report.earlier import Earlier
 from chaosblink.runs import catalogue, experiment, leftovers, locustfiles, preflight, run_folder, scratch, subjects
 from chaosblink.runs.experiment import DEFAULT, Experiment

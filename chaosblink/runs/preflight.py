@@ -16,7 +16,7 @@ from chaosblink.components.foreign import Foreign, one_line
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes.described import refuse
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
-from chaosblink.platforms.kubernetes.platform_file import seconds
+from chaosblink.platforms.platform_file import seconds
 from chaosblink.runs import advice, ledger, scratch, trial
 from chaosblink.runs.advice import REMEDIES as REMEDIES
 from chaosblink.runs.trial import LOGIN_WITHIN_S as LOGIN_WITHIN_S

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from chaosblink.clients import stores
 from chaosblink.history import BEHIND, OWN_LOAD, OWN_PATH
 from chaosblink.judgement.anywhere import Subject
-from chaosblink.platforms.kubernetes.platform_file import BOUNDS, LOCUSTFILE, LOSS, Part, Parts, seconds
+from chaosblink.platforms.platform_file import BOUNDS, LOCUSTFILE, LOSS, Part, Parts, seconds
 from chaosblink.runs.experiment import DEFAULT, Experiment
 
 

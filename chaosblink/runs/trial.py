@@ -14,7 +14,7 @@ from chaosblink.clients.https.own_path import HttpPath
 from chaosblink.clients.spec import OpenIdRoute, PathSpec, Spec
 from chaosblink.history import OWN_PATH, store_of
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
-from chaosblink.platforms.kubernetes.platform_file import seconds
+from chaosblink.platforms.platform_file import seconds
 from chaosblink.products.identity.login import LoginFailed, Request, check
 from chaosblink.products.identity.openid import OpenIdPath
 from chaosblink.products.identity.server import discovery

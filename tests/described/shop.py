@@ -9,7 +9,8 @@ import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.platforms.kubernetes import described, platform_file
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.label_selectors import selects
 from tests.kubernetes.fake_api import CONTEXT

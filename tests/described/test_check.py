@@ -27,7 +27,8 @@ from chaosblink.components import https, tls
 from chaosblink.components.server import Known, Page
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import PATIENT, read_operations
-from chaosblink.platforms.kubernetes import allowing, lease, names, platform_file
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import allowing, lease, names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.products.redis.writer import RedisPath

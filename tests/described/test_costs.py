@@ -1,7 +1,7 @@
 """The measurement before the first fault, on the real servers of the check's tests."""
 # ruff: noqa: F401, F811 - fixtures of another module
 
-from chaosblink.platforms.kubernetes import platform_file
+from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.runs import costs

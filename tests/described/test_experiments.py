@@ -8,7 +8,8 @@ from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink.components import plugins
 from chaosblink.judgement import anywhere, promises
-from chaosblink.platforms.kubernetes import described_job, platform_file
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import described_job
 from chaosblink.platforms.kubernetes.described_target import refusal
 from chaosblink.runs import from_file, storm_plan, subjects
 from chaosblink.runs.options import Options

@@ -11,7 +11,8 @@ import pytest
 
 from chaosblink.faults.effect import Effect
 from chaosblink.injection.by_agents import AgentFault
-from chaosblink.platforms.kubernetes import names, platform_file
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.waiting import until

@@ -12,9 +12,11 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes import described, platform_file
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.label_selectors import selects
+from chaosblink.platforms.place_keys import CLUSTER, PLACES
 from tests.described.guide import TEXT, blocks
 from tests.kubernetes.fake_api import CONTEXT
 
@@ -30,7 +32,7 @@ def test_the_guide_shows_every_kind_and_key(tmp_path: Path) -> None:
     assert platform_file.read(written(tmp_path, blocks("yaml"))).keys() == platform_file.KINDS.keys()
     table = TEXT.partition("| key | meaning |")[2].partition("\n\n")[0]
     first_cells = "".join(re.findall(r"^\| (`.*?) \|", table, re.MULTILINE))
-    assert set(re.findall(r"\w+", first_cells)) == {*platform_file.KEYS, "keys"}
+    assert set(re.findall(r"\w+", first_cells)) == {*platform_file.KEYS, *PLACES[CLUSTER].keys, "keys"}
 
 
 def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:

@@ -16,7 +16,7 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
 from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.platforms.kubernetes import platform_file
+from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.products.redis.writer import RedisPath, key

@@ -19,7 +19,8 @@ import yaml
 
 from chaosblink.history import read_operations
 from chaosblink.locations import RUNS
-from chaosblink.platforms.kubernetes import names, platform_file
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import names
 from chaosblink.waiting import until
 from tests.described import cluster
 from tests.described.cluster import VAULT, kubectl, sql

@@ -2,8 +2,8 @@
 
 import pytest
 
-from chaosblink.platforms.kubernetes.platform_file import ZITADEL
 from chaosblink.platforms.kubernetes.products import COMPONENT, CRUNCHY, INSTANCE, NAME
+from chaosblink.platforms.platform_file import ZITADEL
 from tests.described.shop import HERE, SLICES, box
 
 SQL, HEADLESS = {5432: 5432}, "None"

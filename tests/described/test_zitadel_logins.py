@@ -15,7 +15,7 @@ from chaosblink.history import read_requests
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.platform_file import Part
+from chaosblink.platforms.platform_file import Part
 from chaosblink.products.identity import login, login_forms
 from chaosblink.runs import trial
 from chaosblink.waiting import until

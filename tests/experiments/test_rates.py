@@ -18,7 +18,7 @@ from chaosblink.clients import routes, spec
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import PlatformError, Service
 from chaosblink.judgement import reruns
-from chaosblink.platforms.kubernetes import platform_file
+from chaosblink.platforms import platform_file
 from chaosblink.runs import costs, rates, run
 from chaosblink.runs.rates import Cost, Rates
 from chaosblink.text_files import FileError

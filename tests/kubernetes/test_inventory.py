@@ -9,7 +9,7 @@ import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.platforms.kubernetes.platform_file import SCHEMA
+from chaosblink.platforms.platform_file import SCHEMA
 from chaosblink.schemas import problems
 from tests.kubernetes.fake_api import CONTEXT
 

@@ -9,9 +9,9 @@ from chaosblink._moved import moved_names
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import Member
-from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, LOGIN, Part, Parts, kind_of
-from chaosblink.platforms.kubernetes.platform_file import ZITADEL as ZITADEL
 from chaosblink.platforms.kubernetes.products import IN_FRONT, OTHER_KEYS
+from chaosblink.platforms.platform_file import IN_THE_FILE, LOGIN, Part, Parts, kind_of
+from chaosblink.platforms.platform_file import ZITADEL as ZITADEL
 
 
 def members(api: Api, part: Part) -> list[Member]:

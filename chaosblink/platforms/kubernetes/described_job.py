@@ -14,7 +14,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, Api, Json
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
-from chaosblink.platforms.kubernetes.platform_file import KINDS, Parts
+from chaosblink.platforms.platform_file import KINDS, Parts
 
 FILES = names.MOUNTED / "values"
 LARGEST = 900_000

@@ -13,7 +13,7 @@ from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.described_target import RIGHTS
 from chaosblink.platforms.kubernetes.granting import all_or_nothing, existing
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
-from chaosblink.platforms.kubernetes.platform_file import Parts
+from chaosblink.platforms.platform_file import Parts
 
 RBAC, ROLE = "/apis/rbac.authorization.k8s.io/v1", "chaosblink-described-run"
 ALSO = "chaosblink.io/also"

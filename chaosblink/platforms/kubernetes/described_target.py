@@ -15,13 +15,14 @@ from chaosblink.components import KNOWN
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import Instance, PlatformError, Service, Services
-from chaosblink.platforms.kubernetes import names, platform_file
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.described import credentials, entrance, members
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
-from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, Part, Parts
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.platform_file import IN_THE_FILE, Part, Parts
 
 TABLES = "chaosblink_scratch_"
 BY_AGENTS = ("isolate", "kill", "pause", "slow-disk")

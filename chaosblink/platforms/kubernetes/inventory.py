@@ -24,7 +24,6 @@ from chaosblink.platforms.kubernetes.inventory_services import (
     way_in,
 )
 from chaosblink.platforms.kubernetes.label_selectors import selects as selector_selects
-from chaosblink.platforms.kubernetes.platform_file import KINDS
 from chaosblink.platforms.kubernetes.products import (
     CHANGING,
     IN_FRONT,
@@ -36,6 +35,7 @@ from chaosblink.platforms.kubernetes.products import (
     WRITES,
     Product,
 )
+from chaosblink.platforms.platform_file import KINDS
 
 __all__ = ["CHANGING", "IN_FRONT", "PORTS", "WRITES", "Found", "described", "servers"]
 

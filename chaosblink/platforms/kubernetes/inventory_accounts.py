@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.inventory_services import labels
-from chaosblink.platforms.kubernetes.platform_file import IN_THE_FILE, ISSUER, KINDS, TLS
 from chaosblink.platforms.kubernetes.products import GUESSES, OTHER_KEYS, VARIABLES
+from chaosblink.platforms.platform_file import IN_THE_FILE, ISSUER, KINDS, TLS
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.inventory import Found

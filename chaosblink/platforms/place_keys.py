@@ -1,0 +1,104 @@
+"""The keys with which an entry of a platform file says where its servers run, and where their accounts come from."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from chaosblink.platforms.kubernetes import label_selectors
+from chaosblink.schemas import Schema
+
+CLUSTER, CONTAINERS, MACHINES, PROCESSES = "kubernetes", "containers", "machines", "processes"
+
+
+def text(pattern: str, description: str) -> Schema:
+    """Return the schema of a text that matches a pattern as a whole."""
+    return {"type": "string", "pattern": rf"(?a)\A({pattern})\Z", "maxLength": 1000, "description": description}
+
+
+NAME = "[a-z0-9][a-z0-9.-]*"
+SERVER = r"\w[\w.-]*"
+"""A container, process or host. It never begins with a dash, so no program takes it for an option."""
+DESTINATION = rf"({SERVER}@)?{SERVER}"
+ADDRESS = rf"({SERVER}|\[[0-9a-fA-F:]+\]):\d{{1,5}}"
+COMMAND = text(r"[^\x00-\x1f]*\S[^\x00-\x1f]*", "a command on one line")
+FILE = text(r"[^\x00-\x1f]+", "a file's path")
+SOURCE = text(r"(env|container):[A-Za-z_]\w*|file:[^\x00-\x1f]+", "env:VARIABLE, file:PATH or container:VARIABLE")
+
+
+def _servers(name: str, hint: str) -> Schema:
+    """Return the schema of a list of servers, or of a mapping from each server to its address."""
+    return {
+        "type": ["array", "object"],
+        "minItems": 1,
+        "maxItems": 50,
+        "uniqueItems": True,
+        "minProperties": 1,
+        "maxProperties": 50,
+        "items": text(name, hint),
+        "propertyNames": text(name, hint),
+        "additionalProperties": text(ADDRESS, "the address and port at which this machine reaches the server"),
+        "description": hint,
+    }
+
+
+class Place(NamedTuple):
+    """Where servers can run: the keys that an entry must have there, and the schemas of all keys of the place."""
+
+    required: tuple[str, ...]
+    keys: dict[str, Schema]
+
+
+_OUTSIDE = {"service": text(ADDRESS, "the address and port that applications use, as in 127.0.0.1:5432")}
+_SSH = {"ssh_config": FILE}
+_SUDO: dict[str, Schema] = {"sudo": {"type": "boolean", "description": "true or false"}}
+_BY_COMMANDS = {
+    "unit": text(r"[\w{][\w@:.{}\\-]*", "a systemd unit, as in patroni"),
+    "pid_file": text(r"/[^\x00-\x1f]+", "the absolute path of the file with the server's process id"),
+    "start": COMMAND,
+    "stop": COMMAND,
+}
+PLACES = {
+    CONTAINERS: Place(
+        (CONTAINERS,),
+        {
+            CONTAINERS: _servers(SERVER, "the containers' names, as in [db-1, db-2]"),
+            "engine": text("docker|podman", "docker or podman"),
+            "ssh": text(DESTINATION, "the machine that runs the containers, as for ssh"),
+            "tools_image": text(r"\w[\w./:@-]*", "an image with sh and nft or iptables"),
+        }
+        | _OUTSIDE
+        | _SSH
+        | _SUDO,
+    ),
+    MACHINES: Place(
+        (MACHINES,),
+        {MACHINES: _servers(DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")}
+        | _BY_COMMANDS
+        | _OUTSIDE
+        | _SSH
+        | _SUDO,
+    ),
+    PROCESSES: Place(
+        (PROCESSES,),
+        {PROCESSES: _servers(SERVER, "names with addresses, as in {a: 127.0.0.1:5433}") | {"type": "object"}}
+        | _BY_COMMANDS
+        | _OUTSIDE
+        | _SUDO,
+    ),
+    CLUSTER: Place(
+        ("namespace", "selector"),
+        {
+            **dict.fromkeys(("namespace", "secret", "container"), text(NAME, "a name in lower case")),
+            "selector": text(
+                label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"
+            ),
+            "service": text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
+        },
+    ),
+}
+"""Each place outside a cluster is named by the key that lists its servers."""
+
+
+def place_of(entry: dict[str, Any]) -> str:
+    """Return the place of an entry; one that names no other is in a cluster."""
+    return next((name for name in PLACES if name != CLUSTER and name in entry), CLUSTER)
