@@ -147,6 +147,7 @@ MOVED = {
     "judgement.run_rounds": "judgement.recorded_run",
     "load": "blinkchamber.load",
     "load.knee": "load.steps",
+    "load.request_kinds": "clients.request_kinds",
     "main_job": "runs.run",
     "node_driver": "injection.node_driver",
     "node_driver.beside": "injection.node_driver.launch",

@@ -16,9 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
-from blinkchamber.local.bring_up import down, undisturbed
+from blinkchamber.local.bring_up import down
 from blinkchamber.local.target import state_of
 from chaosblink.environment import for_tools
+from chaosblink.interrupts import undisturbed
 from chaosblink.judgement import verdicts
 from chaosblink.locations import ROOT
 from chaosblink.ownership import usual_umask

@@ -10,7 +10,7 @@ from typing import Any
 
 from locust import events
 
-from blinkchamber.load.request_kinds import RequestKinds
+from chaosblink.clients.request_kinds import RequestKinds
 from chaosblink.history import OWN_LOAD, Operation, Outcome, write_lines
 
 DEADLINE_MS = 5000

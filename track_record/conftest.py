@@ -15,6 +15,7 @@ import pytest
 from blinkchamber.local import bring_up
 from blinkchamber.local.layout import load_values
 from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
 from tests.no_skips import pytest_make_collect_report as pytest_make_collect_report
 from tests.no_skips import pytest_runtest_makereport as pytest_runtest_makereport
 from track_record.trial import Trial
@@ -52,7 +53,7 @@ def trial(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Trial]:
             yield made
         shutil.copytree(target.state / "logs", tmp_path / "logs")
     finally:
-        with bring_up.undisturbed():
+        with undisturbed():
             bring_up.down(target.name)
     lines = [f"  {textwrap.shorten(line, 118)}" for line in made.told]
     request.config.stash.setdefault(FINDINGS, []).extend([request.node.name, *lines])

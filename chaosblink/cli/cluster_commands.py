@@ -117,11 +117,12 @@ def check(name: str, file: Path | None) -> None:
 @clear_errors
 def fetch(name: str, image: str) -> None:
     """Download all run folders left in a cluster: of nightly runs, and of runs whose command was interrupted."""
-    from blinkchamber.cluster import cluster_life, values
+    from blinkchamber.cluster import values
     from chaosblink.platforms.kubernetes.api import connect
+    from chaosblink.runs import jobs
 
     api = connect(name)
-    cluster_life.fetch(api, image or values.suite_image(values.of_release(api)), "", progress())
+    jobs.fetch(api, image or values.suite_image(values.of_release(api)), "", progress())
 
 
 @click.command()

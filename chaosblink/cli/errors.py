@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-import re
 import shutil
 import signal
 import stat
@@ -13,18 +12,16 @@ import sys
 import tempfile
 import threading
 import traceback
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NoReturn
 
 import click
 
-from blinkchamber.local.preflight import nearest
-from blinkchamber.local.target import state_root
 from chaosblink import __version__
 from chaosblink.instances import PlatformError
 from chaosblink.locations import RUNS
-from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.redaction import without_secrets
+from chaosblink.state import nearest, state_root
 from chaosblink.text_files import FULL, REMEDIES, unwritten
 from chaosblink.version import commit
 from chaosblink.waiting import Timeout
@@ -153,40 +150,3 @@ def _unforeseen(error: BaseException) -> str:
                 continue
             return f"unforeseen: {_said(error)}; the details are in {name}"
     return f"unforeseen, and no file can hold the details:\n{told}"
-
-
-NAMED = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?key|private[_-]?key"
-PATTERNS = (
-    re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
-    re.compile(r"(?<=://)[^/\s@]+(?=@)"),
-    re.compile(r"\beyJ[\w-]+\.[\w.-]+"),
-    re.compile(r"""(?i)(?<=[=:\s])(Bearer|Basic)\s+[^\s'"]+"""),
-    re.compile(rf"""(?i)(?<![a-z])({NAMED})["']?\s*[=:]\s*("[^"]*"|'[^']*'|[^\s,;)]+)"""),
-)
-"""Patterns of secrets: private keys, users in URLs, signed tokens, headers, and values with a telling name."""
-LEFT_OUT = "[left out]"
-SHORTEST = 6
-"""Minimum length in characters; shorter values would match by chance."""
-
-
-def without_secrets(text: str) -> str:
-    """Remove the local platforms' secrets, the environment's and all that looks like a secret from a text."""
-    content = text.encode(errors="replace")
-    for secret in sorted(_secrets(), key=len, reverse=True):
-        content = content.replace(secret, LEFT_OUT.encode())
-    text = content.decode(errors="replace")
-    for pattern in PATTERNS:
-        text = pattern.sub(LEFT_OUT, text)
-    return text
-
-
-def _secrets() -> Iterator[bytes]:
-    """Yield every secret that this process may have read, in all its encodings."""
-    from blinkchamber.conformance.exposure import ways_to_write, writings_in
-
-    for folder in (names.MOUNTED / "secrets", *state_root().glob("*/secrets")):
-        with contextlib.suppress(OSError, ValueError):  # another user's, or half written
-            yield from writings_in(folder)
-    for name, value in os.environb.items():
-        if re.search(NAMED, os.fsdecode(name), re.IGNORECASE) and len(value) >= SHORTEST:
-            yield from {value, *ways_to_write(value)}

@@ -184,6 +184,7 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
     All other options are Locust's; --shape is steady, step or spike.
     """
     from blinkchamber.load import measure
+    from chaosblink.clients import locust
 
     if mix not in measure.mixes():
         raise PlatformError(f"no mix {mix!r}; there are {', '.join(measure.mixes())}")
@@ -214,7 +215,7 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
     here = [] if "--headless" in options else ["--web-host", "127.0.0.1"]
     measure.check_ports([*here, *chosen])
     command = measure.command(target, *here, *chosen)
-    sys.exit(exit_code_of(command, {**os.environ, **measure.environment(target)}))
+    sys.exit(exit_code_of(command, {**os.environ, **locust.environment(target)}))
 
 
 @click.command()

@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, TypeGuard
 
+from chaosblink import plugins
+from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import Instance, Lifetime, PlatformError, name_at
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, FROM_HOST, TARGET, WHOLE_NODE, Target, entrance
 
@@ -26,6 +28,7 @@ __all__ = [
     "name_at",
     "open_target",
 ]
+NAME_A_FILE = "name your servers with --platform FILE; `chaosblink describe` prints a first file"
 
 
 def in_cluster(target: Target) -> TypeGuard[KubernetesTarget]:
@@ -34,21 +37,13 @@ def in_cluster(target: Target) -> TypeGuard[KubernetesTarget]:
 
 
 def open_target(name: str | None = None) -> Target:
-    """Return the running platform `name` (default: CHAOSBLINK_PLATFORM, else `blinkchamber`) of the kind in TARGET.
+    """Return the running platform `name` (default: CHAOSBLINK_PLATFORM, else `blinkchamber`) from its place.
 
-    Raises PlatformError if it does not exist, never came up completely or has a dead supervisor, and if a cluster was
-    not named, cannot be reached or does not allow chaos.
+    The place is an entry point of `chaosblink.places`: `file` while a platform file is in use, else the one that TARGET
+    names. It raises PlatformError if the platform does not exist, cannot be reached or does not allow chaos.
     """
-    from blinkchamber.local.target import LocalTarget
-
-    chosen = name or os.environ.get("CHAOSBLINK_PLATFORM") or DEFAULT_NAME
-    if os.environ.get(TARGET, "local") != "local":
-        from chaosblink.platforms.kubernetes.allowing import open_cluster
-
-        return open_cluster(chosen)
-    target = LocalTarget(chosen)
-    if target.phase != "up" or not target.supervisor.alive():
-        raise PlatformError(
-            f"platform {chosen!r} is half dead: remove what is left with `chaosblink down --name {chosen}`"
-        )
+    place = "file" if os.environ.get(DESCRIPTION) else os.environ.get(TARGET, "local")
+    if place not in plugins.installed("places"):
+        raise PlatformError(NAME_A_FILE)
+    target: Target = plugins.load("places", place)(name or os.environ.get("CHAOSBLINK_PLATFORM") or DEFAULT_NAME)
     return target

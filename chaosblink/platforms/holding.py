@@ -8,10 +8,13 @@ import secrets
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import processes
-from chaosblink.platforms.interface import Target
+
+if TYPE_CHECKING:
+    from chaosblink.platforms.interface import Target
 
 HOLDER = "CHAOSBLINK_HOLDER"
 """Environment of a run's child processes: the content of the platform's file `holder`, which the run has written.
@@ -25,16 +28,16 @@ processes may no longer use the platform.
 def handed_on(state: Path) -> Iterator[None]:
     """Let child processes that start meanwhile use the platform in this directory, which this process holds."""
     written, before = state / "holder", os.environ.get(HOLDER)
-    ours = f"{os.getpid()} {processes.started(os.getpid())} {secrets.token_hex(8)}"
-    written.write_text(ours)
-    os.environ[HOLDER] = ours
+    holder = f"{os.getpid()} {processes.started(os.getpid())} {secrets.token_hex(8)}"
+    written.write_text(holder)
+    os.environ[HOLDER] = holder
     try:
         yield
     finally:
         os.environ.pop(HOLDER, None)
         if before is not None:
             os.environ[HOLDER] = before
-        if _text(written) == ours:
+        if _text(written) == holder:
             written.unlink()
 
 

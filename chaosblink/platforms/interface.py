@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from contextlib import AbstractContextManager
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Protocol
 
-from chaosblink.instances import Instance, Lifetime, Services
+import filelock
+
+from chaosblink.instances import Instance, Lifetime, PlatformError, Services
+from chaosblink.platforms.holding import handed_on
 
 WHOLE_NODE = "node-"
 """Prefix of the faults that hit a node with all its instances."""
@@ -35,53 +40,107 @@ class Platform(Protocol):
         """Return the current life, None while the instance is down."""
 
 
-class Target(Platform, Protocol):
-    """A platform that is up, as its users see it. Its `instances` and `services` are its description."""
+class Target:
+    """A platform that is up, as its users see it. Its `instances` and `services` are its description.
 
-    ours: bool
-    """Whether our chart deployed it, so that the suite has its administrators' accounts and may leave data in it."""
+    A place (`chaosblink.places`) returns a subclass. That sets `kind`, `name`, `state` and `settings`, implements the
+    first three methods, and overrides those of the others for which it has a better answer.
+    """
+
+    kind: str
+    """Which driver makes its faults (`chaosblink.drivers`): `local`, `kubernetes`."""
+    name: str
+    state: Path
+    """Directory of this platform's state; faults are journaled in `state / "faults"`."""
+    settings: dict[str, Any]
+    """What the platform was made from, nested and without secrets: a platform file's entries, or a chart's values."""
+    options = ""
+    """The options of `chaosblink` that select this platform; empty for the default one."""
+    ours = False
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        """Return all instances, or those of one component, in order of name."""
+        raise NotImplementedError
+
+    def lifetime(self, instance: Instance) -> Lifetime | None:
+        """Return the current life, None while the instance is down."""
+        raise NotImplementedError
 
     def services(self) -> Services:
         """Return how clients reach each component, and with which account."""
+        raise NotImplementedError
 
-    @property
-    def options(self) -> str:
-        """Return the options of `chaosblink` that select this platform; empty for the default one."""
+    def components(self) -> list[str]:
+        """Return the components that the platform has."""
+        return list(dict.fromkeys(each.component for each in self.instances()))
 
-    @property
-    def settings(self) -> dict[str, Any]:
-        """Return the platform's current values (`platform/chart/values.yaml` and overrides), nested."""
+    def facts(self) -> dict[str, Any]:
+        """Return the platform's entries of run.json: `versions`, `stand_ins`, and any that replace the usual ones."""
+        return {}
 
-    @property
-    def ca_file(self) -> Path:
-        """PEM file of the CA that signed the edge's and Vault's certificates."""
+    def why_absent(self, component: str) -> str:
+        """Return the line for an experiment that needs a component of which the platform has no instance."""
+        return f"{component} is not deployed"
 
-    def endpoint(self, name: str) -> tuple[str, int]:
-        """Return address and port through which clients reach `identity`, `vault`, `postgresql`, `redis-master`."""
+    def too_small(self, cores: int) -> str:  # noqa: ARG002
+        """Return why `--all` leaves out an experiment that needs these cores if all nodes share one machine."""
+        return ""
 
-    def secret(self, name: str) -> str:
-        """Return a secret of the platform by its file name (`chaos-password`); never log it."""
+    def cannot(self, fault: str) -> str:  # noqa: ARG002
+        """Return why this platform does not allow a fault (the capability that is missing), empty when it does."""
+        return ""
 
-    def secret_file(self, name: str) -> Path:
-        """Return the file (mode 0600) that holds the secret, to hand to another process."""
+    def log(self, instance: Instance, after: float = 0) -> str:  # noqa: ARG002
+        """Return what the instance has logged after that result of `log_end`; logs may hold secrets, so by default
+        nothing.
+        """
+        return ""
 
-    def log(self, instance: Instance, after: float = 0) -> str:
-        """Return what the instance has logged after that result of `log_end`; everything by default."""
-
-    def log_end(self, instance: Instance) -> float:
+    def log_end(self, instance: Instance) -> float:  # noqa: ARG002
         """Return the current end of the instance's log, for `log`; each target has its own unit."""
+        return time.time()
 
-    def whereabouts(self, instance: Instance) -> dict[str, str]:
+    def whereabouts(self, instance: Instance) -> dict[str, str]:  # noqa: ARG002
         """Return what the instance's processes on this machine have in common: `netns` or `directory` and a path.
 
         Empty where they run on another machine.
         """
+        return {}
 
-    def hold(self) -> AbstractContextManager[None]:
-        """Keep other runs off the platform meanwhile; PlatformError if one already holds it."""
+    @contextmanager
+    def hold(self) -> Iterator[None]:
+        """Keep other runs off the platform meanwhile; PlatformError if one already holds it.
 
-    def cannot(self, fault: str) -> str:
-        """Return why this platform does not allow a fault (the capability that is missing), empty when it does."""
+        The default is a file lock, which ends with its process.
+        """
+        try:
+            with filelock.FileLock(self.state / "lock", timeout=0), handed_on(self.state):
+                yield
+        except filelock.Timeout:
+            raise PlatformError(f"another run holds platform {self.name!r}; wait for it to end") from None
+
+    @property
+    def ca_file(self) -> Path:
+        """PEM file of the platform's own CA."""
+        raise PlatformError(f"platform {self.name!r} has no CA of its own: each of its services names one")
+
+    def endpoint(self, name: str) -> tuple[str, int]:
+        """Return address and port through which clients reach a service."""
+        services = self.services()
+        if name not in services:
+            raise PlatformError(f"no endpoint {name!r}; there are {', '.join(services)}")
+        return services[name].address.partition(",")[0], services[name].port
+
+    def secret(self, name: str) -> str:
+        """Return a secret of the platform by its file name (`chaos-password`); never log it."""
+        return self.secret_file(name).read_text().strip()
+
+    def secret_file(self, name: str) -> Path:
+        """Return the file (mode 0600) that holds the secret, to hand to another process."""
+        path = self.state / "secrets" / name
+        if not path.exists():
+            raise PlatformError(f"platform {self.name!r} has no secret {name!r}")
+        return path
 
 
 def entrance(target: Target, name: str) -> tuple[str, int]:

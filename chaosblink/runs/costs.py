@@ -15,14 +15,14 @@ from statistics import median
 
 import psutil
 
-from blinkchamber.chart import capacity
-from blinkchamber.local.bring_up import undisturbed
 from chaosblink.clients import routes, spec, stores
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, kind_of, read_operations, store_of
+from chaosblink.interrupts import undisturbed
 from chaosblink.judgement.machine import REFERENCE_US
+from chaosblink.limits import allowed_cores
 from chaosblink.observer import machine
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.runs import ledger, rates, scratch
@@ -52,7 +52,7 @@ def spare_cores() -> float:
         mine = busy if len(busy) <= len(allowed) else [busy[core] for core in allowed if core < len(busy)]
         return sum(1 - percent / 100 for percent in mine)
 
-    free = min(median(idle() for _ in range(IDLE_SAMPLES)), capacity.here().cores)
+    free = min(median(idle() for _ in range(IDLE_SAMPLES)), allowed_cores())
     slowness = median(machine.sample().data["work_us"] for _ in range(MOST)) / REFERENCE_US
     return round(float(free / max(1.0, slowness)), 2)
 

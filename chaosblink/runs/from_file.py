@@ -11,12 +11,10 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.cluster import cluster_life
-from blinkchamber.cluster.cluster_life import Progress
-from blinkchamber.local.bring_up import undisturbed
 from chaosblink import components, text_files
 from chaosblink.history import BEHIND
 from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
 from chaosblink.judgement import anywhere
 from chaosblink.platforms import open_target, platform_file
 from chaosblink.platforms.kubernetes import described, described_rights, names
@@ -25,8 +23,19 @@ from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, DescribedTarget, refusal
 from chaosblink.platforms.platform_file import KINDS, Part, Parts, seconds
 from chaosblink.report.earlier import Earlier
-from chaosblink.runs import catalogue, experiment, leftovers, locustfiles, preflight, run_folder, scratch, subjects
+from chaosblink.runs import (
+    catalogue,
+    experiment,
+    jobs,
+    leftovers,
+    locustfiles,
+    preflight,
+    run_folder,
+    scratch,
+    subjects,
+)
 from chaosblink.runs.experiment import DEFAULT, Experiment
+from chaosblink.runs.jobs import Progress
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import Terms, brought_back, check_options, on
 
@@ -73,7 +82,7 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
     arguments = [f"--name={file.stem}", *replace(options, experiments=there * bool(options.experiments)).arguments()]
     files[GRANTED] = " ".join(granted).encode()
     job = DescribedJob(api, _usable(parts, progress), arguments, selected, folder, files=files)
-    return brought_back(*cluster_life.follow(api, job, folder, progress), earlier)
+    return brought_back(*jobs.follow(api, job, folder, progress), earlier)
 
 
 def check(name: str, file: Path, progress: Progress) -> int:

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.load import measure
 from chaosblink import text_files
+from chaosblink.clients import locust
 from chaosblink.companions.companion import Companion
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.platforms.kubernetes.described_target import GRANTED
@@ -92,7 +92,7 @@ def problems(locustfile: Path, bound_s: float, progress: Callable[[str], None]) 
     """Run the locustfile as a run would; return a line if it is unusable, and print what the user should know."""
     with tempfile.TemporaryDirectory() as folder:
         result, log = Path(folder, "seen.json"), Path(folder, "log")
-        with Companion("your locustfile", measure.own_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
+        with Companion("your locustfile", locust.own_command(locustfile), log, {"OWN_TRIAL": str(result)}) as load:
             try:
                 load.wait(ENDS_WITHIN_S)
             except subprocess.TimeoutExpired:
@@ -124,10 +124,10 @@ def _only_failed(seen: dict[str, Any]) -> str:
 
 
 def _notes(seen: dict[str, Any], bound_s: float) -> Iterator[str]:
-    users = f"a run has {measure.USERS} users"
+    users = f"a run has {locust.USERS} users"
     if seen["shape"]:
         yield f"the load shape {seen['shape']} is ignored, because {users}"
-    if seen["fixed_count"] > measure.USERS:
+    if seen["fixed_count"] > locust.USERS:
         yield f"fixed_count asks for {seen['fixed_count']} users, but {users}"
     if seen["left_out"]:
         yield f"{names(seen['left_out'])} will not run, because {users}; move the tasks into another class"

@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from blinkchamber.load.measure import USERS
+from chaosblink.clients.locust import USERS
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import kind_of, store_of
 from chaosblink.judgement.recorded_run import RUN, read_object

@@ -21,7 +21,6 @@ import psutil
 
 from blinkchamber.chart import stand_ins
 from blinkchamber.chart.stand_ins import STAND_INS as STAND_INS
-from blinkchamber.local import preflight
 from chaosblink import __version__, text_files
 from chaosblink._moved import moved_names
 from chaosblink.history import CACHE_USE
@@ -31,6 +30,7 @@ from chaosblink.locations import RUNS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.server import runs_program
+from chaosblink.state import nearest, unwritable
 from chaosblink.version import commit
 
 if TYPE_CHECKING:
@@ -61,11 +61,11 @@ def check_parent() -> None:
         text_files.check_names(runs, Path.cwd(), sys.prefix)
     except FileNotFoundError:
         raise PlatformError(REMOVED) from None
-    if not names.in_pod() and (why := preflight.unwritable(runs)):
+    if not names.in_pod() and (why := unwritable(runs)):
         chown = f"sudo chown -R {os.geteuid()} reports, or use sudo"
         step = chown if runs.parent.exists() else "change to a folder that you own"
         raise PlatformError(f"no run can be written to {runs}: {why}; {step}")
-    free = shutil.disk_usage(preflight.nearest(runs)).free / 1e6
+    free = shutil.disk_usage(nearest(runs)).free / 1e6
     if free < ROOM_MB:
         raise PlatformError(
             f"no run can be written to {runs}: {free:.0f} MB of disk space are left, and it needs {ROOM_MB}; "

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import tenacity
 
-from blinkchamber.local.bring_up import undisturbed
 from chaosblink import components
 from chaosblink.clients import routes, stores
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components.foreign import one_line
 from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Target
 from chaosblink.products.identity import openid
 from chaosblink.runs import ledger

@@ -18,9 +18,8 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.load import measure
 from chaosblink._moved import moved_names
-from chaosblink.clients import spec, stores
+from chaosblink.clients import locust, spec, stores
 from chaosblink.companions.companion import Companion
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, BEHIND
@@ -205,12 +204,12 @@ class Streams:
         told = str(observer.write(self._folder / "observer.json"))
         start("observer", [*python, "chaosblink.observer", told], "timeline.jsonl")
         if self.with_logins:
-            command, env = measure.headless(
+            command, env = locust.headless(
                 self._target, self._folder / "logins.jsonl", self.rates.users, self.rates.think_s
             )
             start("locust", command, "logins.jsonl", env)
         if locustfile := own_locustfile():
-            command, env = measure.own(locustfile, self._folder / OWN_REQUESTS)
+            command, env = locust.own(locustfile, self._folder / OWN_REQUESTS)
             start("your locustfile", command, OWN_REQUESTS, env)
 
 

@@ -18,7 +18,6 @@ from blinkchamber.components.pgpool import Pgpool
 from blinkchamber.conformance.exposure import deployed
 from blinkchamber.conformance.scratch import Process, address
 from blinkchamber.local.layout import pg_bin
-from blinkchamber.local.secret_files import write_private
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
@@ -26,6 +25,7 @@ from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.products.redis.sentinel import Sentinel
 from chaosblink.products.redis.server import Redis, connection
 from chaosblink.runs import specs
+from chaosblink.state import write_private
 from chaosblink.waiting import until
 from suites.eventrelay.queues import EVERY_KEY, held, without_relay
 

@@ -15,11 +15,11 @@ from blinkchamber.components.prometheus import Prometheus
 from blinkchamber.conformance.exposure import deployed
 from blinkchamber.conformance.scratch import Process, ScratchVault, address, vaults
 from blinkchamber.conformance.wire import fires, names, samples
-from blinkchamber.local.secret_files import write_private
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.vault.server import HOST, Vault
+from chaosblink.state import write_private
 from chaosblink.waiting import until
 
 pytestmark = pytest.mark.xdist_group("monitoring")

@@ -15,10 +15,10 @@ from blinkchamber.conformance.fresh_vault import vault_as
 from blinkchamber.conformance.scratch import NOBODY, ScratchVault, Vaults, vaults
 from blinkchamber.conformance.wire import wire
 from blinkchamber.local import preflight
-from blinkchamber.local.secret_files import write_private
 from chaosblink.components import https
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.products.vault.server import HOST, Vault
+from chaosblink.state import write_private
 from chaosblink.waiting import Timeout, until
 
 lone_server = pytest.mark.xdist_group("lone-vault")

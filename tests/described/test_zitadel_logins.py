@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 
-from blinkchamber.load.measure import SCRIPT
+from chaosblink.clients.locust import SCRIPT
 from chaosblink.clients.spec import OpenIdRoute
 from chaosblink.companions.companion import Companion
 from chaosblink.history import read_requests

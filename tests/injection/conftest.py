@@ -19,7 +19,6 @@ from typing import Any
 import psutil
 import pytest
 
-from blinkchamber.local.secret_files import write_private
 from blinkchamber.node_driver.nodes import Nodes
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
 from chaosblink.injection.agent.node import Cgroups, Node
@@ -30,6 +29,7 @@ from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials, digest
+from chaosblink.state import write_private
 from chaosblink.waiting import until
 from tests.injection.fake_engine import FakeEngine
 

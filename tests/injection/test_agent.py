@@ -13,7 +13,6 @@ import httpx
 import psutil
 import pytest
 
-from blinkchamber.local.secret_files import write_private
 from chaosblink.injection import by_agents, journal
 from chaosblink.injection.agent.node import Cgroups
 from chaosblink.injection.driver import undo_all
@@ -26,6 +25,7 @@ from chaosblink.platforms import Instance, PlatformError, processes
 from chaosblink.platforms.kubernetes import agent_certificates as certificates
 from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME, Credentials, Reply, digest
+from chaosblink.state import write_private
 from chaosblink.waiting import until
 
 

@@ -16,6 +16,7 @@ from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.execution import Reader
 from chaosblink.platforms.kubernetes.manifests import render
+from chaosblink.runs import jobs
 from tests.kubernetes import fake_api
 
 PODS = "/api/v1/namespaces/chaosblink/pods"
@@ -221,7 +222,7 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
     judged: list[Path] = []
     monkeypatch.setattr(cluster_life.run_folder, "conclude", judged.append)
     monkeypatch.setattr(cluster_life.run_folder, "RUNS", tmp_path / "here")
-    monkeypatch.setattr(cluster_life, "reader", lambda api, _: contextlib.nullcontext(Reader(api, "reader")))
+    monkeypatch.setattr(jobs, "reader", lambda api, _: contextlib.nullcontext(Reader(api, "reader")))
     monkeypatch.setattr(cluster_life.Job, "__init__", _named(cluster_life.Job.__init__))
     assert cluster_life.Cluster("x", "kubernetes").run(["run", "--rounds=1"], (), False, print)[0] == 137
     (place,) = judged

@@ -2,7 +2,7 @@
 
 import pytest
 
-from blinkchamber.load.request_kinds import MOST_KINDS, OTHERS, RequestKinds
+from chaosblink.clients.request_kinds import MOST_KINDS, OTHERS, RequestKinds
 
 
 @pytest.mark.parametrize(

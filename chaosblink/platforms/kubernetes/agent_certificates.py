@@ -9,7 +9,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from blinkchamber.local.certificates import builder, private_pem
+from chaosblink.certificates import builder, private_pem
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME
 
 LIFETIME = datetime.timedelta(days=90)

@@ -10,7 +10,6 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.local.secret_files import write_private
 from chaosblink.components import KNOWN
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.history import OWN_PATH
@@ -23,6 +22,7 @@ from chaosblink.platforms.kubernetes.described import credentials, entrance, mem
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.platform_file import IN_THE_FILE, Part, Parts
+from chaosblink.state import write_private
 
 TABLES = "chaosblink_scratch_"
 BY_AGENTS = ("isolate", "kill", "pause", "slow-disk")

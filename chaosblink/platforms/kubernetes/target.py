@@ -16,17 +16,16 @@ from typing import Any, NoReturn
 from blinkchamber.chart import description
 from blinkchamber.cluster import values
 from blinkchamber.components import ALL
-from blinkchamber.local.secret_files import write_private
-from blinkchamber.local.target import state_root
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, Lifetime, PlatformError, Services
 from chaosblink.platforms.holding import handed_on
-from chaosblink.platforms.interface import FROM_HOST
+from chaosblink.platforms.interface import FROM_HOST, Target
 from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
 from chaosblink.platforms.kubernetes.api import CORE, Api
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
+from chaosblink.state import state_root, write_private
 
 ENDPOINTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
 
@@ -36,7 +35,7 @@ def state_of(cluster: str) -> Path:
     return state_root() / f"cluster-{cluster}"
 
 
-class KubernetesTarget:
+class KubernetesTarget(Target):
     """A target whose instances are pods; see `chaosblink.platforms.Target` for the methods.
 
     Instances have the names of their pods, so those of a Deployment change their names when they are replaced.
@@ -93,9 +92,6 @@ class KubernetesTarget:
         started = datetime.datetime.fromisoformat(running["startedAt"]).timestamp()
         return Lifetime(0, started, f"{member.pod['metadata']['uid']}/{box['containerID'].rsplit('/', 1)[-1]}")
 
-    def whereabouts(self, instance: Instance) -> dict[str, str]:  # noqa: ARG002
-        return {}
-
     def output_of(self, instance: Instance, command: list[str], given: bytes = b"", within: float = 20.0) -> str:
         """Run a short command in the server's container and return its output; PlatformError if it fails.
 
@@ -134,9 +130,6 @@ class KubernetesTarget:
         for namespace in self.api.namespaces:
             found |= self.api.secret(namespace, names.SECRETS)
         return found | self.api.secret(names.NAMESPACE, names.SECRETS) | self.api.secret(*names.VAULT_INIT)
-
-    def log_end(self, instance: Instance) -> float:  # noqa: ARG002
-        return time.time()
 
     def log(self, instance: Instance, after: float = 0) -> str:
         """Return the logs of the current and the previous container since `after`."""

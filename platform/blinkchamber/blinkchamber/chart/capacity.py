@@ -5,12 +5,13 @@ from __future__ import annotations
 import math
 import os
 import resource
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import psutil
+
+from chaosblink.limits import allowed_cores, control_groups, numbers_in
 
 GIB = 2**30
 
@@ -109,50 +110,22 @@ def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
 
 def here(root: Path = Path("/")) -> Machine:
     """Return what this process may use now; `root` is where /proc and /sys lie."""
-    memory, cores = psutil.virtual_memory(), float(len(os.sched_getaffinity(0)))
+    memory = psutil.virtual_memory()
     total, free, processes = float(memory.total), float(memory.available), math.inf
     if os.geteuid() and (limit := resource.getrlimit(resource.RLIMIT_NPROC)[0]) != resource.RLIM_INFINITY:
         processes = limit
-    for group in _groups("cpu", root):
-        quota = _numbers(group / "cpu.max") or _numbers(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
-        if len(quota) == 2 and quota[0] > 0:
-            cores = min(cores, quota[0] / quota[1])
-    for group in _groups("memory", root):
+    for group in control_groups("memory", root):
         for limit_file, used_file, cache in (
             ("memory.max", "memory.current", "inactive_file"),
             ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),
         ):
-            for most in _numbers(group / limit_file):
-                used = sum(_numbers(group / used_file)) - _statistic(group / "memory.stat", cache)
+            for most in numbers_in(group / limit_file):
+                used = sum(numbers_in(group / used_file)) - _statistic(group / "memory.stat", cache)
                 total, free = min(total, most), min(free, most - used)
-    for group in _groups("pids", root):
-        for most in _numbers(group / "pids.max"):
-            processes = min(processes, most - sum(_numbers(group / "pids.current")))
-    return Machine(round(cores, 2), total / GIB, max(free, 0) / GIB, processes)
-
-
-def _groups(controller: str, root: Path) -> Iterator[Path]:
-    """Yield the folders of those control groups that limit this process and are visible here."""
-    try:
-        lines = (root / "proc/self/cgroup").read_text().splitlines()
-    except OSError:
-        return
-    for line in lines:
-        _, names, path = line.split(":", 2)
-        if names and controller not in names.split(","):
-            continue
-        top = root / "sys/fs/cgroup" / (controller if names else "")
-        own = top / path.strip("/")
-        yield from (group for group in (own, *own.parents) if group.is_relative_to(top) and group.is_dir())
-        return  # a controller is in one hierarchy; version 2 has no names and comes last
-
-
-def _numbers(*files: Path) -> list[float]:
-    """Return the numbers in these files; none for a word (`max`) or a file that is not there."""
-    try:
-        return [float(word) for file in files for word in file.read_text().split()]
-    except (OSError, ValueError):
-        return []
+    for group in control_groups("pids", root):
+        for most in numbers_in(group / "pids.max"):
+            processes = min(processes, most - sum(numbers_in(group / "pids.current")))
+    return Machine(allowed_cores(root), total / GIB, max(free, 0) / GIB, processes)
 
 
 def _statistic(file: Path, name: str) -> float:

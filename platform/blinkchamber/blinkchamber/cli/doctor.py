@@ -21,11 +21,12 @@ import psutil
 from blinkchamber.chart import capacity, vault_program
 from blinkchamber.local import network, preflight
 from blinkchamber.local.layout import pg_bin
-from blinkchamber.local.target import read_record, standing, state_root
+from blinkchamber.local.target import read_record, standing
 from chaosblink.environment import for_tools
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
 from chaosblink.products.vault.server import is_hashicorp
+from chaosblink.state import nearest, state_root
 
 LOCAL, PARTITIONS, KIND = "local platform", "partitions", "kind cluster"
 PURPOSES = {
@@ -97,7 +98,7 @@ def _machine() -> list[Check]:
     cores, free = machine.cores, machine.free_gib
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     root = state_root()
-    disk = psutil.disk_usage(str(preflight.nearest(root))).free / 2**30
+    disk = psutil.disk_usage(str(nearest(root))).free / 2**30
     return [
         Check("CPython 3.11 or later", python >= (3, 11), f"{python.major}.{python.minor}.{python.micro}", (LOCAL,)),
         Check("two cores", cores >= 2, f"{cores:g}", (LOCAL, KIND), "clients and servers share them: add cores"),

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import httpx
 
-from blinkchamber.local.secret_files import write_private
 from chaosblink.clients.spec import LoginRoute
 from chaosblink.components import https
 from chaosblink.platforms import Target, entrance, in_cluster
 from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.server import runs_program
 from chaosblink.products.vault.server import HOST
+from chaosblink.state import write_private
 
 PATH = "secret/data/zitadel/login-client"
 IDS = ("client_id", "api_client_id", "login_client_id")

@@ -15,20 +15,20 @@ from pathlib import Path
 import click
 
 from blinkchamber.cluster import values
-from blinkchamber.local.bring_up import undisturbed
-from blinkchamber.local.target import state_root
 from blinkchamber.locations import SCRIPTS
 from blinkchamber.node_driver.launch import driver as node_driver
 from blinkchamber.node_driver.launch import undo_left
 from blinkchamber.node_driver.nodes import state_name
+from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.allowing import allow, command_options, guard
 from chaosblink.platforms.kubernetes.api import Api, Away, Later, connect, context_of
-from chaosblink.platforms.kubernetes.execution import reader
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.platforms.kubernetes.target import state_of
 from chaosblink.runs import run_folder
+from chaosblink.runs.jobs import follow
+from chaosblink.state import state_root
 
 Progress = Callable[[str], None]
 REDUNDANT_WITHIN_S = 240
@@ -162,35 +162,6 @@ class Cluster:
         except PlatformError:
             return False
         return True
-
-
-def follow(api: Api, job: Job, folder: str, progress: Progress) -> tuple[int, list[Path]]:
-    """Show a Job's output until it ends, download its run folders, and return its exit code and the folders."""
-    progress(f"Job {job.name} in cluster {api.cluster}")
-    try:
-        code = job.run(click.echo)
-    except KeyboardInterrupt:
-        with undisturbed():
-            progress("stopping the Job; it undoes its faults first")
-            job.stop()
-        raise
-    finally:
-        with undisturbed():
-            brought = fetch(api, job.image, folder, progress)
-            job.remove()
-    for place in brought:
-        run_folder.conclude(place)
-    return code, brought
-
-
-def fetch(api: Api, image: str, beginning: str, progress: Progress) -> list[Path]:
-    """Download the run folders with this prefix from the cluster's volume into reports/runs; return their paths."""
-    with reader(api, image) as found:
-        chosen = [run for run in found.runs() if run.startswith(beginning)]
-        brought = [found.bring(run, run_folder.RUNS) for run in chosen]
-    for place in brought:
-        progress(f"run folder: {place}")
-    return brought
 
 
 def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import base64
 import functools
 import json
 import subprocess
-import urllib.parse
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, NamedTuple, cast
@@ -16,6 +14,7 @@ import pytest
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.redaction import ways_to_write
 
 WITHIN_S = 20.0
 
@@ -107,8 +106,6 @@ look, Look = inspect, Inspection
 """The names of earlier releases."""
 
 
-SHORTEST = 16
-"""Minimum length in bytes; shorter secrets would match by chance."""
 ANY_SECRET = "redis-password"
 """A secret that every platform has; its folder contains all the others."""
 
@@ -124,11 +121,6 @@ def writings(target: Target) -> dict[bytes, str]:
 def writings_at_hand(target: Target) -> dict[bytes, str]:
     """Return the same for the secrets that this process has as files; without more rights, a run has no others."""
     return _written(_files_beside(target.secret_file(ANY_SECRET)))
-
-
-def writings_in(folder: Path) -> dict[bytes, str]:
-    """Return the same for the secrets in a folder."""
-    return _written(_files_beside(folder / ANY_SECRET))
 
 
 def held(target: Target) -> dict[str, bytes]:
@@ -154,22 +146,6 @@ def _secrets(files: dict[str, bytes]) -> Iterable[tuple[str, bytes]]:
                 yield from ((name, share.encode()) for share in answer.get(kind) or [])
         elif not name.endswith("done"):  # records when Vault was set up, and is not secret
             yield name, content.strip() if name != "seal-key" else content
-
-
-def ways_to_write(secret: bytes) -> set[bytes]:
-    """Return the secret itself and its percent-encoded, hexadecimal and base64 forms.
-
-    Base64 has three forms, depending on the bytes before the secret, such as a user name in `Authorization: Basic`.
-    """
-    plain = {secret, urllib.parse.quote(secret, safe="").encode(), secret.hex().encode()}
-    encoded = {text for shift in range(3) for text in (_base64_inside(secret, shift),)}
-    return {text for text in plain | encoded if len(text) >= SHORTEST}
-
-
-def _base64_inside(secret: bytes, shift: int) -> bytes:
-    """Return the secret's base64 after `shift` other bytes, without characters that depend on neighbouring bytes."""
-    text = base64.b64encode(b"\0" * shift + secret)
-    return text[(0, 2, 3)[shift] : len(text) - (0, 3, 2)[(len(secret) + shift) % 3]]
 
 
 def named_in(content: bytes, secrets: dict[bytes, str]) -> list[str]:

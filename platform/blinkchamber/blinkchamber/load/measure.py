@@ -21,15 +21,11 @@ import psutil
 
 from blinkchamber.load.steps import Knee, Step, Window, knee, read, summarised, users_of_steps
 from chaosblink import components, text_files
+from chaosblink.clients.locust import SCRIPT, against, alone, environment
 from chaosblink.environment import clean
-from chaosblink.instances import PlatformError, authority
-from chaosblink.locations import LOADTESTS
+from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
-
-USERS = 2
-"""Concurrent users during chaos, unless a run chooses fewer. They only confirm the prober."""
-SCRIPT = LOADTESTS / "locustfile.py"
 
 
 def mixes() -> dict[str, Any]:
@@ -44,31 +40,9 @@ def mixes() -> dict[str, Any]:
     return found
 
 
-def environment(target: Target) -> dict[str, str]:
-    """Return the environment for Locust's users: the edges and file names, but no secrets."""
-    from blinkchamber.clients.credentials import login_route  # httpx is slow to import
-
-    if not target.ours:
-        found = target.services()["identity"]
-        account = found.files["account"]
-        return {"LOGIN_ISSUER": found.value("issuer"), "LOGIN_ACCOUNT_FILE": account, "LOGIN_CA_FILE": found.ca_file}
-    route = login_route(target)
-    api = {"LOGIN_API_ID": route.api_client_id, "LOGIN_API_SECRET_FILE": route.api_secret_file}
-    return {
-        "LOGIN_ADDRESSES": route.address,
-        "LOGIN_CA_FILE": route.ca_file,
-        "LOGIN_PASSWORD_FILE": route.password_file,
-        "LOGIN_CLIENT_TOKEN_FILE": route.login_client_token_file,
-        "LOGIN_CLIENT_USER_ID": route.login_client_id,
-        "LOGIN_APPLICATION_ID": route.client_id,
-        **(api if route.api_secret_file else {}),
-        "LOGIN_USERS": str(target.settings["zitadel"]["env"]["SEED_USERS"]),
-    }
-
-
 def command(target: Target, *options: str) -> list[str]:
     """Return the command line for the user's own Locust against the platform's edge, with these options."""
-    return [str(Path(sys.executable).parent / "locust"), *_against(target), *options]
+    return [str(Path(sys.executable).parent / "locust"), *against(target), *options]
 
 
 def check_ports(options: Sequence[str]) -> None:
@@ -97,39 +71,6 @@ def _check_port(option: str, host: str, port: str) -> None:
         taken = isinstance(error, OSError) and error.errno == errno.EADDRINUSE
         why = "is taken by another program" if taken else f"of {host} cannot be used ({error})"
         raise PlatformError(f"port {port} {why}: choose another with {option}") from None
-
-
-def alone(target: Target, *options: str) -> list[str]:
-    """Return the command line for the suite's own load, which ignores the user's Locust settings."""
-    return [sys.executable, str(SCRIPT.with_name("alone.py")), *_against(target), *options]
-
-
-def _against(target: Target) -> list[str]:
-    found = target.services()["identity"]
-    place = authority(found.address.partition(",")[0], found.port)
-    return ["-f", str(SCRIPT), "--host", f"{'https' if found.ca_file else 'http'}://{place}"]
-
-
-def headless(
-    target: Target, logins: Path, users: int = USERS, think_s: float = 1.0
-) -> tuple[list[str], dict[str, str]]:
-    """Return command and environment for the load during an experiment; each request adds a line to `logins`."""
-    options = ["--headless", "--users", str(users), "--spawn-rate", str(users), "--shape", "steady"]
-    options += ["--think-s", str(think_s)]
-    options += ["--logins", str(logins), "--only-summary", "--loglevel", "WARNING"]
-    return alone(target, *options), environment(target)
-
-
-def own(locustfile: Path, history: Path) -> tuple[list[str], dict[str, str]]:
-    """Return command and environment for the user's own locustfile; each request adds a line to `history`."""
-    return own_command(locustfile, SCRIPT.with_name("own_requests.py")), {"OWN_HISTORY": str(history)}
-
-
-def own_command(*files: Path) -> list[str]:
-    """Return the command line for the user's own locustfile, and any of ours that are loaded after it."""
-    options = ["--headless", "--users", str(USERS), "--spawn-rate", str(USERS), "--only-summary"]
-    options += ["--loglevel", "WARNING", "-f", ",".join(map(str, files))]
-    return [sys.executable, str(SCRIPT.with_name("own_load.py")), *options]
 
 
 WARM_UP_S = 3.0

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.load.steps import LOGIN, SETUP
-from blinkchamber.local.bring_up import undisturbed
 from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.job import Job
 

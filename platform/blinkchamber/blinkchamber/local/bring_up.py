@@ -10,7 +10,7 @@ import socket
 import subprocess
 import tempfile
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import filelock
@@ -31,13 +31,14 @@ from blinkchamber.local.target import (
     refuse_while_coming_up,
     standing,
     state_of,
-    state_root,
     write_record,
 )
 from blinkchamber.locations import CHART
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.interrupts import undisturbed
 from chaosblink.ownership import usual_umask
 from chaosblink.products.identity.server import runs_program
+from chaosblink.state import state_root, write_private
 from chaosblink.waiting import Timeout, until
 
 Progress = Callable[[str], None]
@@ -155,7 +156,7 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
     authority = Authority(layout.name, renewed=bool(layout.instances("certificates")))
     (state / "ca.crt").write_bytes(authority.certificate())
     if layout.instances("certificates"):
-        secret_files.write_private(state / "secrets" / "ca.pem", authority.with_key())  # until Vault has it
+        write_private(state / "secrets" / "ca.pem", authority.with_key())  # until Vault has it
     for folder in ("logs", "faults"):
         (state / folder).mkdir(mode=0o700)
     for component in COMPONENTS:
@@ -285,20 +286,8 @@ def set_up_vault(target: LocalTarget) -> None:
     for instance in target.instances("identity"):
         own = target.state / "instances" / instance.name / "secrets"
         for kind in ("role-id", "secret-id"):
-            secret_files.write_private(own / f"approle-{kind}", (secrets / f"zitadel-{kind}").read_bytes())
+            write_private(own / f"approle-{kind}", (secrets / f"zitadel-{kind}").read_bytes())
         _give(own, run_as(instance))
-
-
-@contextlib.contextmanager
-def undisturbed() -> Iterator[None]:
-    """Ignore a second Ctrl-C, SIGTERM or closed terminal during a clean-up."""
-    numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-    before = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
-    try:
-        yield
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
 
 
 def down(name: str) -> None:

@@ -11,7 +11,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from blinkchamber.local.secret_files import write_private
+from chaosblink.certificates import builder, private_pem
+from chaosblink.state import write_private
 
 LIFETIME = datetime.timedelta(days=30)
 """Long enough for any run, short enough that a forgotten platform's CA soon expires."""
@@ -67,29 +68,6 @@ class Authority:
         (directory / "tls.crt").write_bytes(pem)
         write_private(directory / "tls.key", secret)
         write_private(directory / "tls.pem", pem + secret)
-
-
-def private_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
-    """Return the key as servers and clients read it: PKCS #8, unencrypted."""
-    return key.private_bytes(
-        serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
-    )
-
-
-def builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey, lifetime: datetime.timedelta
-) -> x509.CertificateBuilder:
-    """Return an unsigned certificate of `key` for `subject`, valid since an hour ago and for `lifetime`."""
-    now = datetime.datetime.now(datetime.UTC)
-    return (
-        x509.CertificateBuilder()
-        .subject_name(subject)
-        .issuer_name(issuer)
-        .public_key(key.public_key())
-        .serial_number(x509.random_serial_number())
-        .not_valid_before(now - datetime.timedelta(hours=1))
-        .not_valid_after(now + lifetime)
-    )
 
 
 def _usage(*uses: str) -> x509.KeyUsage:

@@ -16,12 +16,13 @@ import psutil
 from blinkchamber.components import ALL
 from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, load_values, pg_bin
-from blinkchamber.local.target import state_of, state_root
+from blinkchamber.local.target import state_of
 from blinkchamber.locations import CHART
 from chaosblink import text_files
 from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import DEFAULT_NAME
+from chaosblink.state import nearest, state_root, unwritable, user_name
 
 PACKAGES = {
     "redis-server": "redis-server",
@@ -180,32 +181,6 @@ def _ports() -> str:
         f"a server of this machine listens on port {min(taken)} of every address, loopback too: "
         "stop it or let it listen on 127.0.0.1 alone, or run as root, where the platform has a network of its own"
     )
-
-
-def nearest(folder: Path) -> Path:
-    """Return the folder, or its nearest existing parent."""
-    return next(place for place in (folder, *folder.parents) if os.path.lexists(place))
-
-
-def unwritable(folder: Path) -> str:
-    """Return why this user cannot make the folder or write into it, empty when it can."""
-    place = nearest(folder)
-    if not place.is_dir():
-        return f"{place} is not a folder"
-    if os.statvfs(place).f_flag & os.ST_RDONLY:
-        return f"{place} is read-only"
-    if os.access(place, os.W_OK | os.X_OK):
-        return ""
-    owner = place.stat().st_uid
-    return f"{place} is read-only" if owner == os.geteuid() else f"{place} belongs to {user_name(owner)}"
-
-
-def user_name(uid: int) -> str:
-    """Return a user's name, or the number of one that has none."""
-    try:
-        return pwd.getpwuid(uid).pw_name
-    except KeyError:
-        return str(uid)
 
 
 def bao() -> Path:

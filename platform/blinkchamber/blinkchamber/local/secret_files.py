@@ -3,20 +3,14 @@
 from __future__ import annotations
 
 import json
-import os
 import secrets
 from collections.abc import Iterable
 from pathlib import Path
 
+from chaosblink.state import write_private
+
 FOR_IDENTITY = ("login-client-token", "user-password", "api-secret")
 """Passwords that identity gets from Vault, and not as files."""
-
-
-def write_private(path: Path, content: bytes) -> None:
-    """Write a file that has mode 0600 from the start."""
-    path.unlink(missing_ok=True)
-    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
-        file.write(content)
 
 
 def create(directory: Path, names: Iterable[str], generated_ids: bool = True) -> None:

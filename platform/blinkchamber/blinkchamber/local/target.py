@@ -12,7 +12,6 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-import filelock
 import psutil
 
 from blinkchamber.chart import description
@@ -24,23 +23,12 @@ from chaosblink import text_files
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.environment import forget_network
 from chaosblink.instances import Instance, Lifetime, PlatformError, Services
-from chaosblink.platforms.holding import handed_on
-from chaosblink.platforms.interface import DEFAULT_NAME, WHOLE_NODE
+from chaosblink.platforms.interface import DEFAULT_NAME, WHOLE_NODE, Target
+from chaosblink.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
 
-ROOTS_STATE = Path("/var/lib/chaosblink")
 STOPS_WITHIN = 30.0
 """Seconds: supervisord kills after 10 s, and needs a second request for a program that it is about to restart."""
-
-
-def state_root() -> Path:
-    """Return the folder of all local platforms' state; root's is in no home, because servers' users must reach it."""
-    if chosen := os.environ.get("CHAOSBLINK_STATE"):
-        return Path(chosen).absolute()
-    if os.geteuid() == 0:
-        return ROOTS_STATE
-    named = Path(os.environ.get("XDG_STATE_HOME", ""))
-    return (named if named.is_absolute() else Path.home().absolute() / ".local" / "state") / "chaosblink"
 
 
 def state_of(name: str) -> Path:
@@ -115,7 +103,7 @@ def refuse_while_coming_up(state: Path) -> None:
                 ) from None
 
 
-class LocalTarget:
+class LocalTarget(Target):
     """Supervised processes on this machine; see `chaosblink.platforms.Target` for the methods."""
 
     kind = "local"
@@ -129,9 +117,12 @@ class LocalTarget:
         self.options = "" if name == DEFAULT_NAME else f"--name {name}"
         self.settings: dict[str, Any] = self.layout.values
         self.state = own_state(name)
-        self.ca_file = self.state / "ca.crt"
         self.supervisor = Supervisor(self.state)
         os.environ[TRUSTED_CA] = str(self.ca_file) if self.layout.speaks_tls_everywhere else ""
+
+    @property
+    def ca_file(self) -> Path:
+        return self.state / "ca.crt"
 
     def instances(self, component: str | None = None) -> list[Instance]:
         return self.layout.instances(component)
@@ -185,24 +176,6 @@ class LocalTarget:
             raise PlatformError(f"no endpoint {name!r}; there are {', '.join(ports)}")
         return edge.address, ports[name]
 
-    def secret(self, name: str) -> str:
-        return self.secret_file(name).read_text().strip()
-
-    def secret_file(self, name: str) -> Path:
-        path = self.state / "secrets" / name
-        if not path.exists():
-            raise PlatformError(f"platform {self.name!r} has no secret {name!r}")
-        return path
-
-    @contextlib.contextmanager
-    def hold(self) -> Iterator[None]:
-        """Take a file lock, which ends with its process."""
-        try:
-            with filelock.FileLock(self.state / "lock", timeout=0), handed_on(self.state):
-                yield
-        except filelock.Timeout:
-            raise PlatformError(f"another run holds platform {self.name!r}; wait for it to end") from None
-
     def log_file(self, instance: Instance) -> Path:
         """Return the file to which the instance logs now."""
         return self.state / "logs" / f"{instance.name}.log"
@@ -250,6 +223,14 @@ class LocalTarget:
         if fault == "isolate" and not self.layout.namespaces:
             return "this platform runs on loopback addresses and cannot be partitioned; `chaosblink doctor` says why"
         return ""
+
+
+def open_local(name: str) -> LocalTarget:
+    """Return a local platform; PlatformError if there is none, or it never came up or has a dead supervisor."""
+    target = LocalTarget(name)
+    if target.phase != "up" or not target.supervisor.alive():
+        raise PlatformError(f"platform {name!r} is half dead: remove what is left with `chaosblink down --name {name}`")
+    return target
 
 
 def processes_of(layout: Layout, state: Path, instances: list[Instance]) -> set[int]:

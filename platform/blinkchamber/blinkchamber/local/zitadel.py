@@ -11,11 +11,11 @@ from typing import Any
 
 from blinkchamber.chart import zitadel_clients, zitadel_program
 from blinkchamber.local.layout import run_as
-from blinkchamber.local.secret_files import write_private
 from blinkchamber.local.target import LocalTarget
 from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
 from chaosblink.products.identity.server import runs_program
+from chaosblink.state import write_private
 
 
 def program(values: dict[str, Any], namespaces: bool) -> Path | None:

@@ -10,7 +10,6 @@ from pathlib import Path
 
 import filelock
 
-from blinkchamber.local.secret_files import write_private
 from blinkchamber.node_driver.nodes import Nodes, alone, open_nodes
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
 from chaosblink.companions import companion
@@ -24,6 +23,7 @@ from chaosblink.platforms.kubernetes.allowing import guard
 from chaosblink.platforms.kubernetes.api import Api, of_context
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.names import cluster_of
+from chaosblink.state import write_private
 
 
 def main() -> int:

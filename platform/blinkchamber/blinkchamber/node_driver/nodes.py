@@ -14,11 +14,11 @@ from typing import Any
 import filelock
 import psutil
 
-from blinkchamber.local.target import state_root
 from chaosblink.injection.agent.node import Machine, Subjects
 from chaosblink.injection.agent.partition import Partition, Uplink
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 from chaosblink.platforms.kubernetes.names import kept
+from chaosblink.state import state_root
 
 CLUSTER_LABEL, ROLE_LABEL = "io.x-k8s.kind.cluster", "io.x-k8s.kind.role"
 CONTROL_PLANE = "control-plane"

@@ -21,6 +21,7 @@ from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.network import host as host_address
 from blinkchamber.local.target import LocalTarget, state_of
 from chaosblink import components
+from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import refuse_while_held
 from chaosblink.platforms.kubernetes import names
@@ -44,7 +45,7 @@ def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Call
         for component in ALL:
             _until_redundant(target, component)
     except BaseException as error:
-        with local.undisturbed():
+        with undisturbed():
             local.keep_logs(target.state, error, progress)
             local.down(name)
         raise
@@ -90,7 +91,7 @@ def _remove(name: str, progress: Callable[[str], None]) -> None:
     except PlatformError as error:
         progress(f"platform {name} stays up: {error}")
         return
-    with local.undisturbed():
+    with undisturbed():
         local.down(name)
     progress(f"platform {name} removed")
 

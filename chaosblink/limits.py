@@ -1,0 +1,41 @@
+"""Reads the limits of this process's control groups, which the number of the machine's cores does not show."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+
+def allowed_cores(root: Path = Path("/")) -> float:
+    """Return the cores that this process may use; `root` is where /proc and /sys lie."""
+    cores = float(len(os.sched_getaffinity(0)))
+    for group in control_groups("cpu", root):
+        quota = numbers_in(group / "cpu.max") or numbers_in(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
+        if len(quota) == 2 and quota[0] > 0:
+            cores = min(cores, quota[0] / quota[1])
+    return round(cores, 2)
+
+
+def control_groups(controller: str, root: Path) -> Iterator[Path]:
+    """Yield the folders of those control groups that limit this process and are visible here."""
+    try:
+        lines = (root / "proc/self/cgroup").read_text().splitlines()
+    except OSError:
+        return
+    for line in lines:
+        _, names, path = line.split(":", 2)
+        if names and controller not in names.split(","):
+            continue
+        top = root / "sys/fs/cgroup" / (controller if names else "")
+        own = top / path.strip("/")
+        yield from (group for group in (own, *own.parents) if group.is_relative_to(top) and group.is_dir())
+        return  # a controller is in one hierarchy; version 2 has no names and comes last
+
+
+def numbers_in(*files: Path) -> list[float]:
+    """Return the numbers in these files; none for a word (`max`) or a file that is not there."""
+    try:
+        return [float(word) for file in files for word in file.read_text().split()]
+    except (OSError, ValueError):
+        return []

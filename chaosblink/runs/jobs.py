@@ -1,0 +1,45 @@
+"""Follows a run that is a Job in a cluster, and downloads its folder."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import click
+
+from chaosblink.interrupts import undisturbed
+from chaosblink.platforms.kubernetes.api import Api
+from chaosblink.platforms.kubernetes.execution import reader
+from chaosblink.platforms.kubernetes.job import Job
+from chaosblink.runs import run_folder
+
+Progress = Callable[[str], None]
+
+
+def follow(api: Api, job: Job, folder: str, progress: Progress) -> tuple[int, list[Path]]:
+    """Show a Job's output until it ends, download its run folders, and return its exit code and the folders."""
+    progress(f"Job {job.name} in cluster {api.cluster}")
+    try:
+        code = job.run(click.echo)
+    except KeyboardInterrupt:
+        with undisturbed():
+            progress("stopping the Job; it undoes its faults first")
+            job.stop()
+        raise
+    finally:
+        with undisturbed():
+            brought = fetch(api, job.image, folder, progress)
+            job.remove()
+    for place in brought:
+        run_folder.conclude(place)
+    return code, brought
+
+
+def fetch(api: Api, image: str, beginning: str, progress: Progress) -> list[Path]:
+    """Download the run folders with this prefix from the cluster's volume into reports/runs; return their paths."""
+    with reader(api, image) as found:
+        chosen = [run for run in found.runs() if run.startswith(beginning)]
+        brought = [found.bring(run, run_folder.RUNS) for run in chosen]
+    for place in brought:
+        progress(f"run folder: {place}")
+    return brought

@@ -1,0 +1,52 @@
+"""The folders in which the suite keeps its state on this machine, and the private files in them."""
+
+from __future__ import annotations
+
+import os
+import pwd
+from pathlib import Path
+
+ROOTS_STATE = Path("/var/lib/chaosblink")
+
+
+def state_root() -> Path:
+    """Return the folder of all platforms' state; root's is in no home, because servers' users must reach it."""
+    if chosen := os.environ.get("CHAOSBLINK_STATE"):
+        return Path(chosen).absolute()
+    if os.geteuid() == 0:
+        return ROOTS_STATE
+    named = Path(os.environ.get("XDG_STATE_HOME", ""))
+    return (named if named.is_absolute() else Path.home().absolute() / ".local" / "state") / "chaosblink"
+
+
+def write_private(path: Path, content: bytes) -> None:
+    """Write a file that has mode 0600 from the start."""
+    path.unlink(missing_ok=True)
+    with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
+        file.write(content)
+
+
+def nearest(folder: Path) -> Path:
+    """Return the folder, or its nearest existing parent."""
+    return next(place for place in (folder, *folder.parents) if os.path.lexists(place))
+
+
+def unwritable(folder: Path) -> str:
+    """Return why this user cannot make the folder or write into it, empty when it can."""
+    place = nearest(folder)
+    if not place.is_dir():
+        return f"{place} is not a folder"
+    if os.statvfs(place).f_flag & os.ST_RDONLY:
+        return f"{place} is read-only"
+    if os.access(place, os.W_OK | os.X_OK):
+        return ""
+    owner = place.stat().st_uid
+    return f"{place} is read-only" if owner == os.geteuid() else f"{place} belongs to {user_name(owner)}"
+
+
+def user_name(uid: int) -> str:
+    """Return a user's name, or the number of one that has none."""
+    try:
+        return pwd.getpwuid(uid).pw_name
+    except KeyError:
+        return str(uid)
