@@ -131,7 +131,6 @@ MOVED = {
     "faults.scale": "blinkchamber.faults.scale",
     "faults.scaling": "faults.scale",
     "faults.sidecars.delay_line": "blinkchamber.faults.delay_line",
-    "faults.switchover": "blinkchamber.faults.switchover",
     "faults.timeline": "injection.journal",
     "faults.token_revoke": "blinkchamber.faults.token_revoke",
     "faults.undo": "injection.driver",

@@ -11,9 +11,9 @@ from typing import Any
 
 from chaoslib.exceptions import ActivityFailed
 
-from blinkchamber.faults.switchover import check_successor
 from chaosblink.arguments import convert_calls
 from chaosblink.faults import FaultError
+from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
 from chaosblink.injection.staged import Staging, carry_through

@@ -9,9 +9,9 @@ from contextlib import ExitStack
 import psycopg
 import pytest
 
+from blinkchamber.faults.failover_logs import Failover
 from chaosblink.clients.spec import LAST_ANSWER, PathSpec
 from chaosblink.history import DIRECT, PROMOTING, Operation, Outcome, read_events, write_lines
-from chaosblink.injection.stages import Failover
 from chaosblink.instances import Instance, name_at
 from chaosblink.judgement.checkers.durability import says_it_leads
 from chaosblink.judgement.checkers.finding import milliseconds

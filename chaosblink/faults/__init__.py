@@ -1,61 +1,99 @@
-"""Faults: one file each, with three verbs (inject, revert, residue). To add a fault, add a file and its name here."""
+"""Faults and their drivers. A fault has three verbs (inject, revert, residue); a driver makes it for a kind of target.
+
+Both are found through entry points, and imported on demand: a guardian sleeps for minutes and should use little memory.
+"""
 
 from __future__ import annotations
 
-import importlib
 import inspect
 from collections.abc import Callable
 from typing import Any
 
 from chaosblink import plugins
-from chaosblink.faults.effect import Fault, FaultError
-from chaosblink.instances import is_ours
+from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
 from chaosblink.platforms import WHOLE_NODE
 
 IN_NAMESPACES = ("clock-jump", "delay", "full-disk", "packet-loss", "slow-disk")
-"""Faults of a local platform with namespaces. Their classes have `lacks`, which names what else the machine needs."""
 NAMES = ("disk-loss", "isolate", "kill", "pause", "replace-ca", "stop", "switchover", *IN_NAMESPACES)
+OF_NODES = {f"{WHOLE_NODE}{name}": name for name in ("isolate", "kill", "pause")}
+OF_CLUSTER = ("drain", "injector-down", "pod-delete", "rolling-restart", "scale", "token-revoke")
+OF_RELEASE = ("upgrade",)
+BY_CLUSTER = (*OF_NODES, *OF_CLUSTER, *OF_RELEASE)
 OF_AGENTS = ("isolate", "kill", "pause", "slow-disk", "switchover")
 """Faults that a node's agent injects. `stop` is missing because a kubelet restarts stopped servers."""
-OF_NODES = {f"{WHOLE_NODE}{name}": name for name in ("isolate", "kill", "pause")}
-"""Faults of whole nodes, and their names at the driver on the nodes' host."""
-OF_CLUSTER = ("drain", "injector-down", "pod-delete", "rolling-restart", "scale", "token-revoke")
-"""Faults injected through a cluster's API."""
-OF_RELEASE = ("upgrade",)
-"""Faults injected with Helm, with the rights of the user who started the run."""
-BY_CLUSTER = (*OF_NODES, *OF_CLUSTER, *OF_RELEASE)
-"""Faults that a local platform does not support."""
-MODULES = {"pod-delete": "pods", "full-disk": "disks", "slow-disk": "disks"}
-"""The module of a fault's class, if its name differs."""
 
 
-def of(name: str, target: Any, **arguments: Any) -> Fault:
-    """Return the fault called `name`, ready to be injected into `target`; FaultError for an unknown name or argument.
+class Driver:
+    """Makes the faults of a target whose servers are processes on this machine, and finds their victims.
 
-    Imported on demand, because a guardian sleeps for minutes and should use little memory.
+    For another kind of target, name a subclass in the entry point `chaosblink.drivers`.
     """
-    known = (*NAMES, *OF_CLUSTER, *OF_RELEASE)
-    if name not in known:
-        raise FaultError(f"no fault is called {name!r}; there are {', '.join(known)}")
-    return made(name, _class(name), target, arguments)
+
+    def __init__(self, target: Any) -> None:
+        self.target = target
+
+    def refusal(self, name: str) -> str:
+        """Return why the target or this machine does not allow a fault; empty if it does."""
+        return str(self.target.cannot(name))
+
+    def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:  # noqa: ARG002
+        """Return a fault to inject or to undo; FaultError for an unknown name or argument.
+
+        `ttl` (s) tells another machine when to undo the fault by itself.
+        """
+        if needs_cluster(name):
+            raise FaultError(f"{name} needs a cluster")
+        return of(name, self.target, **arguments)
+
+    def victims(self, selector: str, seed: int | None) -> list[Victim]:
+        """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
+        from chaosblink.platforms.selectors import resolve  # imports client libraries that an agent does not need
+
+        return [snapshot(self.target, instance) for instance in resolve(self.target, selector, seed)]
+
+
+def driver_of(target: Any) -> Driver:
+    """Return the driver for the target's kind."""
+    registered = target.kind in plugins.installed("drivers")
+    driver: type[Driver] = plugins.load("drivers", target.kind) if registered else Driver
+    return driver(target)
 
 
 def refusal(name: str, target: Any) -> str:
     """Return why this target or machine does not allow a fault; empty if it does."""
-    if name not in IN_NAMESPACES or not is_ours(target):
-        return str(target.cannot(name))
-    if target.kind != "local":
-        return f"{name} needs a local platform"
-    if target.cannot("isolate"):
-        return f"{name} needs namespaces, and this platform runs on loopback addresses; `chaosblink doctor` says why"
-    return f"{name} needs {missing}" if (missing := _class(name).lacks()) else ""
+    return driver_of(target).refusal(name)
 
 
-def _class(name: str) -> Any:
-    if name in plugins.installed("faults"):
-        return plugins.load("faults", name)
-    module = importlib.import_module(f"chaosblink.faults.{MODULES.get(name, name.replace('-', '_'))}")
-    return getattr(module, name.title().replace("-", ""))
+def names() -> list[str]:
+    """Return the names of all installed faults."""
+    return sorted(plugins.installed("faults"))
+
+
+def class_of(name: str) -> Any:
+    """Return the class of a fault; FaultError for an unknown name."""
+    if name not in names():
+        raise FaultError(f"no fault is called {name!r}; there are {', '.join(names())}")
+    return plugins.load("faults", name)
+
+
+def needs(name: str) -> Needs | None:
+    """Return what a fault needs of a platform; None if its class does not say, or it is not installed."""
+    return getattr(class_of(name), "needs", None) if name in names() else None
+
+
+def needs_cluster(name: str) -> bool:
+    """Return whether a fault breaks what only a cluster has."""
+    return needs(name) in (Needs.CLUSTER, Needs.WHOLE_NODE)
+
+
+def takes_a_node(name: str) -> bool:
+    """Return whether a fault breaks a whole node with everything that runs there."""
+    return needs(name) is Needs.WHOLE_NODE
+
+
+def of(name: str, target: Any, **arguments: Any) -> Fault:
+    """Return the fault called `name` as its class makes it; FaultError for an unknown name or argument."""
+    return made(name, class_of(name), target, arguments)
 
 
 def made(name: str, kind: Callable[..., Fault], target: Any, arguments: dict[str, Any]) -> Fault:

@@ -1,14 +1,14 @@
-"""A slow disk and a full disk under one running server.
+"""Faults of the disk under one running server.
 
-strace injects both into the server's system calls, so the machine's own file system is neither slowed nor filled.
+strace injects them into the server's system calls, so the machine's own file system is neither slowed nor filled.
 """
 
 from __future__ import annotations
 
 import time
 
-from blinkchamber.local import network
-from chaosblink.faults.effect import Effect, Victim, instances_of, pairs, whole_number
+from chaosblink._moved import moved_names
+from chaosblink.faults.effect import Effect, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.platforms import Instance
@@ -18,16 +18,12 @@ from chaosblink.platforms.interface import Breakable
 class DiskFault:
     """Proven by a call of the server itself that was hit. t0 is the earliest moment at which one can be."""
 
+    needs = Needs.NAMESPACES
+
     name: str
 
     def __init__(self, target: Breakable) -> None:
         self._target, self._sidecar = target, Sidecar(target, "disk_tracer.py")
-
-    @staticmethod
-    def lacks() -> str:
-        """Return what this machine lacks for the fault."""
-        why = network.trial("strace -qq --trace=none true")
-        return why and f"strace, which `make packages` installs, and the right to trace ({why})"
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Attach to the victims and return once a call of each was hit."""
@@ -66,11 +62,4 @@ class SlowDisk(DiskFault):
         return ["fsync,fdatasync", f"delay_enter={self._ms}ms"]
 
 
-class FullDisk(DiskFault):
-    """Every write to the server's data files fails with ENOSPC, even an overwrite, as on a copy-on-write disk."""
-
-    name = "full-disk"
-
-    def _injection(self, instance: Instance) -> list[str]:
-        data = self._target.state.resolve() / "instances" / instance.name / "data"
-        return ["write,writev,pwrite64,pwritev,pwritev2,fallocate", "error=ENOSPC", str(data)]
+__getattr__ = moved_names(__name__, FullDisk="blinkchamber.faults.full_disk")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 
-from chaosblink.faults.effect import Effect, FaultError, Victim
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.faults.pods import Departures, PodFault, snapshot
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import Json, Missing
@@ -24,6 +24,8 @@ class Drain(PodFault):
     Pods of other namespaces stay, because a run may not evict them. A pod whose volume is on the node cannot start
     elsewhere and returns when the drain is reverted.
     """
+
+    needs = Needs.WHOLE_NODE
 
     def __init__(self, target: KubernetesTarget) -> None:
         super().__init__(target)
@@ -93,8 +95,8 @@ class Drain(PodFault):
         for victim in victims:
             place = victim.place
             with contextlib.suppress(Missing):  # it ended in the meantime
-                asked = changes.evict(self._target.api, place["namespace"], place["name"], place["uid"])
-                self._refusals += not asked
+                if not changes.evict(self._target.api, place["namespace"], place["name"], place["uid"]):
+                    self._refusals += 1
 
 
 def _moves(pod: Json) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import asdict, dataclass, field
+from enum import Enum, auto
 from typing import Any, Protocol
 
 from chaosblink.platforms import Instance, PlatformError, processes
@@ -54,6 +55,18 @@ class Effect:
             "victims": [victim.instance for victim in self.victims],
             "lives": [victim.life for victim in self.victims],
         }
+
+
+class Needs(Enum):
+    """What a fault needs of a platform, in the attribute `needs` of its class."""
+
+    PROCESSES = auto()
+    """The servers' processes are on the machine that injects the fault."""
+    NAMESPACES = auto()
+    """In addition, each server has a network namespace of its own."""
+    CLUSTER = auto()
+    WHOLE_NODE = auto()
+    """A node of a cluster, with everything that runs on it."""
 
 
 class Fault(Protocol):

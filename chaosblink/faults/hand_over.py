@@ -1,4 +1,4 @@
-"""Hand-over: the command from a platform file asks a leader to hand over. It runs in the leader's own container."""
+"""Hand-over: the command from the description asks a leader to hand over. It runs in the leader's own container."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ import shlex
 import time
 
 from chaosblink import components
-from chaosblink.faults.effect import Effect, FaultError, Victim
+from chaosblink.faults.effect import Effect, Victim
 from chaosblink.faults.pods import PodFault
+from chaosblink.faults.switchover import way_to_hand_over
 
 ENDS_WITHIN_S = 120.0
 
@@ -20,8 +21,7 @@ class HandOver(PodFault):
         [victim] = victims
         kind = victim.place["component"]
         component = components.of(self._target, kind)
-        if not (command := self._target.settings[kind].get("hand_over")):
-            raise FaultError(f"the platform file names no command for it: add {kind}.hand_over")
+        command = way_to_hand_over(self._target, kind)
         leader = next(each for each in component.instances() if each.name == victim.instance)
         follower = next(each.name for each in component.instances() if each != leader and component.healthy(each))
         words = [word.replace("{leader}", leader.name).replace("{follower}", follower) for word in shlex.split(command)]

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any
 
-from chaosblink.faults.effect import Effect, FaultError, Victim, instances_of, pairs
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
 from chaosblink.waiting import Timeout, until
-
-if TYPE_CHECKING:
-    from blinkchamber.local.target import LocalTarget
 
 FIRST_DROP_S = 10.0
 """Every server contacts its peers at least once in this time; a partition that drops nothing is not a fault."""
@@ -20,6 +16,8 @@ FIRST_DROP_S = 10.0
 
 class Isolate:
     """A partition. t0 is the earliest moment at which the first packet can have been dropped."""
+
+    needs = Needs.PROCESSES
 
     def __init__(self, target: Breakable, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
         """`clients=False`: the run's own clients can still reach the victim."""
@@ -42,11 +40,6 @@ class Isolate:
     def revert(self, effect: Effect) -> None:
         for instance in instances_of(self._target, effect.victims):
             self._target.rejoin(instance)
-
-    def ending(self, effect: Effect) -> Callable[[], None]:
-        """Prepare the end of one victim's partition on a local platform, and return the function that ends it."""
-        (instance,) = instances_of(self._target, effect.victims)
-        return cast("LocalTarget", self._target).rejoining(instance)
 
     def residue(self, victims: list[Victim]) -> list[str]:
         found = pairs(self._target, victims)

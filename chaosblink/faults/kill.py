@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from chaosblink.faults.effect import Effect, FaultError, Victim, alive, instances_of, pairs
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, alive, instances_of, pairs
 from chaosblink.platforms import Instance, processes
 from chaosblink.platforms.interface import Supervised
 from chaosblink.waiting import Timeout, until
@@ -22,6 +22,8 @@ BACK_OFF_S = 330.0
 
 class Kill:
     """SIGKILL the whole process tree. t0 is when the first victim's main process was seen gone."""
+
+    needs = Needs.PROCESSES
 
     def __init__(self, target: Supervised, stays_down: bool = False) -> None:
         """`stays_down`: the supervisor restarts the victims only when the fault is reverted, as if their machine

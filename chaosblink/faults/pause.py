@@ -8,7 +8,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from chaosblink.faults.effect import Effect, FaultError, Victim, pairs
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, pairs
 from chaosblink.platforms import Instance, processes
 from chaosblink.platforms.interface import Breakable
 from chaosblink.waiting import Timeout, until
@@ -18,6 +18,8 @@ FREEZE_S = 5.0
 
 class Pause:
     """SIGSTOP the whole process tree. t0 is when all of the first victim's processes were seen in state T."""
+
+    needs = Needs.PROCESSES
 
     def __init__(self, target: Breakable) -> None:
         self._target = target

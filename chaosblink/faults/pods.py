@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
 from chaosblink.platforms import Instance
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
@@ -132,6 +132,8 @@ class Departures:
 
 class PodFault:
     """Base of faults through the API. Their victims are pods, which controllers replace."""
+
+    needs = Needs.CLUSTER
 
     def __init__(self, target: KubernetesTarget) -> None:
         self._target = target

@@ -16,7 +16,6 @@ from pathlib import Path
 
 import psutil
 
-from blinkchamber.local import network
 from chaosblink.environment import minimal
 from chaosblink.faults.effect import FaultError
 from chaosblink.platforms import Instance, processes
@@ -39,7 +38,7 @@ class Sidecar:
         if self.running(instance):
             raise FaultError(f"{instance.name} already has such a fault: revert that first")
         file = Path(__file__).with_name("sidecars") / self.program
-        entering = ["nsenter", f"--net={self._pod(instance)}"] if self._in_pod else network.entering(instance.node)
+        entering = ["nsenter", f"--net={self._network(instance)}"]
         command = [*entering, "setsid", "--fork", sys.executable, "-IS", f"-Xfor={instance.name}", file, *arguments]
         with subprocess.Popen(
             list(map(str, command)),
@@ -59,9 +58,10 @@ class Sidecar:
 
     def running(self, instance: Instance) -> dict[int, int]:
         """Return pid and start tick of this program beside an instance."""
-        found = []
-        signs = [f"/{Path(self.program).name}\0", *[f"\0-Xfor={instance.name}\0"] * self._in_pod]
-        for pid in psutil.pids() if self._in_pod else self.target.processes(instance):
+        found, signs = [], [f"/{Path(self.program).name}\0"]
+        if in_pod := self.target.kind == "node":  # there it belongs to the agent, and not to the server
+            signs.append(f"\0-Xfor={instance.name}\0")
+        for pid in psutil.pids() if in_pod else self.target.processes(instance):
             with contextlib.suppress(OSError):
                 command = Path(f"/proc/{pid}/cmdline").read_bytes()
                 if all(sign.encode() in command for sign in signs):
@@ -70,7 +70,7 @@ class Sidecar:
 
     def namespace(self, instance: Instance) -> int:
         """Return the inode of an instance's network namespace."""
-        return self._pod(instance).stat().st_ino if self._in_pod else network.inode(instance.node)
+        return self._network(instance).stat().st_ino
 
     def stop(self, instance: Instance) -> None:
         """End it, by force if necessary; no error if it does not run."""
@@ -79,12 +79,8 @@ class Sidecar:
                 processes.send(handles, number)
                 processes.ends(handles, ENDS_S)
 
-    @property
-    def _in_pod(self) -> bool:
-        return self.target.kind == "node"
-
-    def _pod(self, instance: Instance) -> Path:
-        """Return a pod's network namespace; FaultError if that is the node's, which has other programs too."""
+    def _network(self, instance: Instance) -> Path:
+        """Return a server's network namespace; FaultError if that is the machine's, which has other programs too."""
         found = [Path(f"/proc/{pid}/ns/net") for pid in self.target.processes(instance)]
         if not found or found[0].samefile("/proc/self/ns/net"):
             raise FaultError(f"{instance.name} is down, or has no network of its own")

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
-from chaosblink.faults.effect import Effect, FaultError, Victim, alive, pairs
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, alive, pairs
 from chaosblink.platforms import Instance, processes
 from chaosblink.platforms.interface import Supervised
 from chaosblink.waiting import until
@@ -18,6 +18,8 @@ SHUTDOWN_S = 30.0
 
 class Stop:
     """Orderly shutdown, no restart. t0 is when the first victim's main process was seen gone."""
+
+    needs = Needs.PROCESSES
 
     def __init__(self, target: Supervised) -> None:
         self._target = target

@@ -1,7 +1,4 @@
-"""Faults in a cluster: an agent on each victim's node injects them, and its times are converted to the run's clock.
-
-The driver on the nodes' host is the agent for faults of whole nodes.
-"""
+"""Faults in a cluster: an agent on each victim's node injects them, and its times become those of the run's clock."""
 
 from __future__ import annotations
 
@@ -10,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
-from blinkchamber.faults.replace_ca import replaced
 from chaosblink import faults
+from chaosblink._moved import moved_names
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection import journal
@@ -33,12 +30,11 @@ class AgentFault:
 
     def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
         self._target, self._name, self._ttl, self._arguments = target, name, ttl, arguments
-        self._verb = faults.OF_NODES.get(name, name)
-        if self._verb not in faults.OF_AGENTS:
+        if self._name not in faults.OF_AGENTS:
             raise FaultError(
                 f"{name} is not supported by a cluster's agents; they support {', '.join(faults.OF_AGENTS)}"
             )
-        faults.of(self._verb, target, **arguments)  # rejects what the agents would reject
+        faults.of(self._name, target, **arguments)  # rejects what the agents would reject
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
@@ -62,7 +58,7 @@ class AgentFault:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
             keep_contact(agent)
             more = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses(), "peers": peers}
-            return agent.ask(self._verb, self._body(own) | more, INJECTING_S)
+            return agent.ask(self._name, self._body(own) | more, INJECTING_S)
 
         replies = self._each_node(victims, one)
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
@@ -100,7 +96,7 @@ class AgentFault:
         return {each.name: (each.address, each.port) for each in peers}
 
     def _body(self, victims: list[Victim]) -> dict[str, Any]:
-        return {"fault": self._verb, "arguments": self._arguments, "victims": [asdict(victim) for victim in victims]}
+        return {"fault": self._name, "arguments": self._arguments, "victims": [asdict(victim) for victim in victims]}
 
     def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
         """Return which agent is responsible for which victims."""
@@ -116,56 +112,6 @@ class AgentFault:
             raise FaultError(str(error)) from None
 
 
-class ReplacedCa(AgentFault):
-    """The agent requests a new CA, just as it asks a leader to hand over."""
-
-    def __init__(self, target: KubernetesTarget, ttl: float) -> None:
-        super().__init__(target, "switchover", ttl, {})
-
-    def inject(self, victims: list[Victim]) -> Effect:
-        """Ask, and return once the CA is replaced."""
-        ask = super().inject
-        return replaced(self._target, lambda: ask(victims))
-
-
-class NodeFault(AgentFault):
-    """A fault of one node. For the run, the victims are the instances on it; for the driver, the node itself."""
-
-    def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
-        if unknown := set(arguments) - {"inbound", "outbound"}:
-            raise FaultError(f"{name} has no argument {', '.join(sorted(unknown))}")
-        super().__init__(target, name, ttl, arguments)
-
-    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
-        """Return every instance on the selected instance's node; for a node without instances, the node's name.
-
-        FaultError when the selector names several nodes, or the driver refuses the node.
-        """
-        from chaosblink.platforms.selectors import CONTROL_PLANE, resolve
-
-        meant = {"role": CONTROL_PLANE}
-        if selector != CONTROL_PLANE:
-            nodes = sorted({instance.node for instance in resolve(self._target, selector, seed)})
-            if len(nodes) != 1 or not nodes[0]:
-                raise FaultError(f"{selector} is not on one node: {', '.join(nodes)}")
-            meant = {"name": nodes[0]}
-        (content,) = self._target.host().ask("lifetimes", {"pods": [meant]}).result
-        node = journal.victim_of(content)
-        carried = [instance.name for instance in self._target.instances() if instance.node == node.instance]
-        return [replace(node, instance=name) for name in carried or [node.instance]]
-
-    def inject(self, victims: list[Victim]) -> Effect:
-        """Have the driver inject it. The proof for the node applies to every instance on it."""
-        effect = super().inject(victims)
-        (proof,) = effect.proof["victims"]
-        entries = [{**proof, "instance": victim.instance, "node": victim.place["name"]} for victim in victims]
-        return replace(effect, proof={**effect.proof, "victims": entries})
-
-    def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
-        node = victims[0].place["name"]
-        return {node: (self._target.host(), [replace(victims[0], instance=node)])}
-
-
 def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
     """Return a proof with every time of the agent's clock replaced by the earliest possible time of ours."""
     if isinstance(value, dict):
@@ -176,3 +122,6 @@ def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
     if isinstance(value, list):
         return [_on_our_clock(inner, reply, moment) for inner in value]
     return reply.earliest(value) if moment and isinstance(value, int) else value
+
+
+__getattr__ = moved_names(__name__, NodeFault="blinkchamber.faults.nodes", ReplacedCa="blinkchamber.faults.replace_ca")

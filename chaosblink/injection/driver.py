@@ -1,4 +1,4 @@
-"""Chooses what injects a fault, and undoes faults for the run, its guardian and the command line alike."""
+"""Undoes faults, for the run, its guardian and the command line alike."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from chaosblink import faults, text_files
 from chaosblink.faults.effect import Fault, FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.journal import mark
-from chaosblink.instances import is_ours
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.holding import holding
 from chaosblink.platforms.interface import Platform
@@ -22,31 +21,7 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
 
     `ttl` (s) tells an agent on another machine when to undo the fault by itself.
     """
-    if target.kind == "nodes":
-        from blinkchamber.node_driver.faults import of_node
-
-        return of_node(name, target, arguments)
-    if target.kind == "node":
-        from chaosblink.injection.agent.faults import of_pod
-
-        return of_pod(name, target, arguments)
-    if target.kind != "kubernetes":
-        if name in faults.BY_CLUSTER:
-            raise FaultError(f"{name} needs a cluster")
-        return faults.of(name, target, **arguments)
-    if name in faults.OF_CLUSTER:
-        return faults.of(name, target, **arguments)
-    if name == "switchover" and not is_ours(target):
-        from chaosblink.faults.hand_over import HandOver
-
-        return faults.made(name, HandOver, target, arguments)
-    if name in faults.OF_RELEASE:
-        return faults.of(name, target, ttl=ttl, **arguments)
-    from chaosblink.injection.by_agents import AgentFault, NodeFault, ReplacedCa
-
-    if name == "replace-ca":
-        return ReplacedCa(target, ttl)
-    return (NodeFault if name in faults.OF_NODES else AgentFault)(target, name, ttl, arguments)
+    return faults.driver_of(target).fault(name, arguments, ttl)
 
 
 HEAL_S = 30.0

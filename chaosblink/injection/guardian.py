@@ -18,7 +18,7 @@ from pathlib import Path
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.driver import end_hold, undo, undo_all
-from chaosblink.platforms import TARGET, PlatformError, open_target
+from chaosblink.platforms import PlatformError, open_target
 from chaosblink.platforms.interface import Platform
 from chaosblink.waiting import Timeout, until
 
@@ -75,14 +75,14 @@ class Guardian:
                     file.unlink()
 
 
-def arm(place: Path) -> None:
+def arm(place: Path, program: tuple[str, ...] = ()) -> None:
     """Start a guardian for a journaled fault and return once it watches; FaultError when it does not.
 
-    It is detached and has its own session, so that signals for the run do not reach it.
+    It is detached and has its own session, so that signals for the run do not reach it. `program` replaces `PROGRAM`.
     """
     with place.with_suffix(".log").open("ab") as log:
         process = subprocess.Popen(
-            [*PROGRAM, str(place)],
+            [*(program or PROGRAM), str(place)],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=log,
@@ -99,14 +99,14 @@ def arm(place: Path) -> None:
         raise FaultError(f"the guardian did not arm itself; see {place.with_suffix('.log')}")
 
 
-def watch(place: Path) -> None:
+def watch(place: Path, opened: Callable[[str], Platform] | None = None) -> None:
     """Detach, print `armed`, and undo what is due until this fault is closed or its platform is gone."""
     entry = journal.load(place)
     if os.fork():
         os._exit(0)
     os.write(1, ARMED)
     os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
-    guardian = Guardian(place.parent.parent, lambda: _opened(entry.platform), heard=float("inf"))
+    guardian = Guardian(place.parent.parent, lambda: (opened or open_target)(entry.platform), heard=float("inf"))
 
     def over() -> bool:
         for line in guardian.undo_due():
@@ -114,14 +114,6 @@ def watch(place: Path) -> None:
         return not place.exists() or not journal.load(place).open
 
     until(over, entry.left + TRIES_S, f"{entry.id} is undone", every=1.0)
-
-
-def _opened(name: str) -> Platform:
-    if os.environ.get(TARGET) != "nodes":
-        return open_target(name)
-    from blinkchamber.node_driver.nodes import open_nodes
-
-    return open_nodes(name)
 
 
 def outlive_the_run() -> None:
@@ -133,10 +125,13 @@ def outlive_the_run() -> None:
     print("\n".join(undone))
 
 
-def main(*entry: str) -> int:
-    """Guard the fault of a journal entry; without an argument, act as the second container of a run's pod."""
+def main(*entry: str, opened: Callable[[str], Platform] | None = None) -> int:
+    """Guard the fault of a journal entry; without an argument, act as the second container of a run's pod.
+
+    `opened` opens the entry's platform by its name, if `open_target` cannot.
+    """
     try:
-        watch(Path(*entry)) if entry else outlive_the_run()
+        watch(Path(*entry), opened) if entry else outlive_the_run()
     except (FaultError, PlatformError, Timeout) as error:
         print(f"guardian: {error}", file=sys.stderr)
         return 1

@@ -8,11 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import faults
-from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, snapshot
+from chaosblink.faults.effect import Effect, Fault, FaultError, Victim
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.driver import undo
 from chaosblink.injection.journal import mark
-from chaosblink.instances import is_ours
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.interface import Platform
 from chaosblink.waiting import Timeout
@@ -34,7 +33,7 @@ def inject(
     `arguments` are the fault's own (isolate: inbound, outbound). FaultError if the selector matches nothing, a victim
     is already down, or the fault has no effect. A partial injection is undone before the error is raised.
     """
-    if (fault in faults.IN_NAMESPACES or not is_ours(target)) and (why := faults.refusal(fault, target)):
+    if why := faults.refusal(fault, target):
         raise FaultError(why)
     prepared = driver.of(target, fault, arguments, ttl)
     try:
@@ -47,17 +46,11 @@ def inject(
 def victims_of(fault: Fault, target: Any, selector: str, seed: int | None = None) -> list[Victim]:
     """Return the selected instances' current lives, in order of name; PlatformError if one is down.
 
-    A fault may have its own method `victims`; in a cluster, all other faults hit pods.
+    A fault may have its own method `victims`; otherwise the target's driver finds them.
     """
     if hasattr(fault, "victims"):
         return list(fault.victims(selector, seed))
-    if target.kind == "kubernetes":
-        from chaosblink.faults.pods import PodFault
-
-        return PodFault(target).victims(selector, seed)
-    from chaosblink.platforms.selectors import resolve  # imports client libraries that an agent does not need
-
-    return [snapshot(target, instance) for instance in resolve(target, selector, seed)]
+    return faults.driver_of(target).victims(selector, seed)
 
 
 def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None]) -> Effect:

@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import random
 import threading
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
-from blinkchamber.local.target import LocalTarget
-from chaosblink import components
-from chaosblink.faults.effect import Effect, FaultError, snapshot
+from chaosblink import components, faults
+from chaosblink.faults.effect import Effect, FaultError
 from chaosblink.history import DETECTED, ELAPSED, PROMOTING, STAGE
-from chaosblink.injection import driver, guardian, journal
-from chaosblink.injection.injection import carry_out, inject
-from chaosblink.injection.stages import Failover, Sighting, electors_of, peers_of, promoted
+from chaosblink.injection import driver, journal
+from chaosblink.injection.injection import inject
+from chaosblink.injection.stages import Sighting, electors_of, peers_of, promoted
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import SEED, name_of, resolve
@@ -68,7 +65,16 @@ class Staging:
 
     def refused_by(self, target: Target) -> str:
         """Return why this cannot work on a platform; empty if it can."""
-        return "" if target.kind == "local" or self.stage in (PROMOTING, ELAPSED) else NEEDS_LOCAL
+        visible = self.stage in (PROMOTING, ELAPSED) or isinstance(faults.driver_of(target), ReadsLogs)
+        return "" if visible else NEEDS_LOCAL
+
+
+@runtime_checkable
+class ReadsLogs(Protocol):
+    """A driver that follows a failover in the servers' logs, where it sees every stage."""
+
+    def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
+        """Do what `carry_through` says, with `old` as the leader."""
 
 
 def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
@@ -76,57 +82,37 @@ def carry_through(target: Target, staging: Staging, ttl: float) -> Effect:
     if why := staging.mistake or staging.refused_by(target):
         raise FaultError(why)
     (old,) = resolve(target, staging.victim)
-    if not isinstance(target, LocalTarget):
-        return _by_roles(target, staging, old, ttl)
-    with _planned(target, staging, old, ttl) as planned, Failover(target, old) as failover:
-        first = inject(target, staging.fault, staging.victim, ttl, **FAULTS[staging.fault])
-        fault: Any = driver.of(target, staging.fault, first.arguments)
-        end = fault.ending(first) if staging.then == REVERT else None
-        with _precedence():
-            if staging.stage == ELAPSED:
-                sighting = Sighting(ELAPSED, old, "the fault", first.t0)
-            else:
-                sighting = failover.until(staging.stage, WITHIN_S)
-            due = _delayed(sighting, staging)
-            if end:
-                end()
-                hit, done = old, time.monotonic_ns()
-            else:
-                hit = _second_victim(target, staging.whom, old, failover.seen)
-                second = carry_out(target, planned[hit.name], arm=lambda _armed_already: None)
-                done = second.proof.get("signalled", second.t0)
-    _record(staging, sighting, hit, due, done)
-    if end:
-        driver.undo(target, journal.path(target, first.id))
-    return first
+    if isinstance(reader := faults.driver_of(target), ReadsLogs):
+        return reader.staged(staging, old, ttl)
+    return _by_roles(target, staging, old, ttl)
 
 
 def _by_roles(target: Target, staging: Staging, old: Instance, ttl: float) -> Effect:
-    """The same in a cluster, where agents react and a stage is a change of role."""
+    """Do the same without logs, where a stage is a change of role."""
     held = {"stays_down": True} if staging.fault == "kill" else {}  # a restart could prevent the failover
     first = inject(target, staging.fault, staging.victim, ttl, None, **FAULTS[staging.fault], **held)
     elapsed = staging.stage == ELAPSED
     sighting = Sighting(ELAPSED, old, "the fault", first.t0) if elapsed else promoted(target, old, ttl)
-    due = _delayed(sighting, staging)
+    due = wait_until_due(sighting, staging)
     if staging.then == REVERT:
         driver.of(target, staging.fault, first.arguments).revert(first)
-        _record(staging, sighting, old, due, time.monotonic_ns())
+        record(staging, sighting, old, due, time.monotonic_ns())
         driver.undo(target, journal.path(target, first.id))
     else:
-        hit = _second_victim(target, staging.whom, old, {sighting.stage: sighting})
-        _record(staging, sighting, hit, due, inject(target, staging.then, name_of(hit), ttl, **FAULTS[staging.then]).t0)
+        hit = second_victim(target, staging.whom, old, {sighting.stage: sighting})
+        record(staging, sighting, hit, due, inject(target, staging.then, name_of(hit), ttl, **FAULTS[staging.then]).t0)
     return first
 
 
-def _delayed(sighting: Sighting, staging: Staging) -> int:
+def wait_until_due(sighting: Sighting, staging: Staging) -> int:
     """Wait until the reaction is due, and return that moment."""
     due = sighting.at + int(staging.delay_s * 1e9)
     threading.Event().wait((due - time.monotonic_ns()) / 1e9)  # the planned delay, not a wait for an event
     return due
 
 
-def _record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: int) -> None:
-    told = {
+def record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done: int) -> None:
+    event = {
         "stage": staging.stage,
         "component": staging.victim.partition("/")[0],
         "instance": sighting.instance.name,
@@ -135,32 +121,10 @@ def _record(staging: Staging, sighting: Sighting, hit: Instance, due: int, done:
         "victims": [hit.name],
         "reaction_ms": round((done - due) / 1e6, 1),
     }
-    journal.mark(STAGE, told, at=due)
+    journal.mark(STAGE, event, at=due)
 
 
-@contextlib.contextmanager
-def _planned(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Iterator[dict[str, journal.Entry]]:
-    """Journal and guard the second fault for every server that it may hit, because that takes too long at the stage."""
-    possible = [] if staging.then == REVERT else peers_of(target, old)
-    if staging.whom == FOLLOWER and len(possible) == 1:
-        possible = electors_of(target, old)
-    if staging.then != REVERT and not possible:
-        raise FaultError(f"{old.name} has no {staging.whom} to hit: deploy more servers")
-    entries: dict[str, journal.Entry] = {}
-    try:
-        for each in possible:
-            selector, victims = f"{each.component}/{staging.whom}", [snapshot(target, each)]
-            entries[each.name] = journal.plan(target, staging.then, FAULTS[staging.then], selector, victims, ttl)
-            guardian.arm(journal.path(target, entries[each.name].id))
-        yield entries
-    finally:
-        for entry in entries.values():
-            with journal.exclusive(place := journal.path(target, entry.id)):
-                if journal.load(place).status == "planned" and not driver.traces(target, entry):
-                    journal.update(place, status="reverted", why="it was not needed")
-
-
-def _second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sighting]) -> Instance:
+def second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sighting]) -> Instance:
     """Return the candidate or another follower; if there is no other, the elector that detected the failure."""
     candidate = seen[PROMOTING].instance if PROMOTING in seen else None
     if candidate and whom == CANDIDATE:
@@ -174,16 +138,3 @@ def _second_victim(target: Target, whom: str, old: Instance, seen: dict[str, Sig
         else electors_of(target, old)
     )
     return random.Random(os.environ.get(SEED, "1")).choice(others)
-
-
-@contextlib.contextmanager
-def _precedence() -> Iterator[None]:
-    """Run this thread and its children before the servers, if allowed: a failover keeps every core busy."""
-    before = os.sched_getscheduler(0), os.sched_getparam(0)
-    with contextlib.suppress(PermissionError):
-        os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(2))  # the clients have 1
-    try:
-        yield
-    finally:
-        with contextlib.suppress(PermissionError):
-            os.sched_setscheduler(0, *before)

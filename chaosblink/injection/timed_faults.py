@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from blinkchamber.clients import mid_batch
-from blinkchamber.faults.switchover import check_successor
 from chaosblink import components
 from chaosblink._moved import moved_names
+from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.injection.journal import mark

@@ -11,8 +11,8 @@ from chaoslib.exceptions import ActivityFailed, InterruptExecution
 from chaoslib.secret import load_secrets
 
 from blinkchamber.components import ALL
-from blinkchamber.faults.switchover import check_successor
 from chaosblink import actions, arguments, controls, environment, probes
+from chaosblink.faults.switchover import check_successor
 from chaosblink.instances import PlatformError
 from chaosblink.runs import experiment, variables
 from chaosblink.runs.options import Options

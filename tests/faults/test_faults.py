@@ -157,6 +157,7 @@ def test_a_partition_that_drops_nothing_fails_and_is_removed(
 ) -> None:
     cut: list[str] = []
     monkeypatch.setattr("chaosblink.faults.isolate.FIRST_DROP_S", 0.2)
+    monkeypatch.setattr(target, "cannot", lambda _: "")
     monkeypatch.setattr(target, "isolate", lambda instance, **_: cut.append(instance.name))
     monkeypatch.setattr(target, "rejoin", lambda instance: cut.remove(instance.name))
     monkeypatch.setattr(target, "dropped", lambda instance: 0 if instance.name in cut else None)

@@ -19,10 +19,10 @@ from typing import Any
 import psutil
 import pytest
 
-from blinkchamber.node_driver.nodes import Nodes
+from blinkchamber.node_driver.nodes import Nodes, Uplink
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
 from chaosblink.injection.agent.node import Cgroups, Node
-from chaosblink.injection.agent.partition import Partition, Uplink
+from chaosblink.injection.agent.partition import Partition
 from chaosblink.injection.agent.server import Permission, RunsToken, application, serve
 from chaosblink.injection.agent.verbs import PodVerbs, Verbs
 from chaosblink.injection.guardian import Guardian

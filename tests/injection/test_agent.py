@@ -318,6 +318,9 @@ class Cluster:
         found = [Instance(name, "postgresql", n, "", 0, "worker2") for n, name in enumerate(sorted(self._asked))]
         return [instance for instance in found if component in (None, instance.component)]
 
+    def cannot(self, _fault: str) -> str:
+        return ""
+
     def lifetime(self, instance: Instance) -> str:
         return instance.name
 

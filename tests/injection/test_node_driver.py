@@ -185,6 +185,9 @@ class Cluster:
         found = [Instance(name, name.split("-")[0], 0, "", 0, node) for name, node in places.items()]
         return [instance for instance in found if component in (None, instance.component)]
 
+    def cannot(self, _fault: str) -> str:
+        return ""
+
     def lifetime(self, instance: Instance) -> str:
         return instance.name
 

@@ -11,10 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.node_driver.nodes import Uplink
 from chaosblink.faults.effect import FaultError, snapshot
 from chaosblink.injection.agent.faults import IsolatePod
 from chaosblink.injection.agent.node import Cgroups, Node, Pod
-from chaosblink.injection.agent.partition import Partition, Uplink
+from chaosblink.injection.agent.partition import Partition
 from chaosblink.waiting import until
 
 HERE, THERE = "198.19.77.1", "198.19.77.2"

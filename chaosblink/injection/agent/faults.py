@@ -16,13 +16,20 @@ from chaosblink.platforms.interface import Supervised
 from chaosblink.waiting import until
 
 
+class NodeDriver(faults.Driver):
+    """The driver of an agent, for the pods of its node."""
+
+    def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
+        if name == "kill" and arguments.get("stays_down"):
+            return HeldKill(self.target)
+        if name == "isolate":
+            return faults.made(name, IsolatePod, self.target, arguments)
+        return super().fault(name, arguments, ttl)
+
+
 def of_pod(name: str, node: Node, arguments: dict[str, Any]) -> Fault:
     """Return the fault of that name for the pods of a node; FaultError for an unknown name or argument."""
-    if name == "kill" and arguments.get("stays_down"):
-        return HeldKill(node)
-    if name == "isolate":
-        return faults.made(name, IsolatePod, node, arguments)
-    return faults.of(name, node, **arguments)
+    return NodeDriver(node).fault(name, arguments, ttl=1.0)
 
 
 class HeldKill(Kill):

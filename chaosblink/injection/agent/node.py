@@ -12,6 +12,7 @@ from typing import Any, Generic, Self, TypeVar
 
 import psutil
 
+from chaosblink._moved import moved_names
 from chaosblink.injection import journal
 from chaosblink.injection.agent.hold import POD_LOGS, Hold
 from chaosblink.injection.agent.partition import Network, Partition, Places
@@ -137,16 +138,6 @@ class Pod(Subject):
     """How often the kubelet has restarted that container."""
     pin: str = ""
     """The name of the file that keeps its network namespace; empty if there is none."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class Machine(Subject):
-    """A whole node of a kind cluster, with its old address, which it needs when it restarts."""
-
-    component: str = "node"
-    role: str
-    network: str
-    address: str
 
 
 S = TypeVar("S", bound=Subject)
@@ -321,3 +312,6 @@ class Node(Subjects[Pod]):
             if not own.samefile("/proc/self/ns/net"):
                 return next((pin.name for pin in self._pins.iterdir() if pin.exists() and pin.samefile(own)), "")
         return ""
+
+
+__getattr__ = moved_names(__name__, Machine="blinkchamber.node_driver.nodes")

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import psutil
 
+from chaosblink._moved import moved_names
 from chaosblink.platforms import PlatformError
 
 TABLE = "inet chaosblink"
@@ -51,7 +52,7 @@ class Partition:
             lines += _chain("in", "input", "iif", _accepting("saddr", spared))
         if outbound:
             lines += _chain("out", "output", "oif", _accepting("daddr", spared))
-        _replace_table(network, lines)
+        replace_table(network, lines)
 
     def reached(self, network: Network, places: Places) -> list[str]:
         """Return the names of the places that answer a TCP connection from the pod.
@@ -61,7 +62,7 @@ class Partition:
         if not places:
             return []
         chain = f"add chain {KNOCKS} out {{ type filter hook output priority -301; policy accept; }}"
-        _replace_table(network, [chain, f"add rule {KNOCKS} out meta mark {MARK} notrack"], KNOCKS)
+        replace_table(network, [chain, f"add rule {KNOCKS} out meta mark {MARK} notrack"], KNOCKS)
         try:
             knock = [sys.executable, "-I", "-S", str(KNOCK), str(MARK), str(KNOCK_S)]
             done = _inside(network, knock, json.dumps(places))
@@ -86,26 +87,8 @@ class Partition:
         return sum(counters) if counters else None
 
 
-class Uplink(Partition):
-    """Isolates whole nodes at their own interface, which also carries their pods' packets to other nodes."""
-
-    INTERFACE = "eth0"
-    """The only external interface of a kind node."""
-
-    def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
-        """Drop and count every packet that enters or leaves the node; its pods can still reach each other."""
-        if also_spared:
-            raise PlatformError("the isolation of a node cannot spare any address")
-        lines = []
-        for chosen, hook, way in ((inbound, "prerouting", "iifname"), (outbound, "postrouting", "oifname")):
-            if chosen:
-                lines.append(f"add chain {TABLE} {hook} {{ type filter hook {hook} priority -300; policy accept; }}")
-                lines.append(f'add rule {TABLE} {hook} {way} "{self.INTERFACE}" counter drop')
-        _replace_table(network, lines)
-
-
 class _NoTable(PlatformError):
-    """Not supported for nodes."""
+    """The network namespace has no such table."""
 
 
 def _file(network: Network) -> Path:
@@ -116,7 +99,7 @@ def _is_own(network: Network) -> bool:
     return _file(network).exists() and _file(network).samefile("/proc/self/ns/net")
 
 
-def _replace_table(network: Network, lines: list[str], table: str = TABLE) -> None:
+def replace_table(network: Network, lines: list[str], table: str = TABLE) -> None:
     """Replace the table's contents with these chains and rules in one step."""
     if _is_own(network):
         raise PlatformError("the victim uses its node's network, so the whole node would be cut off")
@@ -147,10 +130,10 @@ def _accepting(address: str, spared: list[str]) -> list[str]:
     return [f"{family} {address} {{ {', '.join(own)} }} accept" for family, own in families.items() if own]
 
 
-def _inside(network: Network, command: list[str], given: str) -> subprocess.CompletedProcess[str]:
+def _inside(network: Network, command: list[str], typed: str) -> subprocess.CompletedProcess[str]:
     entered = ["nsenter", f"--net={_file(network)}", *command]
     try:
-        return subprocess.run(entered, input=given, capture_output=True, text=True, check=False)
+        return subprocess.run(entered, input=typed, capture_output=True, text=True, check=False)
     except FileNotFoundError as error:
         raise PlatformError(f"{error.filename} is not installed here") from None
 
@@ -162,3 +145,6 @@ def _nft(network: Network, arguments: list[str], script: str = "") -> str:
     if done.returncode:
         raise PlatformError(f"nft refused: {' '.join(done.stderr.split())[:300]}")
     return done.stdout
+
+
+__getattr__ = moved_names(__name__, Uplink="blinkchamber.node_driver.nodes")

@@ -137,6 +137,7 @@ class DescribedTarget(KubernetesTarget):
         host = part.host or f"{part.service_name}.{part.namespace}.svc"
         settings = {name: held[name] for name in IN_THE_FILE if name in held and part.kind != "identity"}
         settings |= {"master": part.master, "mount": part.mount, "host": host, "issuer": part.issuer}
+        settings |= {"hand_over": part.hand_over}
         settings |= {"tables": TABLES, "sslmode": "verify-ca" if "ca.crt" in held else "prefer"}
         secret = held | {"account": json.dumps(held)}
         if "token" in held:  # a client would quote a token with white space in its error

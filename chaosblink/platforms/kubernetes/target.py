@@ -152,6 +152,8 @@ class KubernetesTarget(Target):
         """Return why a fault is impossible here; empty if it is possible."""
         if fault.startswith(FROM_HOST) and not os.environ.get(names.HOST):
             return f"{fault} needs a driver on a kind cluster's host: use chaosblink run --target kind there"
+        if fault == "slow-disk":
+            return f"{fault} needs a local platform"
         if fault == "disk-loss":
             return "a cluster's disks belong to their storage class: only a local platform can replace them"
         return "a kubelet restarts what is stopped" if fault == "stop" else ""

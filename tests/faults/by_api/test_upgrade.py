@@ -13,7 +13,7 @@ from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import changes, listing
+from chaosblink.platforms.kubernetes import changes, listing, names
 from chaosblink.platforms.kubernetes.agent_client import Reply
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes.fake_cluster import FakeCluster
@@ -47,6 +47,7 @@ class Host:
 def host(cluster: FakeCluster, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch) -> Host:
     assert cluster
     made = Host(target)
+    monkeypatch.setenv(names.HOST, "127.0.0.1")
     monkeypatch.setattr(KubernetesTarget, "host", lambda _: made)
     monkeypatch.setattr(upgrade, "keep_contact", lambda _: None)
     return made

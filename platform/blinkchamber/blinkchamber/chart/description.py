@@ -21,14 +21,15 @@ def services(target: Target) -> Services:
         return {key: str(target.secret_file(name)) for key, name in names.items()}
 
     ca = {"ca.crt": str(target.ca_file)}
-    account = {"username": "chaos", "dbname": "chaos", "tables": "chaos_"}
-    raft = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE}
+    hand_over = {"hand_over": "SIGUSR1"}  # the start scripts trap it
+    account = {"username": "chaos", "dbname": "chaos", "tables": "chaos_"} | hand_over
+    raft = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE} | hand_over
     raft |= {} if vault.is_hashicorp(target.settings) else {"standby_reads": "yes"}
     role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
     return {
         "postgresql": Service(*entrance(target, "postgresql"), account, files(password="chaos-password")),
         "vault": Service(*entrance(target, "vault"), raft, ca | role),
-        "redis": Service(*entrance(target, "redis-master"), {}, files(password="redis-password")),
+        "redis": Service(*entrance(target, "redis-master"), hand_over, files(password="redis-password")),
         "sentinel": Service(),
         "identity": Service(*entrance(target, "identity"), {"host": identity.HOST}, ca),
     }

@@ -12,7 +12,7 @@ from blinkchamber.faults import vdso
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components
 from chaosblink.components.clocks import CLOCKS
-from chaosblink.faults.effect import Effect, FaultError, Victim, instances_of, pairs, whole_number
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.platforms import Instance, processes
 from chaosblink.waiting import until
 
@@ -24,6 +24,8 @@ TOLERANCE_S = 2
 
 class ClockJump:
     """Proven by the time that the server itself tells. t0 is the earliest moment at which its clock can be wrong."""
+
+    needs = Needs.NAMESPACES
 
     lacks = staticmethod(vdso.lacks)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.local import network
-from chaosblink.faults.effect import Effect, FaultError, Victim, instances_of, pairs, whole_number
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
@@ -19,6 +19,8 @@ DEVICE = "delay"
 
 class Delay:
     """A slow link, proven by the measured round trip. t0 is the earliest moment at which a packet can be late."""
+
+    needs = Needs.NAMESPACES
 
     def __init__(self, target: Breakable, ms: int = 100) -> None:
         self._target, self._ms = target, whole_number("delay: ms", ms, 1, 2000)

@@ -7,7 +7,7 @@ from functools import partial
 
 from blinkchamber.local import network
 from blinkchamber.local.target import LocalTarget
-from chaosblink.faults.effect import Effect, Victim, instances_of, pairs, whole_number
+from chaosblink.faults.effect import Effect, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.waiting import until
 
 FIRST_DROP_S = 30.0
@@ -16,6 +16,8 @@ FIRST_DROP_S = 30.0
 
 class PacketLoss:
     """A lossy link, proven by the drop counter. t0 is the earliest moment at which a packet can be lost."""
+
+    needs = Needs.NAMESPACES
 
     def __init__(self, target: LocalTarget, percent: int = 10) -> None:
         self._target, self._percent = target, whole_number("packet-loss: percent", percent, 1, 99)

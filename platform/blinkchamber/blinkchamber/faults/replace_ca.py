@@ -5,13 +5,15 @@ from __future__ import annotations
 import dataclasses
 import socket
 from collections.abc import Callable
+from typing import Any
 
 from blinkchamber.components import ALL
-from blinkchamber.faults.switchover import Switchover
 from chaosblink.components.server import Http
 from chaosblink.components.tls import trust
-from chaosblink.faults.effect import Effect, Victim
-from chaosblink.platforms import Instance, Target
+from chaosblink.faults.effect import Effect, Fault, Victim
+from chaosblink.faults.switchover import Switchover
+from chaosblink.injection.injection import victims_of
+from chaosblink.platforms import Instance, Target, in_cluster
 from chaosblink.waiting import until
 
 WITHIN_S, IN_CLUSTER_S = 90.0, 480.0
@@ -19,16 +21,33 @@ WITHIN_S, IN_CLUSTER_S = 90.0, 480.0
 ANSWERS_S = 2.0
 
 
-class ReplaceCa(Switchover):
+class ReplaceCa:
     """Send SIGUSR1 to the server that renews certificates. t0 is when it was sent. The new CA stays."""
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Any, ttl: float = 1.0) -> None:
         self._target = target
+        self._signal: Fault = Switchover(target)
+        if in_cluster(target):
+            from chaosblink.injection.by_agents import AgentFault  # imports the cluster's client
+
+            self._signal = AgentFault(target, "switchover", ttl, {})
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        return victims_of(self._signal, self._target, selector, seed)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Request a new CA and return once only that one is trusted and every server presents its certificate."""
-        ask = super().inject
-        return replaced(self._target, lambda: ask(victims))
+        return replaced(self._target, lambda: self._signal.inject(victims))
+
+    def revert(self, effect: Effect) -> None:
+        self._signal.revert(effect)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        return self._signal.residue(victims)
+
+
+ReplacedCa = ReplaceCa
+"""Its name in a cluster in earlier releases."""
 
 
 def replaced(target: Target, ask: Callable[[], Effect]) -> Effect:

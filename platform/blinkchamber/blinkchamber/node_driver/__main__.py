@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import sys
 import tempfile
 from pathlib import Path
 
 import filelock
 
-from blinkchamber.node_driver.nodes import Nodes, alone, open_nodes
+from blinkchamber.node_driver.guardian import arm
+from blinkchamber.node_driver.nodes import Machine, Nodes, alone, open_nodes
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
 from chaosblink.companions import companion
-from chaosblink.injection.agent.node import Machine
 from chaosblink.injection.agent.server import RunsToken, application, serve
-from chaosblink.injection.guardian import Guardian, arm
-from chaosblink.platforms import TARGET, PlatformError
+from chaosblink.injection.guardian import Guardian
+from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import PORT
 from chaosblink.platforms.kubernetes.allowing import guard
@@ -29,7 +28,6 @@ from chaosblink.state import write_private
 def main() -> int:
     """Return the exit code: 0 once its run has ended and everything is undone, 2 if it cannot serve."""
     context = sys.argv[1]
-    os.environ[TARGET] = "nodes"  # for its guardians, which open the platform named in the journal
     try:
         nodes = open_nodes(cluster_of(context))
         with alone(nodes.name), tempfile.TemporaryDirectory() as tls:

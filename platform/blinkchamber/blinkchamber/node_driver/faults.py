@@ -12,7 +12,7 @@ import psutil
 from blinkchamber.cluster.release import Release, overridden
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.nodes import Nodes
-from chaosblink.faults import made
+from chaosblink.faults import Driver, made
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, instances_of
 from chaosblink.faults.isolate import Isolate
 from chaosblink.platforms import Instance, processes
@@ -29,11 +29,16 @@ LASTING_S = 30.0
 """A process that has lived this long belongs to a server, not to a probe."""
 
 
+class HostDriver(Driver):
+    """The driver on a kind cluster's host, for its nodes and its release."""
+
+    def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:  # noqa: ARG002
+        return of_node(name, self.target, arguments)
+
+
 def of_node(name: str, target: Nodes, arguments: dict[str, Any]) -> Fault:
     """Return the node fault of that name; FaultError for an unknown name or argument."""
     if name == UPGRADE:
-        from blinkchamber.node_driver.faults import UpgradeRelease  # Helm's library is large
-
         return made(name, UpgradeRelease, target, arguments)
     kinds: dict[str, Callable[..., Fault]] = {"kill": KillNode, "pause": PauseNode, "isolate": Isolate}
     if name not in kinds:

@@ -14,8 +14,8 @@ from typing import Any
 import filelock
 import psutil
 
-from chaosblink.injection.agent.node import Machine, Subjects
-from chaosblink.injection.agent.partition import Partition, Uplink
+from chaosblink.injection.agent.node import Subject, Subjects
+from chaosblink.injection.agent.partition import TABLE, Network, Partition, replace_table
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 from chaosblink.platforms.kubernetes.names import kept
 from chaosblink.state import state_root
@@ -145,6 +145,34 @@ def _container(told: dict[str, Any]) -> Container:
         address=settings.get("IPAddress") or "",
         gateway=settings.get("Gateway") or "",
     )
+
+
+@dataclass(frozen=True, kw_only=True)
+class Machine(Subject):
+    """A whole node of a kind cluster, with its old address, which it needs when it restarts."""
+
+    component: str = "node"
+    role: str
+    network: str
+    address: str
+
+
+class Uplink(Partition):
+    """Isolates whole nodes at their own interface, which also carries their pods' packets to other nodes."""
+
+    INTERFACE = "eth0"
+    """The only external interface of a kind node."""
+
+    def cut(self, network: Network, inbound: bool, outbound: bool, also_spared: list[str] | None = None) -> None:
+        """Drop and count every packet that enters or leaves the node; its pods can still reach each other."""
+        if also_spared:
+            raise PlatformError("the isolation of a node cannot spare any address")
+        lines = []
+        for chosen, hook, way in ((inbound, "prerouting", "iifname"), (outbound, "postrouting", "oifname")):
+            if chosen:
+                lines.append(f"add chain {TABLE} {hook} {{ type filter hook {hook} priority -300; policy accept; }}")
+                lines.append(f'add rule {TABLE} {hook} {way} "{self.INTERFACE}" counter drop')
+        replace_table(network, lines)
 
 
 class Nodes(Subjects[Machine]):

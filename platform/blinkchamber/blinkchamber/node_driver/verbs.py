@@ -6,10 +6,9 @@ from typing import Any
 
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.faults import UpgradeRelease, release_on
-from blinkchamber.node_driver.nodes import CONTROL_PLANE, Container, Nodes
+from blinkchamber.node_driver.nodes import CONTROL_PLANE, Container, Machine, Nodes
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
-from chaosblink.injection.agent.node import Machine
 from chaosblink.injection.agent.verbs import Body, Verbs, victims_of
 from chaosblink.platforms.kubernetes import names
 

@@ -6,12 +6,23 @@ import signal
 import time
 
 from chaosblink.faults.effect import Effect, FaultError, Victim
+from chaosblink.instances import Service
 from chaosblink.platforms import Target, processes
 from chaosblink.platforms.interface import Breakable
 
+SIGNAL = "SIGUSR1"
+"""As a description's `hand_over`: the leader's main process hands over when it gets this signal."""
+
+
+def way_to_hand_over(target: Target, component: str) -> str:
+    """Return the command or signal that makes a component's leader hand over; FaultError if there is none."""
+    if not (way := target.services().get(component, Service()).settings.get("hand_over")):
+        raise FaultError(f"the platform file names no command for it: add {component}.hand_over")
+    return way
+
 
 def check_successor(target: Target, selector: str) -> None:
-    """Raise PlatformError if no server could take over from the selected leader."""
+    """Raise PlatformError if the selected leader cannot hand over, or no server could take over from it."""
     from chaosblink import components  # an agent needs neither
     from chaosblink.platforms.selectors import resolve
 
@@ -27,10 +38,11 @@ def check_successor(target: Target, selector: str) -> None:
             if 2 * sum(map(electors.healthy, electors.instances())) <= len(electors.instances()):
                 why = f"a majority of the {components.KNOWN[name].title}s must be up to promote a replica"
                 raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
+        way_to_hand_over(target, leader.component)
 
 
 class Switchover:
-    """Send SIGUSR1 to the start script, which hands over (`platform/chart/files/`). t0 is when it was sent."""
+    """Send SIGUSR1 to the leader's main process, which hands over. t0 is when it was sent."""
 
     def __init__(self, target: Breakable) -> None:
         """`target` is unused, because the signal goes to pids; every fault receives it."""

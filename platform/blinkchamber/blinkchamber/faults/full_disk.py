@@ -1,0 +1,16 @@
+"""A full disk under one running server of a local platform."""
+
+from __future__ import annotations
+
+from chaosblink.faults.disks import DiskFault
+from chaosblink.platforms import Instance
+
+
+class FullDisk(DiskFault):
+    """Every write to the server's data files fails with ENOSPC, even an overwrite, as on a copy-on-write disk."""
+
+    name = "full-disk"
+
+    def _injection(self, instance: Instance) -> list[str]:
+        data = self._target.state.resolve() / "instances" / instance.name / "data"
+        return ["write,writev,pwrite64,pwritev,pwritev2,fallocate", "error=ENOSPC", str(data)]

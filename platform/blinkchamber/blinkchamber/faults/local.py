@@ -1,0 +1,43 @@
+"""The driver of a local platform, whose servers may have network namespaces and whose logs can be followed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from blinkchamber.local import network
+from chaosblink import faults
+from chaosblink.faults.effect import Effect, Needs
+from chaosblink.instances import Instance
+
+if TYPE_CHECKING:
+    from chaosblink.injection.staged import Staging
+
+
+class LocalDriver(faults.Driver):
+    """Faults of processes on this machine. Those that need namespaces may need more of the machine."""
+
+    def refusal(self, name: str) -> str:
+        if faults.needs(name) is not Needs.NAMESPACES:
+            return super().refusal(name)
+        if self.target.cannot("isolate"):
+            return (
+                f"{name} needs namespaces, and this platform runs on loopback addresses; `chaosblink doctor` says why"
+            )
+        return f"{name} needs {missing}" if (missing := _lacks(name)) else ""
+
+    def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
+        """Follow the failover in the servers' logs."""
+        from blinkchamber.faults.staged import by_logs  # imports the components, which a guardian does not need
+
+        return by_logs(self.target, staging, old, ttl)
+
+
+def _lacks(name: str) -> str:
+    """Return what this machine lacks for a fault, which its class may tell with `lacks`."""
+    from chaosblink.faults.disks import DiskFault
+
+    kind = faults.class_of(name)
+    if issubclass(kind, DiskFault):
+        why = network.trial("strace -qq --trace=none true")
+        return why and f"strace, which `make packages` installs, and the right to trace ({why})"
+    return str(kind.lacks()) if hasattr(kind, "lacks") else ""

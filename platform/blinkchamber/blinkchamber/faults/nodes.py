@@ -1,0 +1,78 @@
+"""Faults of whole nodes. The driver on a kind cluster's host is their agent."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
+from chaosblink.injection import journal
+from chaosblink.injection.agent.partition import Places
+from chaosblink.injection.by_agents import AgentFault
+from chaosblink.platforms import WHOLE_NODE
+from chaosblink.platforms.kubernetes.agent_client import Agent
+from chaosblink.platforms.kubernetes.target import KubernetesTarget
+
+
+class NodeFault(AgentFault):
+    """A fault of one node. For the run, the victims are the instances on it; for the driver, the node itself."""
+
+    needs = Needs.WHOLE_NODE
+
+    def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
+        if unknown := set(arguments) - {"inbound", "outbound"}:
+            raise FaultError(f"{name} has no argument {', '.join(sorted(unknown))}")
+        super().__init__(target, name.removeprefix(WHOLE_NODE), ttl, arguments)
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        """Return every instance on the selected instance's node; for a node without instances, the node's name.
+
+        FaultError when the selector names several nodes, or the driver refuses the node.
+        """
+        from chaosblink.platforms.selectors import CONTROL_PLANE, resolve
+
+        meant = {"role": CONTROL_PLANE}
+        if selector != CONTROL_PLANE:
+            nodes = sorted({instance.node for instance in resolve(self._target, selector, seed)})
+            if len(nodes) != 1 or not nodes[0]:
+                raise FaultError(f"{selector} is not on one node: {', '.join(nodes)}")
+            meant = {"name": nodes[0]}
+        (content,) = self._target.host().ask("lifetimes", {"pods": [meant]}).result
+        node = journal.victim_of(content)
+        carried = [instance.name for instance in self._target.instances() if instance.node == node.instance]
+        return [replace(node, instance=name) for name in carried or [node.instance]]
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Have the driver inject it. The proof for the node applies to every instance on it."""
+        effect = super().inject(victims)
+        (proof,) = effect.proof["victims"]
+        entries = [{**proof, "instance": victim.instance, "node": victim.place["name"]} for victim in victims]
+        return replace(effect, fault=WHOLE_NODE + self._name, proof={**effect.proof, "victims": entries})
+
+    def _peers(self, victims: list[Victim]) -> Places:  # noqa: ARG002
+        return {}
+
+    def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
+        node = victims[0].place["name"]
+        return {node: (self._target.host(), [replace(victims[0], instance=node)])}
+
+
+class NodeKill(NodeFault):
+    """The node loses power."""
+
+    def __init__(self, target: KubernetesTarget, ttl: float, **arguments: Any) -> None:
+        super().__init__(target, "node-kill", ttl, arguments)
+
+
+class NodePause(NodeFault):
+    """The node freezes."""
+
+    def __init__(self, target: KubernetesTarget, ttl: float, **arguments: Any) -> None:
+        super().__init__(target, "node-pause", ttl, arguments)
+
+
+class NodeIsolate(NodeFault):
+    """The node is cut off."""
+
+    def __init__(self, target: KubernetesTarget, ttl: float, **arguments: Any) -> None:
+        super().__init__(target, "node-isolate", ttl, arguments)
