@@ -97,9 +97,10 @@ write_definition() {
   printf '%s\n' "$text" >"$CACHE/$NAME.yaml"
 }
 
-kind_itself() {
+kind_and_helm() {
   once "build kind" "$KIND" env GOBIN="$CACHE/bin" CGO_ENABLED=0 go install -trimpath -ldflags "-s -w" \
     "sigs.k8s.io/kind@v$KIND"
+  "$KIND_DIR/helm.sh"
 }
 
 refuse_existing() {
@@ -125,7 +126,7 @@ favour_suite() {
 
 stock() {
   name_low_limits
-  kind_itself
+  kind_and_helm
   refuse_existing
   write_definition
   timed "create cluster $NAME" kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --wait 120s \
@@ -164,7 +165,7 @@ registry_free() {
   # shellcheck source=platform/kind/registry.sh
   source "$KIND_DIR/registry.sh"
   refuse_second
-  kind_itself
+  kind_and_helm
   if [[ -n $BUILD_ONLY ]]; then
     parts
     say "built: everything for a cluster is in $CACHE"
@@ -220,5 +221,5 @@ timed "metrics-server" metrics_server
 timed "CPU for kube-proxy" favour_proxy
 timed "all nodes ready" nodes_ready
 [[ -n $NODES_ONLY ]] || timed "all pods ready" pods_ready
-# the same folder has kubectl in the cluster's version
+# the same folder has Helm, and kubectl in the cluster's version
 say "ready: export PATH=$CACHE/bin:\$PATH; kubectl --context kind-$NAME get nodes"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-import helm_python as helm
 import httpx
 import pytest
 
+from blinkchamber import helm
 from blinkchamber.conformance import cluster
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
@@ -23,8 +23,7 @@ PLURALS = {"NetworkPolicy": "networkpolicies"}
 
 def manifest(target: Target) -> list[dict[str, Any]]:
     """Return all objects of the chart, rendered with the release's values."""
-    with helm.Chart.load(CHART) as chart:
-        rendered = chart.render(target.settings, name=names.RELEASE, namespace="blinkchamber")
+    rendered = helm.render(CHART, target.settings, name=names.RELEASE, namespace="blinkchamber")
     texts = [text for name, text in rendered.items() if name.endswith(".yaml")]
     found = [each for text in texts for each in yaml_files.load_all(text) if each]
     assert len(found) > 50

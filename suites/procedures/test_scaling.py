@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import helm_python as helm
 import pytest
 
 from blinkchamber.cluster.release import NAMESPACE, Release
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
+from blinkchamber.helm import Helm
 from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
@@ -45,10 +45,10 @@ def test_the_documents_upgrade_would_forget_every_other_value(target: Target) ->
     """Finding 13, computed by Helm's dry run on the live release."""
     context = cluster.of(target).api.cluster
     change = {"postgresql-ha": {"postgresql": {"replicaCount": 5}}}
-    with helm.Config(kube_context=context, namespace=NAMESPACE) as config:
-        given = config.get_values(names.RELEASE).get("images", {})
-        forgetful = images(config.upgrade(CHART, names.RELEASE, change, dry_run="client")["manifest"])
-        careful = images(config.upgrade(CHART, names.RELEASE, change, dry_run="client", reuse_values=True)["manifest"])
+    helm = Helm(context, NAMESPACE, names.RELEASE)
+    given = helm.values().get("images", {})
+    forgetful = images(helm.planned(CHART, change))
+    careful = images(helm.planned(CHART, change, "--reuse-values"))
     wanted = {
         f"{given[name]['repository']}:{given[name]['tag']}"
         for name in ("identity", "edge", "postgresql")
@@ -68,17 +68,16 @@ def images(manifest: str) -> set[str]:
 def test_an_upgrade_keeps_every_other_value_and_a_rollback_takes_it_back(target: Target) -> None:
     """Use the library behind scripts/deploy-umbrella.sh to add an identity node by a value, then roll back."""
     release = Release(cluster.of(target).api.cluster, lambda _: None)
-    with helm.Config(kube_context=release.api.cluster, namespace=NAMESPACE) as config:
-        given = config.get_values(names.RELEASE)
-        wanted = int(target.settings["zitadel"]["replicaCount"]) + 1
-        release.upgrade({"zitadel": {"replicaCount": wanted}})
-        try:
-            kept = config.get_values(names.RELEASE)
-            assert kept["zitadel"]["replicaCount"] == wanted
-            assert {key: value for key, value in kept.items() if key != "zitadel"} == {
-                key: value for key, value in given.items() if key != "zitadel"
-            }
-            assert len(Identity(target).instances()) == wanted
-        finally:
-            release.rollback()
-        assert config.get_values(names.RELEASE) == given
+    given = release.given()
+    wanted = int(target.settings["zitadel"]["replicaCount"]) + 1
+    release.upgrade({"zitadel": {"replicaCount": wanted}})
+    try:
+        kept = release.given()
+        assert kept["zitadel"]["replicaCount"] == wanted
+        assert {key: value for key, value in kept.items() if key != "zitadel"} == {
+            key: value for key, value in given.items() if key != "zitadel"
+        }
+        assert len(Identity(target).instances()) == wanted
+    finally:
+        release.rollback()
+    assert release.given() == given

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import base64
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from copy import deepcopy
 from functools import cache
 from typing import Any
 
-import helm_python as helm
 import pytest
 from kubernetes import client
 
+from blinkchamber import helm
+from blinkchamber.chart.helm_syntax import of_set
 from blinkchamber.cluster.release import NAMESPACE, RELEASE
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
+from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes.api import Api
 from tests.chart.kept import Kept
 
@@ -39,22 +41,23 @@ VARIANTS = {
 
 
 @pytest.fixture(scope="session")
-def chart() -> Iterator[helm.Chart]:
-    """The chart, read once."""
-    with helm.Chart.load(CHART) as loaded:
-        yield loaded
+def has_helm() -> None:
+    """Skip a test that needs the program `helm` where there is none."""
+    try:
+        helm.program()
+    except PlatformError as missing:
+        pytest.skip(str(missing))
 
 
 @pytest.fixture(scope="session")
-def render(chart: helm.Chart) -> Callable[[str], Objects]:
+def render(has_helm: None) -> Callable[[str], Objects]:  # noqa: ARG001
     """`render("a.b=1,c=2")`: every object of the chart, in no order."""
 
     @cache
     def rendered(sets: str) -> Objects:
-        values = helm.parse_set_string(sets) if sets else {}
+        values = of_set(sets)
         values.setdefault("tls", {})["caBundle"] = CA
-        chart.validate_schema(values)
-        texts = chart.render(values, name=RELEASE, namespace=NAMESPACE)
+        texts = helm.render(CHART, values, RELEASE, NAMESPACE, check_schema=True)
         documents = [d for name, text in texts.items() if not name.endswith(".txt") for d in yaml_files.load_all(text)]
         return [document for document in documents if document]
 

@@ -5,6 +5,7 @@ import socket
 
 import pytest
 
+from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete, defaults, given, means_itself, webhook_host
 from blinkchamber.cluster.release import values as for_cluster
 from blinkchamber.local.layout import Layout, environment, load_values
@@ -107,9 +108,12 @@ def test_one_postgresql_server_may_acknowledge_alone():
 
 
 @pytest.mark.parametrize("setting", ["True", "false", "1000000", "12", "0.5", "a b"])
-def test_a_start_script_gets_the_same_text_on_both_targets(chart, tmp_path, setting):
+@pytest.mark.usefixtures("has_helm")
+def test_a_start_script_gets_the_same_text_on_both_targets(tmp_path, setting):
     sets = (f"redis.env.PROBE={setting}",)
-    texts = chart.render(for_cluster("elsewhere", sets, None) | {"tls": {"caBundle": ""}}, name="x", namespace="x")
+    texts = helm.render(
+        CHART, for_cluster("elsewhere", sets, None) | {"tls": {"caBundle": ""}}, name="x", namespace="x"
+    )
     (rendered,) = set(re.findall(r"name: PROBE, value: (.*)}", texts["blinkchamber/templates/redis.yaml"]))
     layout = Layout("x", load_values(sets), "198.18.0", namespaces=True)
     local = environment(layout, tmp_path, layout.instances("redis")[0])["PROBE"]

@@ -221,7 +221,7 @@ def test_a_rollback_leaves_the_renewed_ca_in_the_webhook_even_if_it_fails(
     release, trusted = release_on(api), []
     replace_ca(api)
 
-    def roll_back(*_: object) -> None:
+    def roll_back(*_: object, **__: object) -> None:
         assert trusted == ["earlier"]
         raise PlatformError("refused")
 

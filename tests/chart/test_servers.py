@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import helm_python as helm
 import pytest
 
+from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete
 from blinkchamber.cluster import cert_manager, generated
 from blinkchamber.components import ALL, NAMES
@@ -72,7 +72,7 @@ def test_it_reaches_what_it_names(objects: Objects, server: str, port: int) -> N
 
 
 def test_a_client_that_is_not_a_component_is_refused(render: Render) -> None:
-    with pytest.raises(helm.HelmRenderError, match="no such component: nobody"):
+    with pytest.raises(helm.HelmError, match="no such component: nobody"):
         render(WHOLE.replace("{identity}", "{nobody}"))
 
 

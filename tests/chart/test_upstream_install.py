@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import contextlib
 import json
 from types import SimpleNamespace
 from typing import Any
@@ -106,26 +105,25 @@ class Cluster(Kept):
         self.done.append("set-up")
         return json.dumps(GENERATED)
 
-    def helm(self, namespace: str) -> SimpleNamespace:
-        """Helm's library for a namespace."""
+    def helm(self, _context: str, namespace: str, name: str) -> SimpleNamespace:
+        """Helm for one release."""
 
-        def install(_chart: str, name: str, values: Json, **how: Any) -> None:
-            assert how["labels"] == {"app.kubernetes.io/part-of": "blinkchamber-platform"}
+        def install(_chart: str, values: Json, _within: int, *options: str, **_: Any) -> None:
+            assert "--labels=app.kubernetes.io/part-of=blinkchamber-platform" in options
             self.releases[namespace, name] = "deployed"
             self.values[name] = values
             self.done.append(name)
             if name == "zitadel":
                 self.secrets.setdefault(zitadel.ADMINISTRATOR, {"pat": base64.b64encode(b"admin-token\n").decode()})
 
-        def uninstall(name: str, **_: Any) -> None:
+        def uninstall(_within: int) -> None:
             del self.releases[namespace, name]
             self.done.append(f"no {name}")
 
-        def listed(**_: Any) -> list[Json]:
-            here = [(name, status) for (place, name), status in self.releases.items() if place == namespace]
-            return [{"name": name, "status": status} for name, status in here]
+        def status() -> str:
+            return self.releases.get((namespace, name), "")
 
-        return SimpleNamespace(install=install, upgrade=install, uninstall=uninstall, list=listed)
+        return SimpleNamespace(install=install, upgrade=install, uninstall=uninstall, status=status)
 
 
 @pytest.fixture
@@ -139,7 +137,7 @@ def kept(monkeypatch: pytest.MonkeyPatch) -> Cluster:
     monkeypatch.setattr(upstream.httpx, "get", download)
     monkeypatch.setattr(upstream, "of_release", lambda _: complete(cluster.values["blinkchamber"]))
     monkeypatch.setattr(zitadel, "output_of", cluster.execute)
-    monkeypatch.setattr(upstream.helm, "Config", lambda **of: contextlib.nullcontext(cluster.helm(of["namespace"])))
+    monkeypatch.setattr(upstream.helm, "Helm", cluster.helm)
     return cluster
 
 

@@ -11,12 +11,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import helm_python as helm
 import pytest
 
+from blinkchamber import helm
 from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster import generated, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
+from blinkchamber.locations import CHART
 from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes import layouts, names
 from tests.chart.conftest import Objects, pod_templates
@@ -45,12 +46,13 @@ def documents(texts: dict[str, str]) -> Iterator[dict[str, Any]]:
 
 
 @pytest.fixture(scope="module")
-def deployed(chart: helm.Chart) -> Objects:
+def deployed(has_helm: None) -> Objects:  # noqa: ARG001
     """Every object of all releases, each with its namespace."""
-    found = list(documents(chart.render(replaced(), name=names.RELEASE, namespace="blinkchamber")))
+    found = list(documents(helm.render(CHART, replaced(), name=names.RELEASE, namespace="blinkchamber")))
     for release in releases():
-        with helm.Chart.load(CHARTS / release["chart"]) as other:
-            texts = other.render(values_of(release), name=release["name"], namespace=release["namespace"])
+        texts = helm.render(
+            CHARTS / release["chart"], values_of(release), name=release["name"], namespace=release["namespace"]
+        )
         for each in documents(texts):
             found.append(merged({"metadata": {"namespace": release["namespace"]}}, each))
         if "beside" in release:

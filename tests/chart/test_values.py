@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-import helm_python as helm
 import pytest
 
+from blinkchamber import helm
 from blinkchamber.locations import CHART
 from tests.chart.conftest import Objects, Render, container, env, named, pod_templates
 
@@ -22,11 +22,11 @@ def names(peers: str) -> list[str]:
     return [entry.partition("=")[0] for entry in peers.split()]
 
 
+@pytest.mark.usefixtures("has_helm")
 def test_lint_finds_nothing() -> None:
-    report = helm.lint(CHART, {}, strict=True, namespace="blinkchamber", kube_version="v1.34.3")
-    assert report["total_charts_linted"] == 1
-    assert not report["errors"]
-    assert not [m for m in report["messages"] if m["severity"] > 1]
+    report = helm.run("lint", CHART, "--strict", "--namespace=blinkchamber", f"--kube-version={helm.KUBERNETES}")
+    assert "1 chart(s) linted, 0 chart(s) failed" in report
+    assert "[WARNING]" not in report
 
 
 @pytest.mark.parametrize(
@@ -160,7 +160,7 @@ def test_values_that_make_no_sense_are_refused(render: Render, sets: str) -> Non
 
 
 def test_replicas_that_cannot_be_shared_evenly_are_refused(render: Render) -> None:
-    with pytest.raises(helm.HelmRenderError, match="cannot be shared evenly"):
+    with pytest.raises(helm.HelmError, match="cannot be shared evenly"):
         render("redis.replica.replicaCount=4")
 
 

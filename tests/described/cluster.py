@@ -11,9 +11,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-import helm_python as helm
-
 from blinkchamber.chart.chart_values import merged
+from blinkchamber.helm import Helm
 from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes import names
 from chaosblink.waiting import until
@@ -116,9 +115,7 @@ def install_vault(folder: Path) -> None:
     put(VAULT, names.CA, {"ca.crt": certificate}, "ConfigMap")
     kms = {name: (ROOT / "platform/chart/files/kms" / name).read_text() for name in ("kms.py", "seal.hcl")}
     put(VAULT, "kms", kms | {"seal-key": secrets.token_hex(16), "entrypoint": ENTRYPOINT})
-    client = helm.Config(kubeconfig_path=os.environ["KUBECONFIG"], kube_context="mine", namespace=VAULT)
-    with client, helm.Chart.load(CHARTS / "vault") as chart:
-        client.install(chart, "vault", _values())
+    Helm("mine", VAULT, "vault").install(CHARTS / "vault", _values(), 300, wait=False)
     init = ("exec", "vault-0", "-c", "vault", "--", "vault", "operator", "init", "-format=json")
     put(VAULT, "root", {"token": json.loads(until(lambda: kubectl(VAULT, *init), 180, "init", 3))["root_token"]})
     kubectl(VAULT, "wait", "--for=condition=Ready", "pods", "--all", "--timeout=180s")

@@ -11,7 +11,7 @@ import yaml
 
 from chaosblink.locations import ROOT
 
-TOOLS = "bash cat cp cut dirname env find git grep mkdir rm sed sha256sum sort tail timeout touch xargs basename"
+TOOLS = "bash cat cp cut dirname env find git grep ln mkdir rm sed sha256sum sort tail timeout touch xargs basename"
 
 
 class Laptop:

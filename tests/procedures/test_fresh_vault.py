@@ -11,6 +11,7 @@ from blinkchamber.conformance import fresh_vault
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
 from chaosblink.platforms.kubernetes.api import Api
+from tests.chart.conftest import has_helm as has_helm
 
 
 class Secrets:
@@ -24,6 +25,7 @@ class Secrets:
         }
 
 
+@pytest.mark.usefixtures("has_helm")
 @pytest.mark.parametrize("unseals_itself", [True, False])
 def test_it_stands_alone(unseals_itself: bool) -> None:
     settings = yaml_files.read_yaml(CHART / "values.yaml")

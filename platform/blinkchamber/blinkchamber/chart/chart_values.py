@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 from ipaddress import ip_address
@@ -14,6 +13,7 @@ from socket import gethostname
 from typing import Any
 from urllib.parse import urlsplit
 
+from blinkchamber.chart import helm_syntax
 from blinkchamber.locations import CHART
 from chaosblink import scalars, schemas, text_files, yaml_files
 from chaosblink.instances import PlatformError
@@ -33,8 +33,6 @@ SWITCHES = ("VAULT_AUTO_UNSEAL",)
 
 def given(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]) -> Values:
     """Return the values of `-f`, `--set` and `--set-string`; later ones win. PlatformError for an invalid one."""
-    import helm_python as helm
-
     chosen: Values = {}
     for file in files:
         text = text_files.read_text(Path("/dev/stdin") if file == Path("-") else file)
@@ -42,13 +40,13 @@ def given(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]
         if not isinstance(scalars.meant(written) or {}, dict):
             raise PlatformError(f"{file}: not a file of values; write `edge: {{replicaCount: 3}}`")
         _refuse_empty_sections(written, yaml_files.read_yaml(CHART / "values.yaml"), file)
-        found = _as_typed(_read(helm.values_from_yaml, text, str(file)), written, schema())
+        found = _as_typed(helm_syntax.of_file(text), written, schema())
         _check(found, f"{file}: ", partial=True)
         chosen = laid_over(chosen, found)
     for expression in sets:
-        chosen = _set(chosen, "--set", expression, helm.parse_set_string)
+        chosen = _set(chosen, "--set", expression)
     for expression in texts:
-        chosen = _set(chosen, "--set-string", expression, helm.parse_set_string_values)
+        chosen = _set(chosen, "--set-string", expression, as_text=True)
     return chosen
 
 
@@ -88,13 +86,11 @@ def _as_typed(value: Any, written: Any, node: schemas.Schema, name: str = "") ->
 
 def overridden(chosen: Values, overrides: tuple[str, ...]) -> Values:
     """Return the values with overrides applied: each is an argument of `--set` or a JSON object of values."""
-    import helm_python as helm
-
     for override in overrides:
         if override.startswith("{"):
             chosen = laid_over(chosen, json.loads(override))
         else:
-            chosen = _set(chosen, "--set", override, helm.parse_set_string)
+            chosen = _set(chosen, "--set", override)
     return chosen
 
 
@@ -170,24 +166,15 @@ def defaults() -> dict[str, str]:
     return found
 
 
-def _set(chosen: Values, option: str, expression: str, parse: Callable[[str], Values]) -> Values:
+def _set(chosen: Values, option: str, expression: str, as_text: bool = False) -> Values:
     hint = r"; write it as key=value, and \, for a comma in a value"
-    found = _as_typed(_read(parse, expression, f"{option} {expression}", hint), None, schema())
-    if expression and not found:
-        raise PlatformError(f"{option} {expression}: there is no key{hint}")
+    try:
+        found = _as_typed(helm_syntax.of_set(expression, as_text), None, schema())
+    except ValueError as error:
+        raise PlatformError(f"{option} {expression}: {error}{hint}") from None
     chosen = laid_over(chosen, found, by_element=bool(re.search(r"\[\d+\]", expression)))
     _check(chosen, partial=True)
     return chosen
-
-
-def _read(parse: Callable[[str], Values], text: str, source: str, hint: str = "") -> Values:
-    """Parse a text as Helm does; PlatformError with Helm's reason on one line."""
-    import helm_python as helm
-
-    try:
-        return dict(parse(text))
-    except helm.HelmError as error:
-        raise PlatformError(f"{source}: {' '.join(str(error).split())}{hint}") from None
 
 
 def _check(values: Values, source: str = "", partial: bool = False) -> None:

@@ -6,14 +6,12 @@ import base64
 import hashlib
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
-from concurrent.futures import TimeoutError as NotYet
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import helm_python as helm
-
+from blinkchamber import helm
 from blinkchamber.chart.capacity import fitting, here, said
 from blinkchamber.chart.chart_values import complete, laid_over, overridden, with_text_variables
 from blinkchamber.chart.zitadel_program import refuse_unfit
@@ -89,7 +87,7 @@ class Release:
     def __init__(self, context: str, progress: Progress) -> None:
         self.api = of_context(context)
         self._progress = progress
-        self._helm = helm.Config(kube_context=context, namespace=NAMESPACE)
+        self._helm = helm.Helm(context, NAMESPACE, RELEASE)
 
     def install(self, chosen: dict[str, Any], allow_chaos: bool = False, within: int = WITHIN_S) -> None:
         """Create namespaces, secrets and certificates, install the chart, and wait until all pods are ready.
@@ -103,20 +101,14 @@ class Release:
             raise PlatformError(f"{RELEASE} is installed on {self.api.cluster}: use upgrade, or uninstall it first")
         if status:
             self._progress(f"an earlier installation is {status}: removed first")
-            self._do(
-                lambda _: self._helm.uninstall(RELEASE, ignore_not_found=True, wait="watcher", timeout=120), "uninstall"
-            )
+            with self._watched("uninstall") as client:
+                client.uninstall(120)
         if is_kind(self.api.cluster):
             self._progress(said(KIND, here(), complete(chosen)))
         chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
-        with helm.Chart.load(CHART) as chart:
-            self._apply_webhook(chart, chosen)
-            self._do(
-                lambda context: self._helm.install(
-                    chart, RELEASE, chosen, context=context, wait="watcher", timeout=within
-                ),
-                "install",
-            )
+        self._apply_webhook(chosen)
+        with self._watched("install") as client:
+            client.install(CHART, chosen, within)
         self._set_up_zitadel(complete(chosen), within)
 
     def _set_up_zitadel(self, values: dict[str, Any], within: int) -> None:
@@ -157,41 +149,35 @@ class Release:
                 "database: install a new platform with it"
             )
         chosen = laid_over(chosen, self._generated(chosen))
-        with helm.Chart.load(CHART) as chart:
-            self._settle(chart, chosen)
-            self._do(
-                lambda context: self._helm.upgrade(
-                    chart, RELEASE, chosen, context=context, wait="watcher", timeout=within, reset_values=True
-                ),
-                "upgrade",
-            )
+        self._settle(chosen)
+        with self._watched("upgrade") as client:
+            client.upgrade(CHART, chosen, within)
         self._set_up_zitadel(complete(chosen), within)
 
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
-        with helm.Chart.load(CHART) as chart:
-            self._settle(chart, self.given(revision))
+        self._settle(self.given(revision))
         earlier = self.given(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
         now = generated.bundle_in_use(self.api)
         if not earlier or now in ("", earlier):
-            self._roll_back(revision, "watcher", within)
+            self._roll_back(revision, within)
             return
         # Helm refuses to overwrite the renewed webhook, and with the earlier CA no identity pod can be created.
         generated.put_webhook_ca(self.api, earlier)
         try:
-            self._roll_back(revision, "hookOnly", within)
+            self._roll_back(revision, within, wait=False)
         finally:
             generated.put_webhook_ca(self.api, now)
         self._wait("every pod is ready", lambda: all(each.whole for each in self.workloads()), within)
 
-    def _roll_back(self, revision: int | None, wait: str, within: int) -> None:
-        self._do(lambda _: self._helm.rollback(RELEASE, version=revision, wait=wait, timeout=within), "rollback")
+    def _roll_back(self, revision: int | None, within: int, wait: bool = True) -> None:
+        with self._watched("rollback") as client:
+            client.rollback(revision, within, wait)
 
     def uninstall(self, purge: bool = False, within: int = 180) -> None:
         """Remove the release. Volumes and secrets stay for the next one; `purge` removes them with the namespaces."""
-        self._do(
-            lambda _: self._helm.uninstall(RELEASE, ignore_not_found=True, wait="watcher", timeout=within), "uninstall"
-        )
+        with self._watched("uninstall") as client:
+            client.uninstall(within)
         self._wait("no pod is left", lambda: not pods(self.api), within)
         if purge:
             self._purge(within)
@@ -199,7 +185,8 @@ class Release:
     def test(self, within: int = 120) -> str:
         """Run the chart's test and return its log; PlatformError if a path does not answer."""
         try:
-            self._do(lambda _: self._helm.test(RELEASE, timeout=within), "test")
+            with self._watched("test") as client:
+                client.test(within)
         except PlatformError as error:
             raise PlatformError(f"{error}; the test said: {' '.join(self._test_log()[-3:])}") from None
         return "\n".join(self._test_log())
@@ -214,20 +201,18 @@ class Release:
     def helm_status(self) -> str:
         """Return Helm's status of the newest revision (deployed, failed, pending-install, ...); empty without one."""
         try:
-            return str(self._helm.status(RELEASE)["status"])
-        except helm.HelmNotFoundError:
-            return ""
+            return self._helm.status()
         except helm.HelmError as error:
             raise PlatformError(f"{self.api.cluster}: {_line(error)}") from None
 
     def revision(self) -> int:
         """Return the number of the newest revision."""
-        return int(self._helm.status(RELEASE)["revision"])
+        return self._helm.revision()
 
     def given(self, revision: int | None = None) -> dict[str, Any]:
         """Return the values given to the chart, in this or an earlier revision, without the chart's defaults."""
         with _helm_errors("reading the values"):
-            return dict(self._helm.get_values(RELEASE, revision=revision))
+            return self._helm.values(revision)
 
     def workloads(self) -> list[Workload]:
         """Return all workloads with their wanted and ready pods."""
@@ -266,19 +251,19 @@ class Release:
             except Missing:
                 self.api.ask(f"create namespace {name}", f"{CORE}/namespaces", "POST", body)
 
-    def _settle(self, chart: helm.Chart, chosen: dict[str, Any]) -> None:
+    def _settle(self, chosen: dict[str, Any]) -> None:
         with _helm_errors("rendering the chart"):
-            texts = chart.render(chosen, name=RELEASE, namespace=NAMESPACE)
+            texts = helm.render(CHART, chosen, name=RELEASE, namespace=NAMESPACE)
         found = [each for name, text in texts.items() if name.endswith(".yaml") for each in yaml_files.load_all(text)]
         settle(Applier(self.api), [each for each in found if each])
 
-    def _apply_webhook(self, chart: helm.Chart, chosen: dict[str, Any]) -> None:
+    def _apply_webhook(self, chosen: dict[str, Any]) -> None:
         """Create the injector's webhook before Helm does, but owned by Helm.
 
         Pods are injected only at creation, and Helm creates webhooks last, when identity pods exist without secrets.
         """
         with _helm_errors("rendering the chart"):
-            text = chart.render(chosen, name=RELEASE, namespace=NAMESPACE).get(WEBHOOK, "")
+            text = helm.render(CHART, chosen, name=RELEASE, namespace=NAMESPACE).get(WEBHOOK, "")
         body = yaml_files.load(text)
         if not body:
             return
@@ -290,34 +275,23 @@ class Release:
         except Missing:
             self.api.ask(what, WEBHOOKS, "POST", body)
 
-    def _do(self, action: Callable[[helm.HelmContext], Any], what: str) -> dict[str, Any]:
-        """Run one of Helm's actions and report which components are ready meanwhile. Ctrl-C cancels it."""
-        began = time.monotonic()
-        context = helm.HelmContext()
-        with ThreadPoolExecutor(1) as pool:
-            future = pool.submit(action, context)
-            try:
-                self._watch(future, began)
-            except BaseException:
-                context.cancel()
-                raise
-        with _helm_errors(what, self.unready if what in ("install", "upgrade", "rollback") else list):
-            answer = future.result()
-        self._progress(f"{what} done after {time.monotonic() - began:.1f} s")
-        return answer or {}
+    @contextmanager
+    def _watched(self, what: str) -> Iterator[helm.Helm]:
+        """Yield a client for one action, which reports the components that become ready meanwhile."""
+        began, told = time.monotonic(), set[str]()
 
-    def _watch(self, future: Future[Any], began: float) -> None:
-        told: set[str] = set()
-        while not future.done():
-            with suppress(NotYet):
-                future.exception(timeout=1)
-                return
+        def report() -> None:
             with suppress(PlatformError):  # the API server may be busy; the action itself reports problems
                 whole = {each.name: each for each in workloads(self.api) if each.whole}
                 for name in whole.keys() - told:
                     passed = f"{time.monotonic() - began:.1f} s"
                     self._progress(f"{name} {whole[name].ready}/{whole[name].wanted} ready after {passed}")
-                told = set(whole)
+                told.clear()
+                told.update(whole)
+
+        with _helm_errors(what, self.unready if what in ("install", "upgrade", "rollback") else list):
+            yield replace(self._helm, meanwhile=report)
+        self._progress(f"{what} done after {time.monotonic() - began:.1f} s")
 
     def _purge(self, within: float) -> None:
         def left() -> list[Json]:

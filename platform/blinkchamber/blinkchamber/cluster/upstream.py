@@ -7,9 +7,9 @@ import secrets
 from ipaddress import IPv4Network
 from typing import Any
 
-import helm_python as helm
 import httpx
 
+from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete, laid_over, merged
 from blinkchamber.cluster import zitadel
 from blinkchamber.cluster.generated import held_secret, put_secret
@@ -102,8 +102,7 @@ def uninstall(context: str, progress: Progress, within: int = 180) -> None:
         if (release["namespace"], release["name"]) not in installed or "shared" in release:
             continue
         try:
-            with helm.Config(kube_context=context, namespace=release["namespace"]) as client:
-                client.uninstall(release["name"], ignore_not_found=True, wait="watcher", timeout=within)
+            helm.Helm(context, release["namespace"], release["name"]).uninstall(within)
         except helm.HelmError as error:
             raise PlatformError(f"uninstall of {release['name']} failed: {_line(error)}") from None
         Applier(api).remove([each for each in _beside(release) if each["kind"] != "PersistentVolumeClaim"])
@@ -112,26 +111,20 @@ def uninstall(context: str, progress: Progress, within: int = 180) -> None:
 
 def _one(api: Api, release: Json, values: Json, within: int) -> str:
     """Install or upgrade one product, and return what was done."""
-    how: dict[str, Any] = {
-        "chart_repo_url": release["repository"],
-        "chart_version": release["version"],
-        "timeout": within,
-        "wait": "watcher" if release.get("wait", True) else None,
-        "labels": dict([names.PART_OF]),
-    }
-    name, chart = release["name"], release["chart"]
+    name, chart, wait = release["name"], release["chart"], release.get("wait", True)
+    how = (f"--repo={release['repository']}", f"--version={release['version']}", f"--labels={PART_OF}")
+    client = helm.Helm(api.cluster, release["namespace"], name)
     try:
-        with helm.Config(kube_context=api.cluster, namespace=release["namespace"]) as client:
-            status = next((each["status"] for each in client.list(all_states=True) if each["name"] == name), "")
-            if status.startswith("pending"):  # interrupted, and Helm would wait for it forever
-                client.uninstall(name, wait="watcher", timeout=within)
-                status = ""
-            if "shared" in release and status in ("", "deployed") and _serves(api, release["shared"]):
-                return "not installed: the cluster has one"
-            if status:
-                client.upgrade(chart, name, values, **how)
-            else:
-                client.install(chart, name, values, create_namespace=True, **how)
+        status = client.status()
+        if status.startswith("pending"):  # interrupted, and Helm would wait for it forever
+            client.uninstall(within)
+            status = ""
+        if "shared" in release and status in ("", "deployed") and _serves(api, release["shared"]):
+            return "not installed: the cluster has one"
+        if status:
+            client.upgrade(chart, values, within, *how, wait=wait)
+        else:
+            client.install(chart, values, within, *how, "--create-namespace", wait=wait)
     except helm.HelmError as error:
         raise PlatformError(
             f"{name} {release['version']} from {release['repository']}: {_line(error)}{_unready(api, release)} "

@@ -6,8 +6,6 @@ import base64
 import copy
 import gzip
 import json
-import sys
-from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart.chart_values import merged
@@ -50,12 +48,12 @@ SCALE = "scale"
 
 
 def helms_name() -> str:
-    """Return the field manager of Helm in this process, which is the name of the running program."""
-    return Path(sys.orig_argv[0]).name
+    """Return Helm's field manager. Releases of earlier versions have the name of the Python that installed them."""
+    return "helm"
 
 
 def settle(applier: Applier, objects: list[Json]) -> None:
-    """Make this process's Helm the owner of all fields that any Helm applied to these objects; skip missing objects.
+    """Make Helm the owner of all fields that any Helm applied to these objects; skip missing objects.
 
     PlatformError if one cannot be read or changed.
     """

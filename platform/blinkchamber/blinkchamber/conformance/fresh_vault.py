@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-import helm_python as helm
 import httpx
 
+from blinkchamber import helm
 from blinkchamber.cluster.values import merged
 from blinkchamber.conformance.cluster import Kubectl, Where
 from blinkchamber.locations import CHART
@@ -130,8 +130,7 @@ def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Jso
     """Return the chart's StatefulSet of one Vault without automatic setup, and its files."""
     alone = {"server": {"ha": {"replicas": 1}}, "setup": {"enabled": False}}
     chosen = merged(settings, {"vault": {**alone, "env": {AUTOMATIC: "true" if unseals_itself else "false"}}})
-    with helm.Chart.load(CHART) as chart:
-        texts = chart.render(chosen, name=names.RELEASE, namespace="blinkchamber")
+    texts = helm.render(CHART, chosen, name=names.RELEASE, namespace="blinkchamber")
     found = [each for each in yaml_files.load_all(texts["blinkchamber/templates/vault.yaml"]) if each]
     by_kind = {each["kind"]: each for each in found}
     return by_kind["StatefulSet"], by_kind["ConfigMap"]

@@ -1,0 +1,113 @@
+"""Reads `--set` and files of values as Helm does, because a local platform takes them without Helm."""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import Any
+
+import yaml
+
+from chaosblink import yaml_files
+
+Values = dict[str, Any]
+NAME = r"(?:\\.|[^\\=\[,.])+"
+INDEX = r"\[\+?[0-9]+\]"
+KEY = re.compile(rf"{NAME}(?:{INDEX})*(?:\.{NAME}(?:{INDEX})*)*", re.DOTALL)
+VALUE = re.compile(r"=(?:\{(?P<items>(?:\\.|[^\\}])*)\}|(?!\{)(?P<single>(?:\\.|[^\\,])*)\\?),?", re.DOTALL)
+WORDS = {"true": True, "false": False, "null": None}
+LAST_INDEX = 65536
+"""Helm's limit, which keeps a typo from making a huge list."""
+
+
+def of_set(expression: str, as_text: bool = False) -> Values:
+    """Return the values of `a.b=1,c[0]=x,d={y,z}`; ValueError for anything else. `as_text` is for `--set-string`."""
+    values: Values = {}
+    convert = _unescaped if as_text else _typed
+    position = 0
+    while position < len(expression):
+        if not (key := KEY.match(expression, position)):
+            raise ValueError(f"there is no key at {expression[position:]!r}")
+        if not (value := VALUE.match(expression, key.end())):
+            is_list = expression.startswith("={", key.end())
+            raise ValueError("a list must end with }" if is_list else f'key "{key[0]}" has no value')
+        steps = [
+            int(index[1:-1]) if index else _unescaped(name)
+            for index, name in re.findall(rf"(?s)({INDEX})|({NAME})", key[0])
+        ]
+        if value["items"] is None:
+            _with(values, steps, convert(value["single"]))
+        else:
+            items = re.findall(r"(?s)((?:\\.|[^\\,])*),", f"{value['items']},")
+            _with(values, steps, [convert(item) for item in items])
+        position = value.end()
+    return values
+
+
+def _with(node: Any, steps: list[int | str], value: Any) -> Any:
+    """Return a mapping or list that has the value at the end of these names and indexes."""
+    if not steps:
+        return value
+    step, *rest = steps
+    if isinstance(step, str) and isinstance(node, dict | None):
+        node = {} if node is None else node
+        node[step] = _with(node.get(step), rest, value)
+    elif isinstance(step, int) and isinstance(node, list | None):
+        if step > LAST_INDEX:
+            raise ValueError(f"the index {step} is above {LAST_INDEX}")
+        node = node or []
+        node.extend([None] * (step + 1 - len(node)))
+        node[step] = _with(node[step], rest, value)
+    else:
+        raise ValueError(f"{step} is below a key that has another value already")
+    return node
+
+
+def _unescaped(text: str) -> str:
+    return re.sub(r"(?s)\\(.)", r"\1", text)
+
+
+def _typed(escaped: str) -> Any:
+    """Return a switch, None, a whole number of 64 bits without a leading zero, or else the text."""
+    text = _unescaped(escaped)
+    if re.fullmatch("0|(?!0)[-+]?[0-9]{1,30}", text) and -(2**63) <= int(text) < 2**63:
+        return int(text)
+    return WORDS.get(text.lower(), text)
+
+
+def of_file(text: str) -> Values:
+    """Return the values of a file's text, which must be valid YAML."""
+    return yaml.load(text, Loader=_AsInGo) or {}
+
+
+class _AsInGo(yaml_files.LOADER):  # type: ignore[misc, name-defined]
+    """Reads YAML 1.1 as Helm's library does, which keeps only what JSON can hold."""
+
+    def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> Values:
+        """Return a mapping whose keys are text."""
+        self.flatten_mapping(node)
+        return {str(key.value): self.construct_object(inner, deep) for key, inner in node.value}
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        """Return dates and 12:30 as text, y and n as switches, and 3.0 as a whole number."""
+        if not isinstance(node, yaml.ScalarNode):
+            return super().construct_object(node, deep)
+        kind = node.tag.rpartition(":")[2]
+        if kind == "bool":
+            return node.value.lower() in ("y", "yes", "true", "on")
+        if kind == "timestamp" or (kind in ("int", "float") and ":" in node.value):
+            return node.value
+        if kind == "int" and "o" in node.value:
+            return int(node.value.replace("_", ""), 8)
+        found = super().construct_object(node, deep)
+        if isinstance(found, float) and not math.isfinite(found):
+            return node.value
+        return int(found) if isinstance(found, float) and found.is_integer() else found
+
+
+for _kind, _pattern, _first in (
+    ("bool", "[yYnN]", "yYnN"),
+    ("int", "[-+]?0o[0-7]+", "-+0"),
+    ("float", r"[-+]?(\.[0-9]+|[0-9][0-9_]*(\.[0-9]*)?)([eE][-+]?[0-9]+)?", "-+.0123456789"),
+):
+    _AsInGo.add_implicit_resolver(f"tag:yaml.org,2002:{_kind}", re.compile(f"(?:{_pattern})$"), list(_first))

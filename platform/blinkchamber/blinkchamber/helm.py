@@ -1,0 +1,162 @@
+"""Runs the program `helm`. Values reach it on its standard input, so the process list shows none."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from chaosblink.environment import for_tools
+from chaosblink.instances import PlatformError
+from chaosblink.locations import PLATFORM
+from chaosblink.platforms.kubernetes.names import kept
+
+Values = dict[str, Any]
+OLDEST = 4
+"""The first major version that applies objects on the server, which upgrades rely on (`cluster/values.py`)."""
+KUBERNETES = "1.34.3"
+"""The version for which a chart is rendered without a cluster."""
+REDIRECTING = ("HELM_KUBE", "HELM_DRIVER")
+"""Prefixes of the variables with which Helm would use another cluster or store than the named context's Secrets."""
+CANCELLABLE = ("install", "upgrade")
+"""The commands that record a release as failed when they are told to end; the others would leave it pending."""
+WHOLE_HISTORY = "--history-max=0"
+
+
+class HelmError(PlatformError):
+    """Helm has refused or failed; the message is its reason on one line."""
+
+
+@cache
+def program() -> str:
+    """Return the path of Helm 4, from PATH or from kind's cache; PlatformError if there is none."""
+    for found in filter(None, (shutil.which("helm"), shutil.which("helm", path=str(kept() / "bin")))):
+        said = subprocess.run([found, "version", "--short"], capture_output=True, text=True, check=False).stdout
+        if (major := re.match(r"v(\d+)", said)) and int(major[1]) >= OLDEST:
+            return found
+    raise PlatformError(
+        f"missing program: helm {OLDEST} or later; put it on PATH (helm.sh/docs/intro/install), "
+        f"or run {PLATFORM}/kind/helm.sh"
+    )
+
+
+def run(*arguments: str | Path, values: Values | None = None, meanwhile: Callable[[], None] = lambda: None) -> str:
+    """Run a command of Helm and return its output; HelmError if it fails. `meanwhile` is called every second."""
+    command = [program(), *arguments, *([] if values is None else ["--values=-"])]
+    variables = {name: value for name, value in for_tools().items() if not name.startswith(REDIRECTING)}
+    with tempfile.TemporaryFile() as stdin:
+        stdin.write(json.dumps(values, ensure_ascii=False).encode())
+        stdin.seek(0)
+        helm = subprocess.Popen(
+            command,
+            stdin=stdin,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            env=variables,
+            encoding="utf-8",
+            errors="replace",
+            start_new_session=True,  # Ctrl-C must not reach a rollback
+        )
+    try:
+        output, errors = _until_it_ends(helm, meanwhile)
+    except BaseException:
+        if arguments[0] in CANCELLABLE:
+            helm.terminate()
+        helm.communicate()
+        raise
+    if helm.returncode:
+        reason = re.split(r"(?m)^Error: ", errors, maxsplit=1)[-1]  # warnings come first
+        raise HelmError(" ".join(reason.split()) or f"helm ended with {helm.returncode}")
+    return output
+
+
+def _until_it_ends(helm: subprocess.Popen[str], meanwhile: Callable[[], None]) -> tuple[str, str]:
+    while True:
+        with suppress(subprocess.TimeoutExpired):
+            return helm.communicate(timeout=1)
+        meanwhile()
+
+
+def render(chart: Path, values: Values, name: str, namespace: str, check_schema: bool = False) -> dict[str, str]:
+    """Return the YAML of each template that yields objects, by a path such as `blinkchamber/templates/vault.yaml`."""
+    options = [f"--namespace={namespace}", f"--kube-version={KUBERNETES}"]
+    if not check_schema:
+        options.append("--skip-schema-validation")
+    _, *parts = re.split(r"(?m)^---\n# Source: (.+)\n", run("template", name, chart, *options, values=values))
+    texts: dict[str, str] = {}
+    for template, text in zip(parts[::2], parts[1::2], strict=True):
+        texts[template] = f"{texts[template]}---\n{text}" if template in texts else text
+    return texts
+
+
+@dataclass(frozen=True, slots=True)
+class Helm:
+    """One release in one cluster. `within` is in seconds, and with `wait` a change ends when all its pods are ready."""
+
+    context: str
+    namespace: str
+    name: str
+    meanwhile: Callable[[], None] = lambda: None
+    """Called every second while Helm runs."""
+
+    def status(self) -> str:
+        """Return the status of the newest revision (deployed, failed, pending-install, ...); empty without one."""
+        try:
+            return str(self._get("metadata")["status"])
+        except HelmError as error:
+            if str(error).endswith("release: not found"):
+                return ""
+            raise
+
+    def revision(self) -> int:
+        """Return the number of the newest revision."""
+        return int(self._get("metadata")["revision"])
+
+    def values(self, revision: int | None = None) -> Values:
+        """Return the values of a revision without the chart's defaults; by default those of the newest."""
+        return self._get("values", f"--revision={revision or 0}")
+
+    def install(self, chart: Path | str, values: Values, within: int, *options: str, wait: bool = True) -> None:
+        """Install a chart, which is a folder, or a name with the option `--repo`."""
+        self._run("install", self.name, chart, *_waiting(within, wait), *options, values=values)
+
+    def upgrade(self, chart: Path | str, values: Values, within: int, *options: str, wait: bool = True) -> None:
+        """Upgrade to a chart with exactly these values."""
+        options = (*_waiting(within, wait), "--reset-values", WHOLE_HISTORY, *options)
+        self._run("upgrade", self.name, chart, *options, values=values)
+
+    def planned(self, chart: Path, values: Values, *options: str) -> str:
+        """Return the manifest that `helm upgrade` would apply with these options, and change nothing."""
+        said = self._run("upgrade", self.name, chart, "--dry-run=client", "--output=json", *options, values=values)
+        return str(json.loads(said)["manifest"])
+
+    def rollback(self, revision: int | None, within: int, wait: bool = True) -> None:
+        """Roll back to a revision, or with None to the previous one."""
+        self._run("rollback", self.name, str(revision or 0), *_waiting(within, wait), WHOLE_HISTORY)
+
+    def uninstall(self, within: int) -> None:
+        """Remove the release if it exists, and wait until its objects are gone."""
+        self._run("uninstall", self.name, "--ignore-not-found", *_waiting(within, wait=True))
+
+    def test(self, within: int) -> None:
+        """Run the chart's tests."""
+        self._run("test", self.name, f"--timeout={within}s")
+
+    def _get(self, what: str, *options: str) -> Values:
+        return json.loads(self._run("get", what, self.name, "--output=json", *options)) or {}
+
+    def _run(self, *arguments: str | Path, values: Values | None = None) -> str:
+        where = (f"--kube-context={self.context}", f"--namespace={self.namespace}")
+        return run(*arguments, *where, values=values, meanwhile=self.meanwhile)
+
+
+def _waiting(within: int, wait: bool) -> Sequence[str]:
+    return f"--timeout={within}s", "--wait=watcher" if wait else "--wait=hookOnly"
