@@ -17,7 +17,8 @@ from typing import Any, Literal, Union, get_args, get_origin
 from chaoslib import substitute
 from chaoslib.exceptions import ActivityFailed
 
-from chaosblink import components, faults, scalars
+from chaosblink import components, faults, plugins, scalars
+from chaosblink.faults.effect import Needs
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import selectors
 from chaosblink.schemas import did_you_mean
@@ -30,12 +31,19 @@ LIMITED = ("ms", "percent", "seconds", "inbound", "outbound")
 """Arguments whose limits the class of a fault checks when it is created."""
 
 
+def add_activities(module: dict[str, Any], group: str) -> None:
+    """Add the functions in the `__all__` of a group's entry points to a module, unless it already has that name."""
+    for plugin in plugins.every(group).values():
+        added = {name: getattr(plugin, name) for name in plugin.__all__ if name not in module}
+        module.update(added, __all__=sorted([*module["__all__"], *added]))
+
+
 def convert_calls(module: dict[str, Any]) -> None:
     """Make every function in a module's `__all__` convert its arguments; `module` is its `globals()`."""
-    module.update({name: _converting(module[name]) for name in module["__all__"]})
+    module.update({name: _converting(module[name], module["__name__"]) for name in module["__all__"]})
 
 
-def _converting(function: Callable[..., Any]) -> Callable[..., Any]:
+def _converting(function: Callable[..., Any], module: str) -> Callable[..., Any]:
     @functools.wraps(function)
     def call(*positional: Any, **named: Any) -> Any:
         bound = _signature(function).bind(*positional, **named)
@@ -45,6 +53,7 @@ def _converting(function: Callable[..., Any]) -> Callable[..., Any]:
             raise ActivityFailed(f"{function.__name__}: {error}") from None
         return function(*bound.args, **bound.kwargs)
 
+    call.__module__ = module
     return call
 
 
@@ -163,24 +172,25 @@ def _prepare_call(provider: dict[str, Any], configuration: dict[str, Any], later
         function = getattr(importlib.import_module(provider["module"]), provider["func"])
     except (ImportError, AttributeError):
         return  # the toolkit's validation names it
-    given = provider.get("arguments") or {}
-    found = converted(function, _known(given, configuration, later))
-    given.update({name: value for name, value in found.items() if isinstance(value, int | float)})
+    passed = provider.get("arguments") or {}
+    found = converted(function, _known(passed, configuration, later))
+    passed.update({name: value for name, value in found.items() if isinstance(value, int | float)})
     if why := _impossible(provider["func"].replace("_", "-"), found):
         raise PlatformError(why)
 
 
-def _impossible(fault: str, given: dict[str, Any]) -> str:
+def _impossible(fault: str, passed: dict[str, Any]) -> str:
     """Return why a call fails on every platform; empty if it may succeed. PlatformError for a value out of range."""
-    if fault in (*faults.IN_NAMESPACES, "isolate"):
-        faults.of(fault, None, **{name: given[name] for name in LIMITED if name in given})
-    for name in [*given.get("components", ()), *([given["component"]] if "component" in given else ())]:
+    limited = {name: passed[name] for name in LIMITED if name in passed}
+    if limited and faults.needs(fault) in (Needs.PROCESSES, Needs.NAMESPACES):
+        faults.of(fault, None, **limited)
+    for name in [*passed.get("components", ()), *([passed["component"]] if "component" in passed else ())]:
         if name not in components.KNOWN:
             hint = did_you_mean(name, components.KNOWN) or f"; there are {', '.join(components.KNOWN)}"
             return f"no component {name!r}{hint}"
         if fault == "becomes-led" and not components.KNOWN[name].leading:
             return f"{name} has no leader"
-    parts = selectors.PATTERN.fullmatch(victim := given.get("victim", ""))
+    parts = selectors.PATTERN.fullmatch(victim := passed.get("victim", ""))
     if not parts or not (kind := components.KNOWN.get(parts["component"])):
         return ""
     if parts["set"] and not (kind.has_sets and int(parts["set"])):

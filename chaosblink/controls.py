@@ -17,7 +17,6 @@ from chaoslib.exceptions import InterruptExecution
 from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run, Secrets
 
 from chaosblink import arguments, components
-from chaosblink.faults import FaultError
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, awaited, mark
 from chaosblink.platforms import PlatformError, in_cluster, open_target
@@ -94,7 +93,7 @@ def before_experiment_control(
         _holds.set()
         for line in rollback(target):
             logger.warning(f"left by an earlier run: {line}")
-    except (PlatformError, FaultError) as error:
+    except PlatformError as error:
         raise InterruptExecution(str(error)) from None
     mark("mark", {"text": f"experiment begins: {context['title']}"})
 
@@ -109,7 +108,7 @@ def after_experiment_control(context: Experiment, state: Any = None, **_: Any) -
     try:
         with _held:
             rollback(open_target())
-    except (PlatformError, FaultError) as error:
+    except PlatformError as error:
         logger.error(f"a fault was not completely undone: {error}; `chaosblink rollback` tries again")
 
 

@@ -1,4 +1,7 @@
-"""Chaos Toolkit probes: is the platform steady, is a component redundant, is every fault undone?"""
+"""Chaos Toolkit probes: is the platform steady, is a component redundant, is every fault undone?
+
+Plug-ins add theirs to this module through the entry point `chaosblink.probes`.
+"""
 
 from __future__ import annotations
 
@@ -7,29 +10,21 @@ import json
 import logging
 import os
 import time
-from contextlib import ExitStack
 from pathlib import Path
 
 import aiohttp
 from chaoslib.exceptions import ActivityFailed
 
 from blinkchamber.clients import credentials
-from blinkchamber.clients.restore import PORTS as RESTORED_PORTS
-from blinkchamber.clients.restore import Backups
-from blinkchamber.components.receiver import Receiver
 from chaosblink import components
-from chaosblink.arguments import convert_calls
+from chaosblink.activities import failing
+from chaosblink.arguments import add_activities, convert_calls
 from chaosblink.clients.routes import openid_route
-from chaosblink.clients.spec import LoginRoute, OpenIdRoute, read_spec
-from chaosblink.clients.stores.final_reads import read_restored, stores
-from chaosblink.faults import FaultError
+from chaosblink.clients.spec import LoginRoute, OpenIdRoute
 from chaosblink.faults.kill import BACK_OFF_S
-from chaosblink.history import RESTORED, write_lines
 from chaosblink.injection import driver, journal
 from chaosblink.injection.journal import ROUND, mark
-from chaosblink.instances import PlatformError
-from chaosblink.platforms import Target, in_cluster, open_target
-from chaosblink.platforms.selectors import resolve
+from chaosblink.platforms import Target, open_target
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import login_once
 from chaosblink.products.identity.openid import OpenIdPath
@@ -46,19 +41,14 @@ RESTS_FOR, LONGEST_REST_S = 5, 2.0
 """A check of redundancy logs in to every server, which slows their recovery. It rests five times as long as it took."""
 
 __all__ = [
-    "alert_comes",
-    "alert_ends",
     "another_leads",
-    "backed_up",
     "becomes_led",
     "becomes_redundant",
     "fails_over",
     "healthy",
     "login_succeeds",
     "nothing_left",
-    "on_a_worker",
     "redundant",
-    "restored",
     "runs_again",
     "steady",
 ]
@@ -128,10 +118,8 @@ def becomes_led(component: str, within: float = 30.0) -> float:
     def leaders() -> bool:
         return [asked.role(instance) in components.LEADING for instance in asked.instances()].count(True) == 1
 
-    try:
+    with failing():
         until(leaders, within, f"{component} has a leader", every=0.1)
-    except Timeout as timeout:
-        raise ActivityFailed(str(timeout)) from None
     mark("mark", {"text": f"{component} has one leader"})
     return round(time.monotonic() - began, 3)
 
@@ -177,73 +165,9 @@ def runs_again(within: float = BACK_OFF_S) -> float:
     target, began = _target(), time.monotonic()
     kills = [entry for entry in map(journal.load, journal.open_faults(target)) if entry.fault == "kill"]
     kills = [entry for entry in kills if not entry.arguments.get("stays_down")]
-    try:
+    with failing():
         until(lambda: not any(driver.traces(target, each) for each in kills), within, "the victim runs", every=0.5)
-    except Timeout as timeout:
-        raise ActivityFailed(str(timeout)) from None
     return round(time.monotonic() - began, 3)
-
-
-def alert_comes(alert: str, within: float = 120.0) -> float:
-    """Wait until the platform's own `alert` has reached its receiver; return the seconds that took."""
-    return _told(alert, "firing", within)
-
-
-def alert_ends(alert: str, within: float = 120.0) -> float:
-    """Wait until the receiver knows that `alert` is resolved; return the seconds that took."""
-    return _told(alert, "resolved", within)
-
-
-_BEGAN = time.time()
-"""When this process began, before any fault of its experiment."""
-
-
-def _told(alert: str, status: str, within: float) -> float:
-    receiver, began = Receiver(_target()), time.monotonic()
-
-    def told() -> bool:
-        return any((each["alert"], each["status"]) == (alert, status) for each in receiver.alerts(_BEGAN))
-
-    try:
-        until(told, within, f"{alert} is {status}", every=1.0)
-    except (PlatformError, Timeout) as error:
-        raise ActivityFailed(str(error)) from None
-    return round(time.monotonic() - began, 3)
-
-
-def backed_up() -> bool:
-    """Back up every store now. The backups must contain what was acknowledged before."""
-    try:
-        backups = Backups(_target())
-        backups.until_there()
-        for store in RESTORED_PORTS:
-            mark("backup", {"store": store})
-            backups.make(store)
-    except PlatformError as error:
-        raise ActivityFailed(str(error)) from None
-    return True
-
-
-def restored() -> dict[str, float]:
-    """Restore every store from its backup alone, side by side, and read what this round wrote.
-
-    Returns the seconds each took; what came back is in the round's `restored.jsonl`.
-    """
-    took: dict[str, float] = {}
-    folder = os.environ.get(ROUND)
-    try:
-        backups = Backups(_target())
-        with ExitStack() as servers:
-            for store in RESTORED_PORTS:
-                took[store] = servers.enter_context(backups.restored(store))
-                mark("restored", {"store": store, "seconds": took[store]})
-            if folder:
-                spec = read_spec(Path(folder) / "workload.json")
-                found = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]
-                write_lines(Path(folder) / RESTORED, found)
-    except PlatformError as error:
-        raise ActivityFailed(str(error)) from None
-    return took
 
 
 def healthy(component: str) -> bool:
@@ -253,26 +177,6 @@ def healthy(component: str) -> bool:
     if ill:
         logger.warning(f"not healthy: {', '.join(ill)}")
     return not ill
-
-
-def on_a_worker(victim: str) -> bool:
-    """Return whether `victim` is on a worker and not on the control plane.
-
-    The loss of the control plane would also hit the cluster's own leader, which is another fault.
-    """
-    from chaosblink.platforms.kubernetes import changes
-
-    target = _target()
-    if not in_cluster(target):
-        raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")
-    try:
-        placed = [each for each in resolve(target, victim) if each.node]
-        unsuitable = [each.name for each in placed if changes.is_control_plane(changes.node(target.api, each.node))]
-    except PlatformError as error:
-        raise ActivityFailed(str(error)) from None
-    if unsuitable:
-        logger.warning(f"{', '.join(unsuitable)} ({victim}) is on the control plane; kill it so that another one leads")
-    return not unsuitable
 
 
 def login_succeeds(within: float | None = None) -> bool:
@@ -290,10 +194,8 @@ def login_succeeds(within: float | None = None) -> bool:
 
 def nothing_left() -> bool:
     """Return whether the journal has no open fault, and the victims no trace of an earlier one."""
-    try:
+    with failing():
         left = driver.residue(_target())
-    except FaultError as error:
-        raise ActivityFailed(str(error)) from None
     for line in left:
         logger.warning(line)
     return not left
@@ -324,17 +226,14 @@ def _patience(within: float | None) -> float:
 
 
 def _component(name: str) -> components.Component:
-    try:
+    with failing():
         return components.of(_target(), name)
-    except PlatformError as error:
-        raise ActivityFailed(str(error)) from None
 
 
 def _target() -> Target:
-    try:
+    with failing():
         return open_target()
-    except PlatformError as error:
-        raise ActivityFailed(str(error)) from None
 
 
+add_activities(globals(), "probes")
 convert_calls(globals())

@@ -60,7 +60,7 @@ def _revert(target: Platform, entry: journal.Entry) -> list[str]:
         fault.revert(effect)
         mark("fault", entry.label("reverted"))
         until(lambda: not fault.residue(entry.victims), HEAL_S, f"nothing is left of {entry.id}")
-    except (FaultError, PlatformError, Timeout) as error:
+    except (PlatformError, Timeout) as error:
         return traces(target, entry) or [str(error)]
     return []
 
@@ -69,7 +69,7 @@ def traces(target: Platform, entry: journal.Entry) -> list[str]:
     """Return what is left of one fault, one line each."""
     try:
         return of(target, entry.fault, entry.arguments).residue(entry.victims)
-    except (FaultError, PlatformError) as error:
+    except PlatformError as error:
         return [str(error)]
 
 

@@ -62,7 +62,7 @@ class Guardian:
         for place in due:
             try:
                 lines.append(undo(self._opened(), place))
-            except (FaultError, PlatformError) as error:
+            except PlatformError as error:
                 lines.append(f"not undone: {error}")
             self._tried[place] = time.monotonic()
         return lines
@@ -132,7 +132,7 @@ def main(*entry: str, opened: Callable[[str], Platform] | None = None) -> int:
     """
     try:
         watch(Path(*entry), opened) if entry else outlive_the_run()
-    except (FaultError, PlatformError, Timeout) as error:
+    except (PlatformError, Timeout) as error:
         print(f"guardian: {error}", file=sys.stderr)
         return 1
     return 0

@@ -64,7 +64,7 @@ def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None
             effect = fault.inject(entry.victims)
             journal.update(place, status="injected", t0=effect.t0, proof=effect.proof)
             mark("fault", entry.label("bitten") | {"proof": effect.proof}, at=effect.t0)
-    except (FaultError, PlatformError, Timeout) as error:
+    except (PlatformError, Timeout) as error:
         journal.update(place, status="failed", why=str(error))
         raise FaultError(f"{entry.fault}: {error} ({undo(target, place)})") from None
     return replace(effect, id=entry.id, selector=entry.selector, arguments=entry.arguments)

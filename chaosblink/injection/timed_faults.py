@@ -1,18 +1,14 @@
-"""Faults that depend on timing: a leader hands over until another leads, a consumer is hit in the middle of a batch."""
+"""Follows a hand-over until another server leads."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 
-from blinkchamber.clients import mid_batch
 from chaosblink import components
 from chaosblink._moved import moved_names
 from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
-from chaosblink.injection.journal import mark
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.holding import holding
 from chaosblink.platforms.selectors import SelectorError, resolve
@@ -20,14 +16,6 @@ from chaosblink.waiting import until
 
 LED_S = 30.0
 """Longer than any failure detector needs, in case the leader dies during the hand-over."""
-
-
-@contextmanager
-def consumer_mid_batch(target: Target) -> Iterator[None]:
-    """Keep a consumer in the middle of a batch for the duration of the block, and record that it was."""
-    with mid_batch.consumer_mid_batch(target):
-        yield
-    mark("mark", {"text": "hit mid-batch: the batch is in the processing list, and is not committed"})
 
 
 def leader_of(component: str) -> str:
@@ -78,5 +66,6 @@ def redundant_again(target: Target, selector: str) -> None:
 
 __getattr__ = moved_names(
     __name__,
+    consumer_mid_batch="blinkchamber.actions",
     **dict.fromkeys(("WITHIN_S", "HOLD", "WAITS", "IN_HAND", "EVENTS_DATABASE"), "blinkchamber.clients.mid_batch"),
 )

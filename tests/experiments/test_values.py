@@ -13,7 +13,7 @@ from chaoslib.secret import load_secrets
 from blinkchamber.components import ALL
 from chaosblink import actions, arguments, controls, environment, probes
 from chaosblink.faults.switchover import check_successor
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, Service
 from chaosblink.runs import experiment, variables
 from chaosblink.runs.options import Options
 
@@ -179,7 +179,7 @@ def test_every_switch_and_number_of_every_function_is_checked_at_the_call(module
 
 
 def test_an_action_converts_text_without_a_run_or_the_control(monkeypatch):
-    monkeypatch.setattr(actions, "_inject", lambda *given, **named: (given[:3], named["stays_down"]))
+    monkeypatch.setattr(actions, "inject_fault", lambda *given, **named: (given[:3], named["stays_down"]))
     assert actions.kill("vault/leader", "40", stays_down="false") == (("kill", "vault/leader", 40), False)
     with pytest.raises(ActivityFailed, match="kill: stays_down takes true or false, not 'maybe'"):
         actions.kill("vault/leader", stays_down="maybe")
@@ -213,7 +213,10 @@ def test_a_switchover_needs_a_server_that_can_take_over(monkeypatch, down, said)
         monkeypatch.setattr(ALL[name], "healthy", lambda _, each: each.name not in down)
     monkeypatch.setattr(ALL["redis"], "role", lambda _, each: each.name.split("-")[1])
     if not said:
-        check_successor(SimpleNamespace(instances=instances), "redis/master@1")
+        services = {"redis": Service(settings={"hand_over": "SIGUSR1"})}
+        check_successor(SimpleNamespace(instances=instances, services=lambda: services), "redis/master@1")
+        with pytest.raises(PlatformError, match=r"add redis\.hand_over"):  # no server gets a signal that may end it
+            check_successor(SimpleNamespace(instances=instances, services=dict), "redis/master@1")
         return
     with pytest.raises(PlatformError, match=f"no server can take over from redis-master-0: {said}"):
         check_successor(SimpleNamespace(instances=instances), "redis/master@1")

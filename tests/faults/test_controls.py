@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from chaoslib.experiment import run_experiment
 
-from chaosblink import actions, controls
+from chaosblink import actions, activities, controls
 from chaosblink.injection import driver
 from chaosblink.injection import journal as injection_journal
 from chaosblink.platforms import PlatformError
@@ -42,7 +42,7 @@ def _experiment(steady: str = "is_steady", victim: str = "identity/any") -> dict
 @pytest.fixture
 def opened(target: ProcessTarget, monkeypatch: pytest.MonkeyPatch) -> ProcessTarget:
     """The target, as the platform that actions and controls find."""
-    for module in (actions, controls):
+    for module in (actions, activities, controls):
         monkeypatch.setattr(module, "open_target", lambda: target)
     return target
 

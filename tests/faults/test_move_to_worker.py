@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from chaoslib.exceptions import InterruptExecution
 
+from blinkchamber import probes
 from blinkchamber.cluster import move_to_worker
-from chaosblink import probes
 from chaosblink.injection.journal import ROUND
 from chaosblink.platforms import PlatformError
 from chaosblink.runs import experiment
@@ -59,7 +59,7 @@ def test_a_leader_that_stays_there_ends_the_experiment(killed: list[str], monkey
 def test_the_control_plane_is_known_without_the_driver_of_node_faults(node, on_a_worker, monkeypatch):
     labels = {"first": {"node-role.kubernetes.io/control-plane": ""}, "second": {}}
     api = SimpleNamespace(ask=lambda _, path: {"metadata": {"labels": labels[path.rpartition("/")[2]]}})
-    monkeypatch.setattr(probes, "_target", lambda: SimpleNamespace(api=api))
+    monkeypatch.setattr(probes, "open_target", lambda: SimpleNamespace(api=api))
     monkeypatch.setattr(probes, "in_cluster", lambda _: True)
     monkeypatch.setattr(probes, "resolve", lambda *_: [SimpleNamespace(name="edge-0", node=node)])
     assert probes.on_a_worker("edge/*") is on_a_worker

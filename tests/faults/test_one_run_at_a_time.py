@@ -16,7 +16,7 @@ from click.testing import CliRunner
 
 from blinkchamber.cli import platform_commands
 from blinkchamber.runs import platform_life
-from chaosblink import actions, controls
+from chaosblink import actions, activities, controls
 from chaosblink.cli import main
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
@@ -53,7 +53,7 @@ EXPERIMENT = {
 @pytest.fixture
 def opened(target: ProcessTarget, monkeypatch: pytest.MonkeyPatch) -> ProcessTarget:
     """The target, as the platform that actions and controls find."""
-    for module in (actions, controls):
+    for module in (actions, activities, controls):
         monkeypatch.setattr(module, "open_target", lambda: target)
     return target
 
@@ -91,7 +91,7 @@ def test_an_experiment_keeps_runs_away_until_it_is_over(opened: ProcessTarget, m
         seen.append(str(refusal.value))
         raise PlatformError("looked only")
 
-    monkeypatch.setattr(actions, "inject", looks)
+    monkeypatch.setattr(activities, "inject", looks)
     assert _chaos_run()["status"] == "interrupted"
     assert len(seen) == 1
     with opened.hold():

@@ -114,7 +114,7 @@ def application(verbs: Verbs, guardian: Guardian, holds: Callable[[str], bool]) 
             result = await asyncio.to_thread(verb, await request.json())
         except (KeyError, TypeError, ValueError) as error:
             return _refused(400, f"{type(error).__name__}: {error}")
-        except (FaultError, PlatformError, Timeout) as error:
+        except (PlatformError, Timeout) as error:
             return _refused(409, str(error))
         return web.json_response({"received": received, "replied": time.monotonic_ns(), "result": result})
 

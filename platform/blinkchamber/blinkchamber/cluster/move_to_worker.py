@@ -14,13 +14,13 @@ from typing import Any
 from chaoslib.exceptions import ActivityFailed, InterruptExecution
 from chaoslib.types import Experiment
 
+from blinkchamber.probes import on_a_worker
 from chaosblink import components
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.injection.journal import unmarked
 from chaosblink.platforms import PlatformError, open_target
 from chaosblink.platforms.holding import holding
-from chaosblink.probes import on_a_worker
 from chaosblink.waiting import Timeout, until
 
 __all__ = ["before_experiment_control"]

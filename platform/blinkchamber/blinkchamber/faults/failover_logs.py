@@ -30,7 +30,7 @@ class Failover:
     def __init__(self, target: LocalTarget, old: Instance) -> None:
         self._target, self._old = target, old
         names = {"old": re.escape(old.name), "set": old.ordinal + 1}
-        signs = components.KNOWN[old.component].stages
+        signs = components.classes(target)[old.component].stages
         self._signs = {stage: [re.compile(sign.format(**names)) for sign in lines] for stage, lines in signs.items()}
         self._matched: Counter[tuple[str, str]] = Counter()
         self._unfinished: dict[str, bytes] = {}

@@ -1,0 +1,57 @@
+"""What Chaos Toolkit actions and probes share, the engine's as well as those of plug-ins."""
+
+from __future__ import annotations
+
+import atexit
+import logging
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any
+
+from chaoslib.exceptions import ActivityFailed
+
+from chaosblink.injection.injection import inject
+from chaosblink.platforms import PlatformError, Target, open_target
+from chaosblink.platforms.holding import holding
+from chaosblink.waiting import Timeout
+
+logger = logging.getLogger("chaostoolkit")
+
+_held = ExitStack()
+"""Keeps other runs off the platform while a fault lasts, if neither a run nor the experiment's control does."""
+_taking = threading.Lock()  # the toolkit carries out background actions in threads
+atexit.register(_held.close)
+
+
+@contextmanager
+def failing() -> Iterator[None]:
+    """Fail the action or probe with the message of a PlatformError or a Timeout."""
+    try:
+        yield
+    except (PlatformError, Timeout) as error:
+        raise ActivityFailed(str(error)) from None
+
+
+@contextmanager
+def breaking() -> Iterator[Target]:
+    """Yield the platform, which stays held until `release`; errors fail the action."""
+    with failing():
+        target = open_target()
+        with _taking:
+            _held.enter_context(holding(target))
+        yield target
+
+
+def release() -> None:
+    """Let other runs use the platform again."""
+    with _taking:
+        _held.close()
+
+
+def inject_fault(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[str, Any]:
+    """Inject a fault as an action does, and return its effect as JSON."""
+    with breaking() as target:
+        effect = inject(target, fault, victim, ttl=float(ttl), **arguments).report()
+    logger.info(f"{fault}: {', '.join(effect['victims'])} ({victim}), undone at the latest in {ttl:g} s")
+    return effect

@@ -1,0 +1,101 @@
+"""BlinkChamber's Chaos Toolkit probes. Experiments find them in the module `chaosblink.probes`."""
+
+from __future__ import annotations
+
+import logging
+import os
+import time
+from contextlib import ExitStack
+from pathlib import Path
+
+from chaoslib.exceptions import ActivityFailed
+
+from blinkchamber.clients.restore import PORTS as RESTORED_PORTS
+from blinkchamber.clients.restore import Backups
+from blinkchamber.components.receiver import Receiver
+from chaosblink.activities import failing
+from chaosblink.clients.spec import read_spec
+from chaosblink.clients.stores.final_reads import read_restored, stores
+from chaosblink.history import RESTORED, write_lines
+from chaosblink.injection.journal import ROUND, mark
+from chaosblink.platforms import in_cluster, open_target
+from chaosblink.platforms.selectors import resolve
+from chaosblink.waiting import until
+
+logger = logging.getLogger("chaostoolkit")
+
+__all__ = ["alert_comes", "alert_ends", "backed_up", "on_a_worker", "restored"]
+
+_BEGAN = time.time()
+"""When this process began, before any fault of its experiment."""
+
+
+def alert_comes(alert: str, within: float = 120.0) -> float:
+    """Wait until the platform's own `alert` has reached its receiver; return the seconds that took."""
+    return _told(alert, "firing", within)
+
+
+def alert_ends(alert: str, within: float = 120.0) -> float:
+    """Wait until the receiver knows that `alert` is resolved; return the seconds that took."""
+    return _told(alert, "resolved", within)
+
+
+def _told(alert: str, status: str, within: float) -> float:
+    began = time.monotonic()
+
+    def told() -> bool:
+        return any((each["alert"], each["status"]) == (alert, status) for each in receiver.alerts(_BEGAN))
+
+    with failing():
+        receiver = Receiver(open_target())
+        until(told, within, f"{alert} is {status}", every=1.0)
+    return round(time.monotonic() - began, 3)
+
+
+def backed_up() -> bool:
+    """Back up every store now. The backups must contain what was acknowledged before."""
+    with failing():
+        backups = Backups(open_target())
+        backups.until_there()
+        for store in RESTORED_PORTS:
+            mark("backup", {"store": store})
+            backups.make(store)
+    return True
+
+
+def restored() -> dict[str, float]:
+    """Restore every store from its backup alone, side by side, and read what this round wrote.
+
+    Returns the seconds each took; what came back is in the round's `restored.jsonl`.
+    """
+    took: dict[str, float] = {}
+    folder = os.environ.get(ROUND)
+    with failing():
+        backups = Backups(open_target())
+        with ExitStack() as servers:
+            for store in RESTORED_PORTS:
+                took[store] = servers.enter_context(backups.restored(store))
+                mark("restored", {"store": store, "seconds": took[store]})
+            if folder:
+                spec = read_spec(Path(folder) / "workload.json")
+                found = [read_restored(spec, store, backups.server(store)) for store in stores(spec)]
+                write_lines(Path(folder) / RESTORED, found)
+    return took
+
+
+def on_a_worker(victim: str) -> bool:
+    """Return whether `victim` is on a worker and not on the control plane.
+
+    The loss of the control plane would also hit the cluster's own leader, which is another fault.
+    """
+    from chaosblink.platforms.kubernetes import changes
+
+    with failing():
+        target = open_target()
+        if not in_cluster(target):
+            raise ActivityFailed(f"{victim} is on no node: {target.cannot('node-kill')}")
+        placed = [each for each in resolve(target, victim) if each.node]
+        unsuitable = [each.name for each in placed if changes.is_control_plane(changes.node(target.api, each.node))]
+    if unsuitable:
+        logger.warning(f"{', '.join(unsuitable)} ({victim}) is on the control plane; kill it so that another one leads")
+    return not unsuitable
