@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from chaosblink._moved import moved_names
 from chaosblink.components import plugins
 from chaosblink.components.deployment import Deployment
+from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.foreign import Foreign
 from chaosblink.components.server import Bound, Component, Group, Redundancy, Server
 from chaosblink.instances import PlatformError, is_ours
@@ -36,6 +37,19 @@ class _Installed(Mapping[str, type[Server]]):
 KNOWN = _Installed()
 
 
+def describable() -> list[str]:
+    """Return the kinds of server that a platform file can describe: stores, and components that declare an entry."""
+    return [name for name in KNOWN if name in installed("stores") or KNOWN[name].entry is not Entry]
+
+
+def entry_of(name: str) -> type[Entry]:
+    """Return what a platform file may say about a kind of server; a store's `options` are settings too."""
+    declared = KNOWN[name].entry
+    options = {} if name in installed("components") else load("stores", name).options
+    settings = {key: Setting("one line of text", default=default) for key, default in options.items()}
+    return type(declared.__name__, (declared,), {"settings": {**settings, **declared.settings}})
+
+
 def classes(target: object) -> Mapping[str, type[Server]]:
     """Return the classes that check a platform's components: its `component_classes`, or else the installed ones."""
     return getattr(target, "component_classes", KNOWN)
@@ -48,5 +62,17 @@ def of(target: Deployment, name: str) -> Component:
     return (classes(target).get(name) or KNOWN[name])(target) if is_ours(target) else Foreign(target, KNOWN[name])
 
 
-__all__ = ["KNOWN", "LEADING", "Bound", "Component", "Group", "Redundancy", "Server", "classes", "of"]
+__all__ = [
+    "KNOWN",
+    "LEADING",
+    "Bound",
+    "Component",
+    "Group",
+    "Redundancy",
+    "Server",
+    "classes",
+    "describable",
+    "entry_of",
+    "of",
+]
 __getattr__ = moved_names(__name__, ALL="blinkchamber.components", NAMES="blinkchamber.components")

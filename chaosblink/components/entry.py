@@ -53,12 +53,18 @@ class Entry:
     """Whether its entry may tolerate the loss of the last writes."""
 
     @classmethod
+    def required(cls) -> list[str]:
+        """Return the keys that an entry must have, if its place has them."""
+        needs = {"service": cls.has_service, "secret": cls.needs_account}
+        needs |= {key: setting.required for key, setting in cls.settings.items()}
+        return [key for key, needed in needs.items() if needed]
+
+    @classmethod
     def values(cls, written: Mapping[str, str], found: Mapping[str, str], named: Mapping[str, str]) -> Values:
         """Merge the file's settings, all that was `found` in the account's source, and what the file `named` there."""
         only_in_file = {name for name, setting in cls.settings.items() if not setting.from_account}
-        defaults = {name: setting.default for name, setting in cls.settings.items() if setting.default}
         account = {name: value for name, value in found.items() if name not in only_in_file}
-        return {**defaults, **account, **named, **{name: written[name] for name in cls.settings if written.get(name)}}
+        return {**account, **named, **{name: written[name] for name in cls.settings if written.get(name)}}
 
     @classmethod
     def needed(cls, values: Values) -> tuple[str, ...]:  # noqa: ARG003
@@ -73,9 +79,10 @@ class Entry:
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
         """Return a `Service`'s settings, and the content of its private files. `host` is the service's DNS name."""
+        defaults = {name: setting.default for name, setting in cls.settings.items() if setting.default}
         settings = {name: value for name, value in values.items() if name in cls.settings}
         secrets = {name: value for name, value in values.items() if name not in cls.settings}
-        return {"host": host} | settings, {"password": ""} | secrets
+        return {"host": host} | defaults | settings, {"password": ""} | secrets
 
     @classmethod
     def environment(cls, service: Service) -> dict[str, str]:  # noqa: ARG003

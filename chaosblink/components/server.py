@@ -5,13 +5,17 @@ from __future__ import annotations
 import importlib
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from chaosblink import plugins
+from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.entry import CA as CA
 from chaosblink.components.entry import Entry
 from chaosblink.instances import Instance, PlatformError, Service, name_at
+
+if TYPE_CHECKING:
+    from chaosblink.components.signs import Signs
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,6 +217,18 @@ class Server:
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:  # noqa: ARG003
         """Return the start script's additional variables on a local platform."""
         return {}
+
+    @classmethod
+    def signs(cls) -> Signs:
+        """Return what `describe` knows about it: by default its port, and images of its name."""
+        from chaosblink.components.signs import Signs
+
+        return Signs(ports=(cls.port,), images=cls.name)
+
+    @classmethod
+    def advice(cls) -> Advice:
+        """Return what its errors and settings mean for the user."""
+        return Advice()
 
     @classmethod
     def asks(cls, known: Known) -> Question:  # noqa: ARG003

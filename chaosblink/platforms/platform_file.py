@@ -6,12 +6,13 @@ import re
 import shlex
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from chaosblink import components, scalars, schemas, yaml_files
-from chaosblink.components import plugins
+from chaosblink.components.entry import Entry, Values
+from chaosblink.instances import FACTS, Service, Services
 from chaosblink.platforms.place_keys import (
     CLUSTER,
     COMMAND,
@@ -25,68 +26,24 @@ from chaosblink.platforms.place_keys import (
 )
 from chaosblink.platforms.place_keys import text as _text
 from chaosblink.schemas import Schema
+from chaosblink.state import write_private
 from chaosblink.text_files import FileError
-
-
-class Kind(NamedTuple):
-    """A kind of server: its usual port, its keys besides those of every kind, and what its Secret must contain."""
-
-    port: int
-    required: tuple[str, ...]
-    optional: tuple[str, ...]
-    credentials: tuple[str, ...]
-
 
 BOUNDS = ("back_within", "redundant_within")
 LOSS = "may_lose"
 """The key that tolerates the loss of writes acknowledged this long before a kill."""
-IN_THE_FILE = ("username", "dbname")
-"""Values that the file may hold itself, because they are not secret."""
-TLS = ("ca.crt", "tls.crt", "tls.key")
-"""Optional values: the servers' CA, and for Redis a client certificate with its key."""
-ZITADEL = ("login_client_token", "login_client_id", "redirect_uri")
-"""Further keys of the identity's Secret; the first one selects ZITADEL's way to log in."""
-LOGIN = ("login", "login_service")
-"""The identity's keys that choose one of ZITADEL's ways to log in."""
-STORE = (*BOUNDS, "hand_over")
-KINDS = {
-    "postgresql": Kind(5432, ("service", "secret"), (*IN_THE_FILE, *STORE, LOSS), ("username", "password", "dbname")),
-    "pooler": Kind(6432, (), BOUNDS, ()),
-    "redis": Kind(6379, (), ("secret", "username", *STORE, LOSS), ("password",)),
-    "sentinel": Kind(26379, (), ("secret", "username", "master", *BOUNDS), ("password",)),
-    "vault": Kind(8200, ("service", "secret"), ("mount", "host", *STORE), ("token",)),
-    "identity": Kind(
-        8080,
-        ("service", "secret", "issuer"),
-        (*BOUNDS, *LOGIN),
-        ("username", "password", "client_id"),
-    ),
-}
 LARGEST = 2**16
 """Bytes of a file; it travels to the run's pod in a Secret."""
 PATHS, LOCUSTFILE, RATES = "paths", "locustfile", "rates"
 NOT_SERVERS = (PATHS, LOCUSTFILE, RATES)
 """The file's keys that are not a kind of server."""
 
-
-def kind_of(name: str) -> Kind:
-    """Return a kind of server, also one that another package adds."""
-    return KINDS.get(name) or Kind(components.KNOWN[name].port, ("service",), ("secret", "username", *STORE, LOSS), ())
-
-
 ACCOUNT = "account"
 """Outside a cluster, the key that says where each secret value comes from."""
-ISSUER = r"https?://[\w.-]+(:\d{1,5})?(/[\w./~-]*)?"
 KEYS: dict[str, Schema] = {
-    "host": _text(NAME, "a name in lower case"),
     **dict.fromkeys((*BOUNDS, LOSS), _text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
-    "login": _text("forms|api", "forms or api"),
-    "login_service": _text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in zitadel-login:3000"),
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
-    "master": _text(r"[\w.-]+", "the Sentinels' name of the master"),
-    "mount": _text(r"[\w-]+(/[\w-]+)*", "the path of a KV v2 engine, as in secret"),
-    "issuer": _text(ISSUER, "a URL, as in https://id.example.com"),
-    **dict.fromkeys(IN_THE_FILE, _text(r"[^\x00-\x1f]+", "a name")),
+    **dict.fromkeys(FACTS, _text("yes|no", "true or false")),
     "hand_over": COMMAND,
     "url": _text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
     "status": {"type": "integer", "minimum": 100, "maximum": 599, "description": "an HTTP status, as in 200"},
@@ -103,25 +60,30 @@ PATH: Schema = {
 }
 
 
-def _sources(kind: str, source: Schema, hint: str) -> Schema:
+def _sources(entry: type[Entry], source: Schema, hint: str) -> Schema:
     """Return the schema of `keys` or `account`, which say where each secret value is."""
-    more = {"redis": ("username", *TLS), "sentinel": ("username",), "identity": ("client_secret", *ZITADEL, TLS[0])}
-    properties = dict.fromkeys((*kind_of(kind).credentials, *more.get(kind, TLS[:1])), source)
+    properties = dict.fromkeys((*entry.account, *entry.optional_account), source)
     return {"type": "object", "additionalProperties": False, "properties": properties, "description": hint}
 
 
 def _entry(name: str, place: str = CLUSTER) -> Schema:
     """Return the schema of a kind's entry in a place."""
-    kind, own = kind_of(name), PLACES[place].keys
-    usual = ("port", *kind.required, *kind.optional)
-    properties = {key: KEYS[key] for key in usual if key not in ("service", "secret")}
-    properties |= {key: schema for key, schema in own.items() if key in usual or key not in ("service", "secret")}
+    entry, own = components.entry_of(name), PLACES[place].keys
+    takes = {
+        "service": entry.has_service,
+        "secret": not entry.account_of,
+        LOSS: entry.takes_may_lose,
+        **dict.fromkeys(("hand_over", *FACTS), entry.has_data),
+    }
+    usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", *FACTS)}
+    properties = {key: _text(setting.pattern, setting.description) for key, setting in entry.settings.items()}
+    properties |= {key: schema for key, schema in (usual | own).items() if takes.get(key, True)}
     if place == CLUSTER:
         key = _text(rf"({NAME}/)?[\w.-]+", "a key of the Secret, or OTHER-SECRET/KEY")
-        properties["keys"] = _sources(name, key, "a mapping, as in {password: redis-password}")
+        properties["keys"] = _sources(entry, key, "a mapping, as in {password: redis-password}")
     else:
-        properties[ACCOUNT] = _sources(name, SOURCE, "a mapping, as in {password: env:PGPASSWORD}")
-    required = [key for key in (*PLACES[place].required, *kind.required) if key in properties]
+        properties[ACCOUNT] = _sources(entry, SOURCE, "a mapping, as in {password: env:PGPASSWORD}")
+    required = [key for key in (*PLACES[place].required, *entry.required()) if key in properties]
     return {"type": "object", "additionalProperties": False, "required": required, "properties": properties}
 
 
@@ -148,15 +110,19 @@ RATES_SCHEMA: Schema = {
     },
     "description": "a mapping, as in {logins: 0.5}",
 }
-SCHEMA: Schema = {
-    "additionalProperties": False,
-    "properties": {
-        **{name: _entry(name) for name in KINDS},
-        PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
-        LOCUSTFILE: _text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
-        RATES: RATES_SCHEMA,
-    },
+BESIDES_SERVERS: dict[str, Schema] = {
+    PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
+    LOCUSTFILE: _text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
+    RATES: RATES_SCHEMA,
 }
+
+
+def schema(content: dict[str, Any]) -> Schema:
+    """Return the schema of a file with these entries. A store that it does not describe is not loaded."""
+    entries = {
+        name: _entry(name, place_of(content[name])) if name in content else {} for name in components.describable()
+    }
+    return {"additionalProperties": False, "properties": entries | BESIDES_SERVERS}
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,20 +136,32 @@ class Part:
     service: str = ""
     secret: str = ""
     container: str = ""
-    master: str = "mymaster"
-    mount: str = "secret"
-    host: str = ""
-    issuer: str = ""
     back_within: str = "30s"
     redundant_within: str = "120s"
     given: dict[str, Any] = field(default_factory=dict)
-    username: str = ""
-    dbname: str = ""
     keys: dict[str, str] = field(default_factory=dict)
     may_lose: str = ""
     hand_over: str = ""
-    login: str = ""
-    login_service: str = ""
+
+    @property
+    def entry(self) -> type[Entry]:
+        """What its product declares."""
+        return components.entry_of(self.kind)
+
+    @property
+    def endpoints(self) -> dict[str, str]:
+        """The product's own settings that name a host and a port."""
+        named = [key for key, setting in self.entry.settings.items() if setting.is_endpoint]
+        return {key: self.given[key] for key in named if key in self.given}
+
+    def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
+        """Return the service with these `Entry.values`, and write its secrets to files in a private folder."""
+        settings, secrets = self.entry.for_clients(values, host)
+        settings |= {key: self.given[key] for key in ("hand_over", *FACTS) if key in self.given}
+        files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
+        for name, file in files.items():
+            write_private(file, secrets[name].encode())
+        return Service(*entrance, settings, {name: str(file) for name, file in files.items()})
 
     @property
     def place(self) -> str:
@@ -221,12 +199,24 @@ class Parts(dict[str, Part]):
         self.locustfile: str = content.get(LOCUSTFILE, "")
         for kind in (name for name in content if name not in NOT_SERVERS):
             known = {key: value for key, value in content[kind].items() if key in Part.__dataclass_fields__}
-            self[kind] = Part(kind, **{"port": kind_of(kind).port, **known}, given=content[kind])
+            self[kind] = Part(kind, **{"port": components.KNOWN[kind].port, **known}, given=content[kind])
 
     @property
     def in_cluster(self) -> bool:
         """Whether the servers are pods. A file has all of them in a cluster, or none."""
         return all(part.place == CLUSTER for part in self.values())
+
+
+def with_shared_accounts(services: Services) -> Services:
+    """Give each product without an account of its own that of the product behind it."""
+    owners = {kind: components.entry_of(kind).account_of for kind in services}
+    return services | {kind: replace(services[owner], address="", port=0) for kind, owner in owners.items() if owner}
+
+
+def environment(services: Services) -> dict[str, str]:
+    """Return the variables that every process of a run needs for the clients of these services."""
+    needed = [components.KNOWN[kind].entry.environment(services[kind]) for kind in services if kind in components.KNOWN]
+    return {name: value for variables in needed for name, value in variables.items()}
 
 
 def seconds(bound: str) -> int:
@@ -241,6 +231,8 @@ def _typed(key: str, text: Any) -> Any:
             return f"{scalars.whole_duration(text)}s"
         if key == "limit":
             return f"{round(1000 * scalars.duration(text))}ms"
+        if key in FACTS:
+            return "yes" if scalars.switch(text) else "no"
         if key == "sudo":
             return scalars.switch(text)
         if read := {"integer": scalars.whole, "boolean": scalars.switch}.get(str(KEYS.get(key, {}).get("type"))):
@@ -257,10 +249,7 @@ def read(path: Path) -> Parts:
     if not entries or not all(isinstance(each, dict) for each in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe --context NAME` prints a first one")
     content = {str(name): _with_types(entry) for name, entry in content.items()}
-    kinds = [name for name in content if name in KINDS or (name not in NOT_SERVERS and name in plugins.installed())]
-    added = {name: _entry(name, place_of(content[name])) for name in kinds}
-    schema = SCHEMA | {"properties": SCHEMA["properties"] | added}
-    if wrong := next(_nested(content), "") or next(schemas.problems(content, schema), ""):
+    if wrong := next(_nested(content), "") or next(schemas.problems(content, schema(content)), ""):
         raise FileError(f"{path}: {wrong}")
     parts = Parts(content)
     if wrong := next(_contradictions(parts), ""):
@@ -303,10 +292,9 @@ def _contradictions(parts: Parts) -> Iterator[str]:
                 shlex.split(part.given.get(key, ""))
             except ValueError:
                 yield f"{kind}.{key}: close its quotes"
-        if part.login and part.login_service:
-            yield f"{kind}.login_service is not used with `login: {part.login}`; remove one of them"
-    if "pooler" in parts and "postgresql" not in parts:
-        yield "pooler: it uses the account of postgresql, so describe that too"
+        yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.given))
+        if (owner := part.entry.account_of) and owner not in parts:
+            yield f"{kind}: it uses the account of {owner}, so describe that too"
     for name in parts.paths:
         if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"

@@ -1,13 +1,13 @@
-"""Names the setting that probably broke a promise of a described platform, where the run's evidence supports it."""
+"""Names the setting that probably broke a promise, where the run's evidence supports it."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
 from typing import Any
 
-LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
-"""How the checkers of durability say that writes are missing, and not that there are too many."""
+from chaosblink import components
+from chaosblink._moved import moved_names
+from chaosblink.components.advice import Failure
+from chaosblink.instances import PlatformError
 
 
 def sentences(settings: Any, verdicts: list[dict[str, Any]]) -> list[str]:
@@ -15,31 +15,19 @@ def sentences(settings: Any, verdicts: list[dict[str, Any]]) -> list[str]:
     if not isinstance(settings, dict):
         return []
     failed = [row for row in verdicts if row["verdict"] == "fail"]
-    by_kind = [(row["experiment"].partition("-")[0], row) for row in failed]
-    known = [(kind, row) for kind, row in by_kind if isinstance(settings.get(kind), dict)]
-    return list(dict.fromkeys(text for kind, row in known for text in _explained(kind, settings[kind], row)))
+    return list(dict.fromkeys(sentence for row in failed for sentence in _explained(row, settings)))
 
 
-def _explained(kind: str, told: dict[str, str], row: dict[str, Any]) -> Iterator[str]:
-    if LOST.search(row["why"]) and told.get("replication") == "asynchronous":
-        if kind == "postgresql":
-            name = (
-                "synchronous_standby_names"
-                if told.get("synchronous_standby_names") == "empty"
-                else "synchronous_commit"
-            )
-            yield f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {told.get(name)}."
-        else:
-            yield (
-                "Redis probably lost writes because its master acknowledges them before a replica has them; "
-                f"min-replicas-to-write ({told.get('min-replicas-to-write')}) can only limit that loss."
-            )
-    waited, worst = str(told.get("down-after-milliseconds")), row["measured"].get("max")
-    late = row["promise"].startswith("redis-writes-within") and waited.isdecimal() and worst is not None
-    if late and worst - int(waited) <= row["bound"] < worst and worst >= int(waited):
-        yield (
-            "Redis probably took too long because its Sentinels wait before a failover: "
-            f"down-after-milliseconds is {waited}, and the bound is {row['bound']:g} ms."
-        )
-    if kind == "vault" and told.get("seal") == "shamir" and "is sealed" in row["why"]:
-        yield "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir."
+def _explained(row: dict[str, Any], settings: dict[str, Any]) -> list[str]:
+    kind = row["experiment"].partition("-")[0]
+    if not isinstance(settings.get(kind), dict):
+        return []
+    try:
+        advice = components.KNOWN[kind].advice()
+    except (KeyError, PlatformError):  # a report is also written where the store's package is absent
+        return []
+    failure = Failure(row["promise"], row["why"], row["measured"], row.get("bound"))
+    return list(advice.likely_settings(settings[kind], failure))
+
+
+__getattr__ = moved_names(__name__, LOST="components.advice")

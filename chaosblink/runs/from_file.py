@@ -21,7 +21,8 @@ from chaosblink.platforms.kubernetes import described, described_rights, names
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, DescribedTarget, refusal
-from chaosblink.platforms.platform_file import KINDS, Part, Parts, seconds
+from chaosblink.platforms.platform_file import Part, Parts, seconds
+from chaosblink.plugins import installed
 from chaosblink.report.earlier import Earlier
 from chaosblink.runs import (
     catalogue,
@@ -123,7 +124,8 @@ def _finished(job: DescribedJob) -> int:
 
 def _catalogue(parts: Parts, storm_s: int = STORM_S) -> dict[str, Experiment]:
     """Return the experiments for the file's servers, and for the kinds that it lacks."""
-    every = [parts.get(kind) or Part(kind, "", "", 0) for kind in dict.fromkeys([*KINDS, *parts])]
+    shipped = [kind for kind in components.describable() if kind in installed("components")]
+    every = [parts.get(kind) or Part(kind, "", "", 0) for kind in dict.fromkeys([*shipped, *parts])]
     found = [*(each for part in every for each in catalogue.of(part)), catalogue.storm(_usable(parts), storm_s)]
     return {each.name: replace(each, redis_set=1) for each in found if each}
 

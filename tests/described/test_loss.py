@@ -48,6 +48,12 @@ def test_only_a_loss_beyond_the_files_bound_fails_and_names_the_setting(tmp_path
     assert not sentences({"postgresql": {"replication": "synchronous"}}, [row])
 
 
+def test_with_patroni_the_setting_is_synchronous_mode(tmp_path):
+    rows = judged(tmp_path, "", 61)
+    assert "synchronous_mode" in sentences({"postgresql": ASYNCHRONOUS | {"managed by": "Patroni"}}, rows)[0]
+    assert "synchronous_mode" not in sentences({"postgresql": ASYNCHRONOUS}, rows)[0]
+
+
 @pytest.mark.parametrize("more", ["", "may_lose: 1s"])
 def test_a_duplicate_fails_and_is_not_blamed_on_replication(tmp_path, more):
     [row] = judged(tmp_path, more, 61, ("kept", "last", "last"))

@@ -2,8 +2,9 @@
 
 import pytest
 
-from chaosblink.platforms.kubernetes.products import COMPONENT, CRUNCHY, INSTANCE, NAME
-from chaosblink.platforms.platform_file import ZITADEL
+from chaosblink.components.signs import COMPONENT, INSTANCE, NAME
+from chaosblink.products.identity.entry import ZITADEL
+from chaosblink.products.postgresql.signs import CRUNCHY
 from tests.described.shop import HERE, SLICES, box
 
 SQL, HEADLESS = {5432: 5432}, "None"

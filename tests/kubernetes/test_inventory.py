@@ -9,7 +9,7 @@ import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.platforms.platform_file import SCHEMA
+from chaosblink.platforms.platform_file import schema
 from chaosblink.schemas import problems
 from tests.kubernetes.fake_api import CONTEXT
 
@@ -63,7 +63,8 @@ def described(api: Any, *parts: tuple[list[Json], list[Json]]) -> str:
     result = CliRunner().invoke(main, ["describe", "--context", CONTEXT])
     assert result.exit_code == 0, result.output
     assert {method for method, _ in api.asked} == {"GET"}
-    assert not list(problems(yaml.safe_load(result.output), SCHEMA))
+    content = yaml.safe_load(result.output)
+    assert not list(problems(content, schema(content or {})))
     return result.output
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from chaosblink import components
 from chaosblink._moved import moved_names
+from chaosblink.components.signs import IN_FRONT
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import Member
-from chaosblink.platforms.kubernetes.products import IN_FRONT, OTHER_KEYS
-from chaosblink.platforms.platform_file import IN_THE_FILE, LOGIN, Part, Parts, kind_of
-from chaosblink.platforms.platform_file import ZITADEL as ZITADEL
+from chaosblink.platforms.platform_file import Part, Parts
 
 
 def members(api: Api, part: Part) -> list[Member]:
@@ -52,41 +52,31 @@ def entrance(api: Api, part: Part) -> tuple[str, int]:
 def credentials(api: Api, part: Part) -> dict[str, str]:
     """Return the values of a part's account, from the file and its Secrets; PlatformError if one is missing."""
     read = {name: _secret(api, part, name) for name in part.secrets}
-    held = {key: value for key, value in read.get(part.secret, {}).items() if key not in LOGIN}
-    if part.kind in ("redis", "sentinel"):
-        held.pop("username", None)  # a Secret that other servers share may name their user
+    named = {}
     for name, (secret, key) in part.sources.items():
         if key not in read[secret]:
             keys = ", ".join(read[secret]) or "none"
             raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}")
-        held[name] = read[secret][key]
-    held |= {name: value for name in IN_THE_FILE if (value := getattr(part, name))}
-    needed = kind_of(part.kind).credentials + _for_zitadel(part, held) if part.secret else ()
+        named[name] = read[secret][key]
+    held = part.entry.values(part.given, read.get(part.secret, {}), named)
+    needed = part.entry.needed(held) if part.secret else ()
     if lacking := [name for name in needed if name not in held]:
         has = list(read[part.secret])
         raise PlatformError(
             f"{part.kind}.secret: {part.namespace}/{part.secret} has {', '.join(has) or 'no keys'}, "
             f"but no {' or '.join(lacking)}; {' and '.join(_remedy(part, name, has) for name in lacking)}"
         )
-    return held | _way_to_log_in(api, part)
+    return held | {key: _resolved(api, part, key) for key in part.endpoints}
 
 
-def _for_zitadel(part: Part, held: dict[str, str]) -> tuple[str, ...]:
-    """Return the further values that the entry's way to log in needs."""
-    if part.login == "forms":
-        return ("redirect_uri",)
-    return ZITADEL if part.login or part.login_service or ZITADEL[0] in held else ()
-
-
-def _way_to_log_in(api: Api, part: Part) -> dict[str, str]:
-    if part.login_service:
-        try:
-            return {"login_service": authority(*entrance(api, replace(part, service=part.login_service)))}
-        except Away:
-            raise
-        except PlatformError as error:
-            raise PlatformError(str(error).replace(".service", ".login_service", 1)) from None
-    return {"login": part.login} if part.login else {}
+def _resolved(api: Api, part: Part, key: str) -> str:
+    """Return the address and port of the Service that one of the product's own settings names."""
+    try:
+        return authority(*entrance(api, replace(part, service=part.endpoints[key])))
+    except Away:
+        raise
+    except PlatformError as error:
+        raise PlatformError(str(error).replace(".service", f".{key}", 1)) from None
 
 
 def _secret(api: Api, part: Part, name: str) -> dict[str, str]:
@@ -95,15 +85,16 @@ def _secret(api: Api, part: Part, name: str) -> dict[str, str]:
     except Missing:
         if name != part.secret:
             raise PlatformError(f"{part.kind}.keys: {part.namespace} has no Secret {name}; name another") from None
-        needed = ", ".join(kind_of(part.kind).credentials)
+        needed = ", ".join(part.entry.account)
         raise PlatformError(f"{part.kind}.secret: create the Secret {part.namespace}/{name} with {needed}") from None
     return {key: value.decode(errors="replace").strip("\r\n") for key, value in held.items()}
 
 
 def _remedy(part: Part, name: str, has: list[str]) -> str:
     """Return what to add to the file for a value that its Secret does not have under the usual key."""
-    likely = [key for key in has if key in OTHER_KEYS.get(name, ()) or name in key.lower()]
-    if not likely and name in kind_of(part.kind).optional:
+    other_keys = components.KNOWN[part.kind].signs().other_keys
+    likely = [key for key in has if key in other_keys.get(name, ()) or name in key.lower()]
+    if not likely and name in part.entry.settings:
         return f"add `{name}: NAME` to the entry"
     return f"add `keys: {{{name}: {(likely or ['KEY'])[0]}}}` to the entry"
 
@@ -130,10 +121,10 @@ def _find_pods(api: Api, part: Part) -> None:
 def _find_service(api: Api, part: Part) -> None:
     if part.service:
         entrance(api, part)
-    if part.kind == "identity":  # a store proves this with its data
+    if part.service and not part.entry.has_data:  # a store proves this with its data
         wanted = _service(api, part).get("selector", {}).items()
         if not all(one.pod and wanted <= one.pod["metadata"]["labels"].items() for one in members(api, part)):
-            raise PlatformError(f"identity: {part.service} does not lead to all selected pods; correct the selector")
+            raise PlatformError(f"{part.kind}: {part.service} does not lead to all selected pods; correct the selector")
 
 
 def refuse(lines: Iterable[str]) -> None:
@@ -148,5 +139,8 @@ def check(api: Api, parts: Parts) -> None:
 
 
 __getattr__ = moved_names(
-    __name__, DescribedTarget="platforms.kubernetes.described_target", DescribedJob="platforms.kubernetes.described_job"
+    __name__,
+    ZITADEL="products.identity.entry",
+    DescribedTarget="platforms.kubernetes.described_target",
+    DescribedJob="platforms.kubernetes.described_job",
 )

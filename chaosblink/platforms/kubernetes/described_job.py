@@ -14,7 +14,8 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, Api, Json
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
-from chaosblink.platforms.platform_file import KINDS, Parts
+from chaosblink.platforms.platform_file import Parts
+from chaosblink.plugins import installed
 
 FILES = names.MOUNTED / "values"
 LARGEST = 900_000
@@ -57,7 +58,7 @@ class DescribedJob(Job):
 def _stores(parts: Parts) -> dict[str, bytes]:
     """Return each store of another package that is a single module, with its entry point."""
     files, lines = {}, [f"[{plugins.GROUP}]"]
-    for point in (plugins.installed()[kind] for kind in parts if kind not in KINDS):
+    for point in (plugins.installed()[kind] for kind in parts if kind not in installed("components")):
         source = Path(sys.modules[point.module].__file__ or "")
         if source.name == f"{point.module}.py":
             files[source.name] = source.read_bytes()

@@ -24,7 +24,7 @@ def _named(parts: Parts) -> dict[str, dict[str, list[str]]]:
     """Return the Secrets and Services of each namespace."""
     found: dict[str, dict[str, list[str]]] = {part.namespace: {} for part in parts.values()}
     for part in parts.values():
-        services = part.service_name, part.login_service.partition(":")[0]
+        services = [each.partition(":")[0] for each in (part.service, *part.endpoints.values())]
         for resource, name in (*(("secrets", each) for each in part.secrets), *(("services", s) for s in services)):
             if name:
                 found[part.namespace].setdefault(resource, []).append(name)

@@ -5,13 +5,12 @@ from __future__ import annotations
 import json
 import os
 import tempfile
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from chaosblink.components import KNOWN
-from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
+from chaosblink.components.advice import PlaceAdvice
 from chaosblink.history import OWN_PATH
 from chaosblink.instances import Instance, PlatformError, Service, Services
 from chaosblink.platforms import platform_file
@@ -21,15 +20,19 @@ from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.described import credentials, entrance, members
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
-from chaosblink.platforms.platform_file import IN_THE_FILE, Part, Parts
+from chaosblink.platforms.platform_file import Part, Parts
 from chaosblink.state import write_private
 
-TABLES = "chaosblink_scratch_"
 BY_AGENTS = ("isolate", "kill", "pause", "slow-disk")
 RIGHTS = {"pod-delete": "pod-delete", "rolling-restart": "pod-delete", "drain": "drain", "switchover": "hand-over"}
 """The other possible faults, and the value of `allow --also` that each one needs."""
 GRANTED = "granted"
 """The file beside the platform file in a run's pod that lists those values."""
+POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
+IN_MESH = (
+    "the pod has an Istio proxy, whose strict mTLS rejects clients outside the mesh: "
+    "add a PeerAuthentication with PERMISSIVE for this port"
+)
 
 
 def refusal(fault: str, granted: list[str]) -> str:
@@ -56,7 +59,6 @@ class DescribedTarget(KubernetesTarget):
     """The pods of a platform file, with the cluster's lease and agents."""
 
     ours = False
-    component_classes = KNOWN
 
     def __init__(self, api: Api, name: str, parts: Parts, state: Path, private: Path | None = None) -> None:
         """`state` gets the journal of faults. `private` gets the accounts, for all processes of a run."""
@@ -76,11 +78,9 @@ class DescribedTarget(KubernetesTarget):
         return target
 
     def services(self) -> Services:
-        """Return the services, and let this process and its children use Redis's certificates."""
+        """Return the services, and give this process and its children the variables that their clients need."""
         found = {name: Service(**service) for name, service in self._first_seen["services"].items()}
-        cache = found.get("redis", Service())
-        own = cache.files.get("certificate", "")
-        os.environ.update({TRUSTED_CA: cache.ca_file, BY_ADDRESS: "yes", CLIENT_CERTIFICATE: own})
+        os.environ.update(platform_file.environment(found))
         return found
 
     @property
@@ -102,6 +102,11 @@ class DescribedTarget(KubernetesTarget):
         wanted = self.copies[component]
         return lines + [f"only {len(staying)} of {wanted} servers run"] * (len(staying) < wanted)
 
+    @property
+    def advice(self) -> PlaceAdvice:
+        """The remedies that are peculiar to a cluster."""
+        return PlaceAdvice("its Secret", "the pods of the namespace chaosblink", POLICIES, self._hang_up_cause)
+
     def cannot(self, fault: str) -> str:
         return refusal(fault, self.granted)
 
@@ -122,9 +127,7 @@ class DescribedTarget(KubernetesTarget):
         """The services and the numbers of servers, which only the run's first process reads from the cluster."""
         file = self._private / "description.json"
         if not file.exists():
-            found = {kind: self._service(part) for kind, part in self.parts.items()}
-            if "pooler" in found:
-                found["pooler"] = replace(found["postgresql"], address="", port=0)
+            found = platform_file.with_shared_accounts({kind: self._service(part) for kind, part in self.parts.items()})
             for name, path in self.parts.paths.items():
                 found[OWN_PATH + name] = Service(settings={key: str(value) for key, value in path.items()})
             copies = {kind: len(self.instances(kind)) for kind in self.parts}
@@ -133,18 +136,10 @@ class DescribedTarget(KubernetesTarget):
         return dict(json.loads(file.read_text()))
 
     def _service(self, part: Part) -> Service:
-        held = {"password": ""} | credentials(self.api, part)
-        host = part.host or f"{part.service_name}.{part.namespace}.svc"
-        settings = {name: held[name] for name in IN_THE_FILE if name in held and part.kind != "identity"}
-        settings |= {"master": part.master, "mount": part.mount, "host": host, "issuer": part.issuer}
-        settings |= {"hand_over": part.hand_over}
-        settings |= {"tables": TABLES, "sslmode": "verify-ca" if "ca.crt" in held else "prefer"}
-        secret = held | {"account": json.dumps(held)}
-        if "token" in held:  # a client would quote a token with white space in its error
-            secret["token"] = "".join(held["token"].split())
-        if {"tls.crt", "tls.key"} <= held.keys():
-            secret["certificate"] = f"{held['tls.crt']}\n{held['tls.key']}\n"
-        files = {name: str(self._private / f"{part.kind}-{name}") for name in secret if name not in settings}
-        for name, file in files.items():
-            write_private(Path(file), secret[name].encode())
-        return Service(*(entrance(self.api, part) if part.service else ("", 0)), settings, files)
+        values, host = credentials(self.api, part), f"{part.service_name}.{part.namespace}.svc"
+        return part.for_clients(values, entrance(self.api, part) if part.service else ("", 0), host, self._private)
+
+    def _hang_up_cause(self, servers: list[Instance]) -> str:
+        specs = [(self.member(each).pod or {}).get("spec", {}) for each in servers]
+        boxes = [box["name"] for spec in specs for key in ("containers", "initContainers") for box in spec.get(key, ())]
+        return IN_MESH if "istio-proxy" in boxes else ""

@@ -1,4 +1,4 @@
-"""`chaosblink describe`: a cluster's PostgreSQL, Redis, Vault and identity servers, however they were installed."""
+"""`chaosblink describe`: a cluster's servers, however they were installed."""
 
 from __future__ import annotations
 
@@ -9,6 +9,9 @@ from typing import Any
 
 import yaml
 
+from chaosblink import components
+from chaosblink.components import signs
+from chaosblink.components.signs import IN_FRONT, UNKNOWN, Product, Signs
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import inventory_accounts as accounts
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json
@@ -24,20 +27,9 @@ from chaosblink.platforms.kubernetes.inventory_services import (
     way_in,
 )
 from chaosblink.platforms.kubernetes.label_selectors import selects as selector_selects
-from chaosblink.platforms.kubernetes.products import (
-    CHANGING,
-    IN_FRONT,
-    PORT_NAMES,
-    PORTS,
-    PRODUCTS,
-    ROLES,
-    UNKNOWN,
-    WRITES,
-    Product,
-)
-from chaosblink.platforms.platform_file import KINDS
+from chaosblink.platforms.kubernetes.products import CHANGING, ROLES, WRITES
 
-__all__ = ["CHANGING", "IN_FRONT", "PORTS", "WRITES", "Found", "described", "servers"]
+__all__ = ["CHANGING", "IN_FRONT", "WRITES", "Found", "described", "servers"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +50,10 @@ class Found:
     def namespace(self) -> str:
         return str(self.pods[0]["metadata"]["namespace"])
 
+    @property
+    def signs(self) -> Signs:
+        return components.KNOWN[self.kind].signs()
+
     def entry(self) -> dict[str, Any]:
         """Return their entry in the description."""
         return self.proposal()[0]
@@ -68,14 +64,15 @@ class Found:
         notes, boxes = {}, self.pods[0]["spec"]["containers"]
         box = next((each for each in boxes if each["name"] == self.container), boxes[0])
         entry["selector"], notes["selector"] = self._selector()
-        if self.port != KINDS[self.kind].port:
+        if self.port != components.KNOWN[self.kind].port:
             entry["port"] = self.port
         if len(boxes) > 1 and [each for each in boxes if self.port in _declared(each)] != [box]:
             entry["container"] = box["name"]
-        if "service" in KINDS[self.kind].required:
+        declared = components.entry_of(self.kind)
+        if declared.has_service:
             service, notes["service"] = way_in(self)
             entry |= {"service": service} if service else {}
-        if self.kind == "pooler":  # it is asked with PostgreSQL's account
+        if declared.account_of:
             return entry, notes
         page, notes["login_service"] = login_page(self)
         entry |= {"login_service": page} if page else {}
@@ -116,16 +113,16 @@ def described(api: Api) -> str:
     """Return the cluster's servers as YAML with comments; PlatformError if there are none. Changes nothing."""
     found = servers(api)
     if not found:
-        ports = ", ".join(map(str, PORTS))
+        ports = ", ".join(map(str, _kinds_by_port(signs.every())))
         raise PlatformError(f"no pod of cluster {api.cluster} declares one of the ports {ports}")
     lines = [f"# The servers of cluster {api.cluster}."]
     taken: dict[str, Found] = {}
-    for each in sorted(found, key=lambda each: (each.kind, -_fitness(each, found))):
+    for each in sorted(found, key=lambda each: (each.kind, -_can_fail_over(each, found))):
         why = _left_out(each, each.entry(), taken, found)
         lines += _paragraph(each, why)
         if not why:
             taken[each.kind] = each
-            if each.kind == "postgresql" and (pooler := _pooler(each)):
+            if each.signs.pooler and (pooler := _pooler(each)):
                 optional = "your applications may not use it; add it if they do" if has_direct_way(each) else ""
                 lines += _paragraph(pooler, optional or _left_out(pooler, pooler.entry(), taken, found))
     return "\n".join(lines)
@@ -146,9 +143,9 @@ def _pooler(servers: Found) -> Found | None:
     if not (behind := pooler_of(servers)):
         return None
     service, pods = behind
-    box, port = pooling(service, pods[0])
+    box, port = pooling(service, pods[0], servers.signs.pooler_ports)
     owner = ", ".join(sorted(set(map(_owner, pods))))
-    return Found("pooler", port, owner, pods, [service], container=box["name"], around=servers.around)
+    return Found(servers.signs.pooler, port, owner, pods, [service], container=box["name"], around=servers.around)
 
 
 def _lines(key: str, value: Any, note: str) -> list[str]:
@@ -160,25 +157,29 @@ def _lines(key: str, value: Any, note: str) -> list[str]:
 def _left_out(one: Found, entry: dict[str, Any], taken: dict[str, Found], found: list[Found]) -> str:
     if one.kind in taken:
         return f"a file has only one {one.kind}"
-    if one.kind == "sentinel" and "redis" in taken and one not in _sentinels(taken["redis"], found):
-        return "they watch another Redis"
+    for watched in (each for each in taken.values() if components.KNOWN[each.kind].elected_by == one.kind):
+        if one not in _electors(watched, found):
+            return f"they watch another {components.KNOWN[watched.kind].title}"
     if not entry["selector"]:
         return "their pods share no label"
-    if not set(KINDS[one.kind].required) <= set(entry):
+    if components.entry_of(one.kind).has_service and "service" not in entry:
         return "no Service with a cluster IP leads to the server that accepts writes"
+    if missing := [key for key in components.entry_of(one.kind).required() if key not in entry]:
+        return f"you must add {' and '.join(missing)}"
     return ""
 
 
-def _sentinels(redis: Found, found: list[Found]) -> list[Found]:
-    """Return the Sentinels in the same pods, or else those of the namespace that run in pods of their own."""
-    near = [each for each in found if each.kind == "sentinel" and each.namespace == redis.namespace]
-    shared = [each.pods for each in found if each.kind == "redis"]
-    return [each for each in near if each.pods == redis.pods] or [each for each in near if each.pods not in shared]
+def _electors(one: Found, found: list[Found]) -> list[Found]:
+    """Return the servers that decide its failovers: in the same pods, or else in pods of their own in the namespace."""
+    kind = components.KNOWN[one.kind].elected_by
+    near = [each for each in found if each.kind == kind and each.namespace == one.namespace]
+    shared = [each.pods for each in found if each.kind == one.kind]
+    return [each for each in near if each.pods == one.pods] or [each for each in near if each.pods not in shared]
 
 
-def _fitness(one: Found, found: list[Found]) -> int:
-    """Return a higher number for servers that can fail over."""
-    return (len(one.pods) > 1) + (one.kind == "redis" and bool(_sentinels(one, found)))
+def _can_fail_over(one: Found, found: list[Found]) -> int:
+    """Return how many of the conditions for a failover these servers meet."""
+    return [len(one.pods) > 1, _electors(one, found) != []].count(True)
 
 
 def servers(api: Api) -> list[Found]:
@@ -196,10 +197,14 @@ def servers(api: Api) -> list[Found]:
 
 def _in_namespace(api: Api, namespace: str, pods: list[Json], services: list[Json]) -> Iterator[Found]:
     groups: dict[tuple[str, int, str, str], list[tuple[Json, Product, str]]] = defaultdict(list)
-    for pod in (each for each in pods if not _owner(each).startswith("Job ")):
-        product = next((each for each in PRODUCTS if selector_selects(each.marks, labels(pod))), UNKNOWN)
+    known = signs.every()
+    products = [product for each in known.values() for product in each.products if product.marks]
+    # A Node owns the control plane's pods.
+    for pod in (each for each in pods if not _owner(each).startswith(("Job ", "Node "))):
+        product = next((each for each in products if selector_selects(each.marks, labels(pod))), UNKNOWN)
         installation = ",".join(labels(pod).get(key, "") for key in product.installation) or _owner(pod)
-        for kind, port, container in _listeners(pod, product, [each for each in services if selects(each, pod)]):
+        selecting = [each for each in services if selects(each, pod)]
+        for kind, port, container in _listeners(pod, product, selecting, known):
             groups[kind, port, product.name, installation].append((pod, product, container))
     if not groups:
         return
@@ -222,7 +227,9 @@ def _optional(api: Api, path: str, **query: Any) -> list[Json] | None:
         return None
 
 
-def _listeners(pod: Json, product: Product, services: list[Json]) -> list[tuple[str, int, str]]:
+def _listeners(
+    pod: Json, product: Product, services: list[Json], known: dict[str, Signs]
+) -> list[tuple[str, int, str]]:
     """Return the kind, port and container of each server in a pod; `services` select the pod."""
     boxes = [box for box in pod["spec"]["containers"] if not in_front(box)]
     targets = [port.get("targetPort", port["port"]) for each in services for port in each["spec"].get("ports") or []]
@@ -231,22 +238,24 @@ def _listeners(pod: Json, product: Product, services: list[Json]) -> list[tuple[
         named = [port["containerPort"] for port in box.get("ports") or [] if port.get("name") in targets]
         served = [port for port in product.ports if port in targets + named]
         return [(product.kind, (served or product.ports)[0], box["name"])]
-    found = []
-    for box in boxes:
-        ports = {_kind(port): port["containerPort"] for port in reversed(box.get("ports") or []) if _kind(port)}
-        if len(ports) == 1:  # a proxy has several
-            found += [(kind, port, box["name"]) for kind, port in ports.items()]
-    reached = set(targets) & set(PORTS)
-    alone = len(boxes) == 1 and not any(
-        _kind(port) for box in pod["spec"]["containers"] for port in box.get("ports") or []
-    )
-    if alone and len(reached) == 1:
-        found += [(PORTS[port], port, boxes[0]["name"]) for port in reached]
+    by_port = _kinds_by_port(known)
+    by_name = {name: kind for kind, each in known.items() for name in each.port_names}
+
+    def kinds(box: Json) -> dict[str, int]:
+        """Return the first port of each kind that a container declares."""
+        ports = [(port["containerPort"], port.get("name", "")) for port in reversed(box.get("ports") or [])]
+        return {kind: number for number, name in ports if (kind := by_port.get(number) or by_name.get(name))}
+
+    servers = [box for box in boxes if len(kinds(box)) == 1]  # a proxy has several
+    found = [(kind, port, box["name"]) for box in servers for kind, port in kinds(box).items()]
+    reached = set(targets) & set(by_port)
+    if len(boxes) == 1 and len(reached) == 1 and not any(map(kinds, pod["spec"]["containers"])):
+        found += [(by_port[port], port, boxes[0]["name"]) for port in reached]
     return found
 
 
-def _kind(port: Json) -> str:
-    return PORTS.get(port["containerPort"]) or PORT_NAMES.get(port.get("name", ""), "")
+def _kinds_by_port(known: dict[str, Signs]) -> dict[int, str]:
+    return {port: kind for kind, each in known.items() for port in each.ports}
 
 
 def _declared(box: Json) -> list[int]:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import re
 from fnmatch import fnmatchcase
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from chaosblink import components
+from chaosblink.components.entry import CA
+from chaosblink.components.signs import Seen, Variables
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.inventory_services import labels
-from chaosblink.platforms.kubernetes.products import GUESSES, OTHER_KEYS, VARIABLES
-from chaosblink.platforms.platform_file import IN_THE_FILE, ISSUER, KINDS, TLS
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.inventory import Found
@@ -28,47 +28,48 @@ class Key(NamedTuple):
 
 def proposal(found: Found, box: Json, service: str) -> tuple[Entry, Notes]:
     """Return the keys of an entry that say how to log in to the server in a container, and comments on them."""
-    variables = found.product.variables.get(found.kind, VARIABLES[found.kind])
+    variables = found.signs.variables_of(found.product, found.kind)
+    declared = components.entry_of(found.kind)
     told = {name: value for name, names in variables.items() if (value := _first(found, box, names))}
     held = {name: value for name, value in told.items() if isinstance(value, Key)}
     plain = {name: value for name, value in told.items() if isinstance(value, str)}
     secret, note = _account(found, box, held)
     entry: Entry = {"secret": secret} if secret else {}
     notes = {"secret": "; ".join(filter(None, (note, found.product.advice)))}
-    wanted = [name for name in held if name in (*KINDS[found.kind].credentials, *TLS)]
+    wanted = [name for name in held if name in (*declared.account, *declared.optional_account)]
     keys = {name: held[name].key if held[name].secret == secret else "/".join(held[name]) for name in wanted}
     if keys := {name: key for name, key in keys.items() if key != name}:
         entry["keys"] = keys
-    if found.kind == "postgresql" and "password" in held:
-        for name in (each for each in IN_THE_FILE if each not in held):
-            entry[name], notes[name] = (plain[name], "") if name in plain else (GUESSES[name], "a guess")
-    if found.kind == "sentinel":
-        entry["master"] = plain.get("master") or found.product.master or "mymaster"
-        notes["master"] = "" if "master" in plain else "a guess: `chaosblink check` names the right one"
-    if found.kind == "identity":
-        entry["issuer"], notes["issuer"] = _issuer(found, box, plain, service), "a guess: the test user's issuer"
-    if "ca.crt" not in held and (found.port == 8443 or (found.kind == "vault" and "https:" in plain.get("url", ""))):
+    name, _, port = service.partition(":")
+    inside = f"{name or 'service'}.{found.namespace}.svc:{port or 80}"
+    seen = Seen(found.product, found.port, plain, held, inside, _probed_host(box), _files(found.pods[0], box))
+    for key, guess in found.signs.settings(seen).items():
+        entry[key], notes[key] = guess
+    if CA not in held and found.signs.uses_tls(seen):
         notes["secret"] += "; add ca.crt, because the servers use TLS"
     return entry, notes
 
 
 def _account(found: Found, box: Json, held: dict[str, Key]) -> tuple[str, str]:
     """Return the Secret with the account, and a comment; add the keys that it provides to `held`."""
-    needed, existing = KINDS[found.kind].credentials, found.around.secrets
+    declared, signs, existing = components.entry_of(found.kind), found.signs, found.around.secrets
+    needed = declared.account
     if "password" in held and not found.product.secrets:
-        maybe = "a guess: remove secret and keys if the Sentinels need no password"
-        return held["password"].secret, maybe if found.kind == "sentinel" else ""
+        maybe = f"a guess: remove secret and keys if the {components.KNOWN[found.kind].title}s need no password"
+        return held["password"].secret, maybe if signs.usually_has_no_account else ""
     name = labels(found.pods[0]).get((*found.product.installation, "")[0], "")
     patterns = [pattern.format(name=name) for pattern in found.product.secrets]
     if existing is None and patterns and "*" not in patterns[0]:
         return patterns[0], "a guess: you may not list Secrets"
     own = f"chaosblink-{found.kind}"
     loaded = [each["secretRef"]["name"] for each in box.get("envFrom") or [] if "secretRef" in each]
-    for pattern in (*patterns, own, *(loaded if found.kind in ("postgresql", "redis") else ())):
+    for pattern in (*patterns, own, *(loaded if signs.loads_its_account else ())):
         fitting = {
-            each: _keys(each, keys, needed) for each, keys in (existing or {}).items() if fnmatchcase(each, pattern)
+            each: _keys(each, keys, needed, signs.other_keys)
+            for each, keys in (existing or {}).items()
+            if fnmatchcase(each, pattern)
         }
-        fitting = {each: keys for each, keys in fitting.items() if set(needed) - set(IN_THE_FILE) <= set(keys)}
+        fitting = {each: keys for each, keys in fitting.items() if set(needed) - set(declared.settings) <= set(keys)}
         if ranked := sorted(fitting, key=lambda each: (-len(fitting[each]), each)):
             held |= fitting[ranked[0]]
             if len(ranked) > 1:
@@ -76,24 +77,24 @@ def _account(found: Found, box: Json, held: dict[str, Key]) -> tuple[str, str]:
             return ranked[0], "a guess: the servers load it" if pattern in loaded else ""
     if "password" in held:
         return held["password"].secret, ""
-    if found.kind == "sentinel" or (found.kind == "redis" and found.product.name):
+    if signs.usually_has_no_account or not needed or (found.product.name and not declared.needs_account):
         return "", ""
-    remove = ", or remove this line if there is none" if found.kind == "redis" else ""
+    remove = "" if declared.needs_account else ", or remove this line if there is none"
     return own, f"a Secret with {', '.join((*needed, *found.product.account))}: create it, or name yours{remove}"
 
 
-def _keys(secret: str, keys: list[str], needed: tuple[str, ...]) -> dict[str, Key]:
-    found = {name: [key for key in (name, *OTHER_KEYS.get(name, ())) if key in keys] for name in needed}
+def _keys(secret: str, keys: list[str], needed: tuple[str, ...], other_keys: Variables) -> dict[str, Key]:
+    found = {name: [key for key in (name, *other_keys.get(name, ())) if key in keys] for name in needed}
     return {name: Key(secret, fitting[0]) for name, fitting in found.items() if fitting}
 
 
 def _first(found: Found, box: Json, names: tuple[str, ...]) -> Key | str | None:
     """Return the source of the first of these variables that a container has: a Secret's key, or plain text."""
-    given = {each["name"]: each for each in box.get("env") or []}
+    variables = {each["name"]: each for each in box.get("env") or []}
     for name in names:
-        if source := (given.get(name, {}).get("valueFrom") or {}).get("secretKeyRef"):
+        if source := (variables.get(name, {}).get("valueFrom") or {}).get("secretKeyRef"):
             return Key(source["name"], source["key"])
-        if (value := given.get(name, {}).get("value")) and "$(" not in value:
+        if (value := variables.get(name, {}).get("value")) and "$(" not in value:
             return _mounted(found.pods[0], box, PurePosixPath(value)) or str(value)
         for loaded in (each for each in box.get("envFrom") or [] if "secretRef" in each):
             secret, key = loaded["secretRef"]["name"], name.removeprefix(loaded.get("prefix", ""))
@@ -118,26 +119,17 @@ def _mounted(pod: Json, box: Json, file: PurePosixPath) -> Key | None:
     return None
 
 
-def _issuer(found: Found, box: Json, plain: dict[str, str], service: str) -> str:
-    """Return the likely public URL: from a variable, from the probe's Host header, or else the Service's own."""
+def _probed_host(box: Json) -> str:
     headers = box.get("readinessProbe", {}).get("httpGet", {}).get("httpHeaders") or []
-    host = plain.get("url") or next((each["value"] for each in headers if each["name"] == "Host"), "")
-    name, _, port = service.partition(":")
-    inside = f"{'https' if found.port == 8443 else 'http'}://{name or 'service'}.{found.namespace}.svc:{port or 80}"
-    base = (host if "://" in host else f"https://{host}").rstrip("/")
-    path = f"/{plain.get('path', '').strip('/')}".rstrip("/")
-    own = found.product.issuer_path.format(realm=min(_imported_realms(found, box), default="master"))
-    issuer = f"{base.removesuffix(path)}{path}{own}"
-    return issuer if host and re.fullmatch(ISSUER, issuer) else f"{inside}{path}{own}"
+    return next((each["value"] for each in headers if each["name"] == "Host"), "")
 
 
-def _imported_realms(found: Found, box: Json) -> set[str]:
-    """Return the realms, besides `master`, whose files the pod's definition names in the folder for imports."""
-    volumes = {each["name"]: each for each in found.pods[0]["spec"].get("volumes") or []}
+def _files(pod: Json, box: Json) -> tuple[PurePosixPath, ...]:
+    """Return the paths that the pod's definition mounts into a container."""
+    volumes = {each["name"]: each for each in pod["spec"].get("volumes") or []}
     files = []
     for mount in box.get("volumeMounts") or []:
         place, volume = PurePosixPath(mount["mountPath"]), volumes.get(mount["name"], {})
         items = (volume.get("configMap") or volume.get("secret") or {}).get("items") or []
         files += [place, *(place / item["path"] for item in items)]
-    names = [file.name for file in files if str(file.parent) == found.product.imports]
-    return {fit[1] for name in names if (fit := re.fullmatch(r"(?a)([\w.-]+)-realm\.json", name))} - {"master"}
+    return tuple(files)

@@ -7,14 +7,13 @@ from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import TYPE_CHECKING
 
+from chaosblink.components.signs import IN_FRONT, image_name
 from chaosblink.platforms.kubernetes.api import Json
 from chaosblink.platforms.kubernetes.label_selectors import selects as matches
-from chaosblink.platforms.kubernetes.products import IN_FRONT, LOGIN_PORTS, POOLER_PORTS, READS, ROLES, WRITES
+from chaosblink.platforms.kubernetes.products import FOLLOWERS, LOGIN_PORTS, READS, ROLES, WRITES
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.inventory import Found
-
-FOLLOWERS = ROLES[3:]
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +54,7 @@ def selects(service: Json, pod: Json) -> bool:
 
 def in_front(box: Json) -> bool:
     """Return whether a container is a pooler, a proxy or an exporter."""
-    return bool(IN_FRONT.search(f"{box['name']} {box.get('image', '').rpartition('/')[2].partition(':')[0]}"))
+    return bool(IN_FRONT.search(f"{box['name']} {image_name(box.get('image', ''))}"))
 
 
 def way_in(found: Found) -> tuple[str, str]:
@@ -63,8 +62,8 @@ def way_in(found: Found) -> tuple[str, str]:
     if not (ways := _best_first(found)):
         return "", ""
     (leads, name, port), note = ways[0], GUESSES.get(ways[0][0], "")
-    if leads == Leads.TO_ALL and found.kind == "postgresql" and len(found.pods) > 1:
-        note = "a guess: it also leads to standbys, which refuse writes; name the primary's Service"
+    if leads == Leads.TO_ALL and found.signs.if_service_leads_to_all and len(found.pods) > 1:
+        note = found.signs.if_service_leads_to_all
     elif others := [f"{other}:{number}" for how, other, number in ways[1:] if how <= Leads.TO_A_POOLER]:
         pooler = " through the pooler" if leads == Leads.TO_THEIR_POOLER else ""
         note = f"{note or f'a guess{pooler}'}; your applications may use {' or '.join(others)}"
@@ -85,9 +84,9 @@ def has_direct_way(found: Found) -> bool:
     return any(leads == Leads.TO_THE_LEADER for leads, _, _ in _ways(found))
 
 
-def pooling(service: Json, pod: Json) -> tuple[Json, int]:
+def pooling(service: Json, pod: Json, ports: tuple[int, ...]) -> tuple[Json, int]:
     """Return the container of a pooler's pod to which its Service leads, and the port there."""
-    wanted = _port(service, pod, POOLER_PORTS)
+    wanted = _port(service, pod, ports)
     target = next(port.get("targetPort", wanted) for port in service["spec"]["ports"] if port["port"] == wanted)
     boxes = list(filter(_pools, pod["spec"]["containers"]))
     for box in boxes:
@@ -124,7 +123,7 @@ def _ways(found: Found) -> Iterator[tuple[Leads, str, int]]:
         poolers = [pod for pod in reached if not own and any(map(_pools, pod["spec"]["containers"]))]
         if own and (port := _port(service, own[0], (found.port,))):
             yield _among_servers(service, own, found), name, port
-        elif poolers and found.kind == "postgresql" and (port := _port(service, poolers[0], POOLER_PORTS)):
+        elif poolers and (port := _port(service, poolers[0], found.signs.pooler_ports)):
             if leads := _pooler(poolers[0], found):
                 yield leads, name, port
         elif not reached and _related(service, found) and (port := _port(service, found.pods[0], (found.port,))):
@@ -172,9 +171,9 @@ def _pooler(pod: Json, found: Found) -> Leads | None:
 def _related(one: Json, found: Found) -> bool:
     """Return whether a Service or pooler has the labels of these servers' installation."""
     theirs = labels(one) | (one["spec"].get("selector") or {})
-    ours = labels(found.pods[0])
+    servers = labels(found.pods[0])
     keys = found.product.installation or [key for key in theirs if theirs[key] not in ROLES]
-    return bool(keys) and all(theirs.get(key) == ours.get(key) for key in keys)
+    return bool(keys) and all(theirs.get(key) == servers.get(key) for key in keys)
 
 
 def _port(service: Json, pod: Json, wanted: tuple[int, ...]) -> int:

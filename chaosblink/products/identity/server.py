@@ -10,9 +10,11 @@ from urllib.parse import urlsplit
 from blinkchamber.components import edge
 from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Bound, Group, Http, Known, Library, Page, Server
+from chaosblink.components.signs import Signs
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance, Service
 from chaosblink.products.identity.entry import IdentityEntry
+from chaosblink.products.identity.signs import SIGNS
 
 if TYPE_CHECKING:
     import httpx
@@ -49,6 +51,10 @@ class Identity(Server):
     groups = (Group("identity", 20, "zitadel.replicaCount", "zitadel.env"),)
     question = Http("/debug/ready")
     uses_edge = True
+
+    @classmethod
+    def signs(cls) -> Signs:
+        return SIGNS
 
     @classmethod
     def asks(cls, known: Known) -> Http:

@@ -12,9 +12,16 @@ ADMINISTRATOR = ("admin_username", "admin_password")
 
 
 class PostgresqlEntry(Entry):
-    """An application's account and database."""
+    """An application's account and database.
 
-    settings: ClassVar = {"username": USERNAME, "dbname": Setting("a name", from_account=True)}
+    With an administrator, `standbys: synchronous` demands that every standby counts for commits and has a slot.
+    """
+
+    settings: ClassVar = {
+        "username": USERNAME,
+        "dbname": Setting("a name", from_account=True),
+        "standbys": Setting("streaming or synchronous", "streaming|synchronous"),
+    }
     needs_account = True
     account = ("username", "password", "dbname")
     optional_account = (CA, *ADMINISTRATOR)
@@ -31,4 +38,5 @@ class PoolerEntry(Entry):
 
     settings: ClassVar = {}
     has_service = has_data = takes_may_lose = False
+    optional_account = ()
     account_of = "postgresql"

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from chaosblink.components.advice import Advice
 from chaosblink.components.server import Server, Sql
+from chaosblink.components.signs import Signs
+from chaosblink.products.postgresql.advice import ADVICE
 from chaosblink.products.postgresql.entry import PoolerEntry
 
 
@@ -13,3 +16,12 @@ class Pooler(Server):
     port = 6432
     entry = PoolerEntry
     question = Sql(b"SELECT 1 AS one")
+
+    @classmethod
+    def signs(cls) -> Signs:
+        """Return none: a pooler is found through the service of its servers."""
+        return Signs()
+
+    @classmethod
+    def advice(cls) -> Advice:
+        return ADVICE

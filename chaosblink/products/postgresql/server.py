@@ -7,6 +7,7 @@ import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import (
     PATIENCE_S,
@@ -21,9 +22,12 @@ from chaosblink.components.server import (
     Server,
     Sql,
 )
+from chaosblink.components.signs import Signs
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.postgresql.advice import ADVICE
 from chaosblink.products.postgresql.entry import PostgresqlEntry
+from chaosblink.products.postgresql.signs import SIGNS
 
 if TYPE_CHECKING:
     import psycopg
@@ -82,6 +86,14 @@ class Postgresql(Server):
         super().__init__(target)
         self._awaited = ""
         """The only server that was missing at the last check of redundancy."""
+
+    @classmethod
+    def signs(cls) -> Signs:
+        return SIGNS
+
+    @classmethod
+    def advice(cls) -> Advice:
+        return ADVICE
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:

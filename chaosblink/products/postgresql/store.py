@@ -18,6 +18,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql import server as postgresql
+from chaosblink.products.postgresql.advice import MANAGED_BY, PATRONI, PATRONI_SESSIONS
 from chaosblink.products.postgresql.sweeper import PLACES, Sweeper
 from chaosblink.products.postgresql.writer import PostgresqlPath, options_of
 from chaosblink.waiting import until
@@ -67,6 +68,8 @@ class Postgresql(Store):
     def settings(self, leader: Instance) -> Settings:
         names = ("synchronous_standby_names", "synchronous_commit", "fsync")
         found = {name: str(self._ask(leader, f"SHOW {name}")[0]) for name in names}
+        if self._ask(leader, PATRONI_SESSIONS)[0]:
+            found[MANAGED_BY] = PATRONI
         waits = found["synchronous_standby_names"] and found["synchronous_commit"] not in ("off", "local")
         return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
 

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import LocalPlan
 from chaosblink.components.server import Answer, Commands, Group, Known, Library, Redundancy, Server
+from chaosblink.components.signs import Signs
 from chaosblink.instances import Instance, Service
+from chaosblink.products.redis.advice import ADVICE
 from chaosblink.products.redis.entry import SentinelEntry
 from chaosblink.products.redis.server import Redis, connection, version
+from chaosblink.products.redis.signs import SENTINEL
 
 if TYPE_CHECKING:
     import redis
@@ -26,6 +30,14 @@ class Sentinel(Server):
     entry = SentinelEntry
     groups = (Group("sentinel", 80, "redis.sentinel.replicaCount", "redis.sentinel.env", ("redis-password",), "redis"),)
     question = Commands((), needs=())
+
+    @classmethod
+    def signs(cls) -> Signs:
+        return SENTINEL
+
+    @classmethod
+    def advice(cls) -> Advice:
+        return ADVICE
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:

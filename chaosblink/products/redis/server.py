@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import (
     PATIENCE_S,
@@ -18,10 +19,13 @@ from chaosblink.components.server import (
     Redundancy,
     Server,
 )
+from chaosblink.components.signs import Signs
 from chaosblink.components.tls import for_redis
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.redis.advice import ADVICE
 from chaosblink.products.redis.entry import RedisEntry
+from chaosblink.products.redis.signs import REDIS
 
 if TYPE_CHECKING:
     import redis
@@ -55,6 +59,14 @@ class Redis(Server):
         REJOINING: ("Connecting to MASTER",),
     }
     elected_by = "sentinel"
+
+    @classmethod
+    def signs(cls) -> Signs:
+        return REDIS
+
+    @classmethod
+    def advice(cls) -> Advice:
+        return ADVICE
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:

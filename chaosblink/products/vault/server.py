@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from urllib.parse import urlsplit
 
 from blinkchamber.components import edge
+from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment, LocalPlan
 from chaosblink.components.server import (
     PATIENCE_S,
@@ -23,9 +24,12 @@ from chaosblink.components.server import (
     Redundancy,
     Server,
 )
+from chaosblink.components.signs import Signs
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError, authority
+from chaosblink.products.vault.advice import ADVICE
 from chaosblink.products.vault.entry import VaultEntry
+from chaosblink.products.vault.signs import SIGNS
 
 if TYPE_CHECKING:
     import httpx
@@ -67,6 +71,14 @@ class Vault(Server):
     def __init__(self, target: Deployment) -> None:
         super().__init__(target)
         self._token = ""
+
+    @classmethod
+    def signs(cls) -> Signs:
+        return SIGNS
+
+    @classmethod
+    def advice(cls) -> Advice:
+        return ADVICE
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:

@@ -1,0 +1,57 @@
+"""What a product's errors and settings mean for the user. Each `Server` returns it from `advice`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from chaosblink.instances import Instance
+
+WRONG_ACCOUNT = "correct the account in {accounts}"
+LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
+"""How the checkers of durability say that writes are missing, and not that there are too many."""
+
+
+@dataclass(frozen=True, slots=True)
+class Failure:
+    """A broken promise: its id, the checker's reason, what it measured, and the bound."""
+
+    promise: str
+    why: str
+    measured: Mapping[str, Any]
+    bound: Any
+
+    @property
+    def lost_writes(self) -> bool:
+        """Whether acknowledged writes are missing."""
+        return bool(LOST.search(self.why))
+
+
+@dataclass(frozen=True)
+class Advice:
+    """Remedies for a product's errors. A subclass names the settings that explain a failure."""
+
+    remedies: Mapping[str, str] = field(default_factory=dict)
+    """The next step by a pattern of a server's words that have one cause; the first that an error contains counts.
+
+    `{accounts}` and `{clients}` stand for those of `PlaceAdvice`.
+    """
+    if_it_hangs_up: str = ""
+    """The likely cause if a server closes a connection without a reason."""
+
+    def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:  # noqa: ARG002
+        """Yield a sentence for each of `Store.settings` that explains a failure."""
+        yield from ()
+
+
+@dataclass(frozen=True, slots=True)
+class PlaceAdvice:
+    """The part of a remedy that depends on where the servers run; a target may have its own as `advice`."""
+
+    accounts: str = "the platform file"
+    clients: str = "this machine"
+    if_unreachable: str = "check the address, and any firewall on the way"
+    if_it_hangs_up: Callable[[list[Instance]], str] = lambda _servers: ""
+    """Returns why these servers close connections, if the place shows the cause."""

@@ -1,0 +1,72 @@
+"""What `chaosblink describe` knows about Keycloak and ZITADEL."""
+
+from __future__ import annotations
+
+import re
+
+from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Guess, Product, Seen, Signs
+from chaosblink.products.identity.entry import ISSUER, ZITADEL
+
+TLS_PORT = 8443
+KEYCLOAK = "Keycloak"
+IMPORTS = "/opt/keycloak/data/import"
+"""The folder from which Keycloak imports files named REALM-realm.json."""
+PRODUCTS = (
+    *(
+        Product(
+            KEYCLOAK,
+            marks,
+            (INSTANCE, label),
+            (COMPONENT,),
+            "identity",
+            (8080, TLS_PORT),
+            advice="the client must allow direct access grants",
+            pattern="(?m)^keycloak",
+        )
+        for label, marks in (("app", "app=keycloak"), (NAME, f"{NAME} in (keycloak,keycloakx)"))
+    ),
+    Product(
+        "ZITADEL's chart",
+        f"{NAME}=zitadel,{COMPONENT}=start",
+        (INSTANCE, NAME),
+        (COMPONENT,),
+        "identity",
+        (8080,),
+        account=ZITADEL,
+        login_page=f"{COMPONENT}=login",
+    ),
+)
+
+
+class IdentitySigns(Signs):
+    """Also proposes the issuer."""
+
+    def settings(self, seen: Seen) -> dict[str, Guess]:
+        """Guess the public URL: from a variable, from the probe's Host header, or else the service's own."""
+        host = seen.plain.get("url") or seen.probed_host
+        base = (host if "://" in host else f"https://{host}").rstrip("/")
+        prefix = f"/{seen.plain.get('path', '').strip('/')}".rstrip("/")
+        path = f"{prefix}/realms/{_realm(seen)}" if seen.product.name == KEYCLOAK else prefix
+        issuer = base.removesuffix(prefix) + path
+        if not host or not re.fullmatch(ISSUER, issuer):
+            issuer = f"{'https' if self.uses_tls(seen) else 'http'}://{seen.service}{path}"
+        return {"issuer": Guess(issuer, "a guess: the test user's issuer")}
+
+    def uses_tls(self, seen: Seen) -> bool:
+        """Go by the port."""
+        return seen.port == TLS_PORT
+
+
+def _realm(seen: Seen) -> str:
+    """Return a realm that Keycloak imports, or else `master`."""
+    names = [file.name for file in seen.files if str(file.parent) == IMPORTS]
+    realms = {fit[1] for name in names if (fit := re.fullmatch(r"(?a)([\w.-]+)-realm\.json", name))}
+    return min(realms - {"master"}, default="master")
+
+
+SIGNS = IdentitySigns(
+    images="keycloak|zitadel",
+    variables={"url": ("KC_HOSTNAME", "KC_HOSTNAME_URL", "ZITADEL_EXTERNALDOMAIN"), "path": ("KC_HTTP_RELATIVE_PATH",)},
+    other_keys={"username": ("user",), "password": ("auth",)},
+    products=PRODUCTS,
+)
