@@ -11,7 +11,7 @@ from typing import Any
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 from hatchling.metadata.plugin.interface import MetadataHookInterface
 
-PACKAGES = ("chaosblink", "platform/blinkchamber")
+PACKAGES = ("chaosblink", "platform/blinkchamber", "platform/eventrelay", "platform/identity", "platform/videoapp")
 IN_WHEELS = {
     "conftest.py": "chaosblink/data/conftest.py",
     "platform/blinkchamber/blinkchamber": "blinkchamber",
@@ -43,12 +43,16 @@ class Additions(BuildHookInterface):
         build_data["force_include"][str(file)] = "chaosblink/commit.txt"
 
 
-class BothPackages(MetadataHookInterface):
-    """Gives the whole product the entry points of the engine and of the plug-in."""
+class AllPackages(MetadataHookInterface):
+    """Gives the whole product the dependencies, programs and entry points of its packages."""
 
     def update(self, metadata: dict[str, Any]) -> None:
-        groups = metadata.setdefault("entry-points", {})
+        """Add the lists to the project's table."""
+        dependencies: set[str] = set()
         for folder in PACKAGES:
-            project = tomllib.loads(Path(self.root, folder, "pyproject.toml").read_text())["project"]
-            for group, points in project["entry-points"].items():
-                groups.setdefault(group, {}).update(points)
+            project = tomllib.loads(Path(self.root, folder, "pyproject.toml").read_text(encoding="utf-8"))["project"]
+            dependencies.update(project["dependencies"])
+            metadata.setdefault("scripts", {}).update(project.get("scripts", {}))
+            for group, points in project.get("entry-points", {}).items():
+                metadata.setdefault("entry-points", {}).setdefault(group, {}).update(points)
+        metadata["dependencies"] = sorted(dependencies)

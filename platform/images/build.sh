@@ -168,7 +168,10 @@ one() {
     ;;
   suite-base)
     need python
-    image suite-base "$ROOT" "$ROOT/pyproject.toml" -- PYTHON="${TAG[python]}"
+    "$KIND_DIR/helm.sh" --linux
+    install -D --compare --mode=755 "$CACHE/helm/linux/helm" "$CACHE/suite-base/helm"
+    "$HERE/requirements.sh" >"$CACHE/suite-base/requirements.txt"
+    image suite-base "$CACHE/suite-base" "$CACHE/suite-base" -- PYTHON="${TAG[python]}"
     ;;
   suite)
     need suite-base

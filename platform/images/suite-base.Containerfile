@@ -7,9 +7,8 @@ RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends nftables strace \
  && apt-get clean && rm -rf /var/lib/apt/lists/*
 WORKDIR /suite
-COPY pyproject.toml /suite/
-RUN python -c 'import tomllib; project = tomllib.load(open("pyproject.toml", "rb")); \
-      print(*project["build-system"]["requires"], *project["project"]["dependencies"], sep="\n")' >/tmp/requirements \
- && pip install --requirement /tmp/requirements \
- && rm /tmp/requirements
+COPY requirements.txt /tmp/
+RUN pip install --requirement /tmp/requirements.txt && rm /tmp/requirements.txt
+# the conformance suite renders the chart
+COPY helm /usr/local/bin/helm
 USER 10001:10001
