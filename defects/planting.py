@@ -28,7 +28,7 @@ from defects.catalog import Defect, Patch, patched
 
 FOLDERS = ("chaosblink", "experiments", "loadtests", "platform", "scripts", "suites", "tests")
 FILES = ("conftest.py", "pyproject.toml")
-PACKAGES = (".", "platform/eventrelay", "platform/identity", "platform/videoapp")
+PACKAGES = (".", "platform/blinkchamber", "platform/eventrelay", "platform/identity", "platform/videoapp")
 SMALL = "monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false"
 NO_REPEATS = Patch("chaosblink/judgement/verdicts.py", "TIMING_REPEATS = 2", "TIMING_REPEATS = 0")
 """A broken platform may not survive its first round, so every further round gets a new one."""

@@ -24,6 +24,5 @@ class Additions(BuildHookInterface):
         self._folder = tempfile.TemporaryDirectory()  # removed with this object
         commit = Path(self._folder.name, "commit.txt")
         commit.write_text(runpy.run_path(str(package / "version.py"))["commit"]() + "\n")
-        below = "chaosblink/" if self.target_name == "wheel" else ""
-        build_data["force_include"] |= {str(package.parent / path): f"{below}data/{path}" for path in DATA}
-        build_data["force_include"][str(commit)] = f"{below}commit.txt"
+        build_data["force_include"] |= {str(package.parent / path): f"data/{path}" for path in DATA}
+        build_data["force_include"][str(commit)] = "commit.txt"

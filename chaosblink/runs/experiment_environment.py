@@ -31,8 +31,8 @@ INSIDE = re.compile(
     re.IGNORECASE | re.VERBOSE,
 )
 """A secret within a URL or a command line (group 2), after the text that gives it away (group 1)."""
-DROPPED = "EXPERIMENT_CALLERS"
-"""Environment: shell commands that export the caller's variables which this process has dropped."""
+CARRIED = "EXPERIMENT_CALLERS_"
+"""Prefix under which the toolkit has a variable of the caller that our own libraries must not see."""
 _numbers = itertools.count(1)
 
 
@@ -59,26 +59,33 @@ def with_variables(content: dict[str, Any], pairs: tuple[str, ...], files: tuple
 
 
 def for_commands() -> dict[str, str]:
-    """Return the variables with which `as_callers` works; empty if this process has all of the caller's.
+    """Return the variables with which `as_callers` works; empty if this process has all of the caller's."""
+    return {carrier: CALLERS[name] for name, carrier in _carriers().items()}
 
-    Without `PGHOST` or `VAULT_ADDR`, a user's `psql` or `vault` would silently talk to another server.
-    """
-    own = {name: value for name, value in CALLERS.items() if re.fullmatch(rf"(?a)(?!{OURS}|PATH$|\d)\w+", name)}
-    dropped = {name: value for name, value in own.items() if os.environ.get(name) != value}
-    exports = "".join(f"export {name}={shlex.quote(value)};" for name, value in dropped.items())
-    hidden = {f"{SECRETS}{name}": value for name, value in dropped.items() if SECRET.search(name)}
-    return {DROPPED: exports, **hidden} if dropped else {}
+
+def _carriers() -> dict[str, str]:
+    """Return the caller's variables that this process has dropped or changed, each with the name that carries it."""
+    return {
+        name: f"{SECRETS if SECRET.search(name) else CARRIED}{name}"
+        for name, value in CALLERS.items()
+        if os.environ.get(name) != value and re.fullmatch(rf"(?a)(?!{OURS}|PATH$|\d)\w+", name)
+    }
 
 
 def as_callers(node: Any) -> Any:
-    """Return an experiment whose commands (`type: process`) start in a shell that restores the caller's variables."""
+    """Return an experiment whose commands (`type: process`) start in a shell that exports the caller's variables.
+
+    Without `PGHOST` or `VAULT_ADDR`, a user's `psql` or `vault` would silently talk to another server, and the toolkit
+    cannot give a command an environment of its own.
+    """
     if isinstance(node, list):
         return [as_callers(each) for each in node]
     if not isinstance(node, dict):
         return node
     if node.get("type") != "process" or "path" not in node:
         return {name: value if name == "arguments" else as_callers(value) for name, value in node.items()}
-    start, arguments = f'eval "${DROPPED}"; ', node.get("arguments") or []
+    start = "".join(f'export {name}="${carrier}"; ' for name, carrier in _carriers().items())
+    arguments = node.get("arguments") or []
     if isinstance(arguments, str):
         return node | {"path": "sh", "arguments": ["-c", f"{start}{shlex.quote(node['path'])} {arguments}"]}
     words = [word for pair in arguments.items() for word in pair] if isinstance(arguments, dict) else arguments
@@ -91,18 +98,18 @@ def by_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
     The toolkit inherits that environment. It also contains the caller's variables that the experiment reads, although
     this process has dropped them (`PGHOST`). FileError for a variable that is not set, or a Vault that does not answer.
     """
-    given = _Given(file)
-    told = {**content, "configuration": given.configuration(content.get("configuration", {}))}
+    references = _References(file)
+    told = {**content, "configuration": references.configuration(content.get("configuration", {}))}
     for part in {"steady-state-hypothesis", "method", "rollbacks", "controls"} & set(content):
-        told[part] = given.activities(content[part])
-    told["secrets"] = given.secrets(content.get("secrets", {}), told["configuration"])
-    if given.literals:
-        told["secrets"][GIVEN] = given.literals
+        told[part] = references.activities(content[part])
+    told["secrets"] = references.secrets(content.get("secrets", {}), told["configuration"])
+    if references.literals:
+        told["secrets"][GIVEN] = references.literals
     return {key: value for key, value in told.items() if value or key in content}
 
 
-class _Given:
-    """The values for one experiment's file."""
+class _References:
+    """Replaces the values of one experiment's file with references to the environment."""
 
     def __init__(self, file: Path) -> None:
         self._file = file

@@ -50,24 +50,24 @@ def check_used(
     if not pairs and not var_files:
         return
     reads = _Reads.of(files)
-    given = {f"--var {name}": name for name in (re.split("[:=]", pair)[0].strip() for pair in pairs)}
-    for source, name in given.items():
+    sources = {f"--var {name}": name for name in (re.split("[:=]", pair)[0].strip() for pair in pairs)}
+    for source, name in sources.items():
         if name not in reads.used | reads.keys and (near := get_close_matches(name.lower(), reads.used, 1, TYPO)):
             raise FileError(f"{source}: no experiment uses ${{{name}}}, did you mean {near[0]}?")
     for file in map(Path, var_files):
         if file.suffix.lower() in BLOCKS:
             blocks = of_file(file, {})
-            given |= {f"{file}: {name}": str(name) for name in blocks["configuration"]}
+            sources |= {f"{file}: {name}": str(name) for name in blocks["configuration"]}
             unread = [name for name in blocks.get("secrets", {}) if str(name) not in reads.words]
         else:
             known = reads.by_environment() | set(re.findall(REFERENCE, text_files.read_text(file)))
             unread = [name for name, _ in _lines(file) if name not in known]
         if unread:
             complain(f"{file}: {', '.join(map(str, unread))} may have no effect: no experiment reads that name")
-    for source, name in given.items():
+    for source, name in sources.items():
         if name in reads.used:
             continue
-        if (setting := reads.variables.get(name, name)) not in given.values():
+        if (setting := reads.variables.get(name, name)) not in sources.values():
             raise FileError(f"{source} names a variable of the environment; the setting that reads it is {setting}")
         complain(f"{source} may have no effect: no experiment uses ${{{name}}}")
 
@@ -155,10 +155,10 @@ def of_file(file: Path, configuration: dict[str, Any]) -> dict[str, Any]:
     return {"configuration": _settings(own, configuration, file)}
 
 
-def _settings(given: dict[str, Any], configuration: dict[str, Any], file: Path) -> dict[str, Any]:
+def _settings(values: dict[str, Any], configuration: dict[str, Any], file: Path) -> dict[str, Any]:
     return {
         name: _like(configuration.get(name), value, f"{file}: {name}") if type(value) is str else value
-        for name, value in given.items()
+        for name, value in values.items()
     }
 
 

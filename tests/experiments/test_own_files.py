@@ -203,6 +203,7 @@ def test_a_command_sees_the_callers_variables(arguments: Any, tmp_path: Path, mo
     mine = _found(tmp_path, method=[KILL, LOOK | {"provider": provider}])
     text = mine.write(tmp_path / "told.json").read_text()
     assert "it's mine" not in text
+    assert "eval" not in text
     for name, value in experiment_environment.for_commands().items():
         monkeypatch.setenv(name, value)
     assert run_process_activity(json.loads(text)["method"][1], {"any": 1}, {})["stdout"] == "it's mine\n"
