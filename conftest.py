@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from blinkchamber.components import ALL
-from blinkchamber.conformance import job
-from chaosblink import scalars
+from chaosblink import components, scalars
 from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
 from chaosblink.runs import experiment, plan
 from chaosblink.runs.options import JUDGING, Options
-from chaosblink.runs.suites import SESSION
+from chaosblink.waiting import Timeout
 
 if TYPE_CHECKING:
     from blinkchamber.conformance.soak_clients import Sent
     from chaosblink.runs.run import Recording, Session
 
 BAD_INPUT = 2
+UNDER_WAY = "chaosblink_session"
+"""The attribute of pytest's configuration with the run after whose rounds the tests run."""
 TARGET = pytest.StashKey[Target]()
 CHOICES = [option for option in fields(Options) if option.name not in JUDGING]
 """Options of a chaos run that a suite knows as well."""
@@ -71,7 +71,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     workers would wait for them.
     """
     chosen: list[str] = []
-    under_way = config.stash.get(SESSION, None)
+    under_way = getattr(config, UNDER_WAY, None)
     if under_way:  # it holds the platform, so that no conformance test can run beside it
         chosen, items[:] = under_way.experiments, [item for item in items if not _uses_platform(item)]
     elif any(map(_experiment, items)):  # reading all experiments takes a second
@@ -103,6 +103,8 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     """
     if not _uses_platform(item):
         return (yield)
+    from blinkchamber.conformance import job  # the engine's tests run without the plug-in
+
     with _refusals():
         target = _opened(item.config)
         alone = item.get_closest_marker("disturbs") is not None
@@ -113,7 +115,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 @pytest.fixture(scope="session")
 def session(request: pytest.FixtureRequest) -> Iterator[Session]:
     """The run: holds the platform's lock, its plan and its folder. Exit code 2 when the platform cannot be used."""
-    if under_way := request.config.stash.get(SESSION, None):
+    if under_way := getattr(request.config, UNDER_WAY, None):
         yield under_way
         return
     from chaosblink.runs.run import opened  # no worker of a conformance run needs its imports
@@ -134,6 +136,8 @@ def recording(request: pytest.FixtureRequest, session: Session) -> Recording:
 @pytest.fixture(scope="session")
 def shared_platform(request: pytest.FixtureRequest) -> Iterator[Target]:
     """The platform that is up, held together with other conformance tests and never beside a chaos run."""
+    from blinkchamber.conformance import job
+
     with _refusals():
         target = _opened(request.config)
         with job.shared(target):
@@ -153,7 +157,7 @@ def _refusals() -> Iterator[None]:
     """End pytest with one line and exit code 2 where the platform or the options cannot be used."""
     try:
         yield
-    except (PlatformError, job.Timeout) as error:
+    except (PlatformError, Timeout) as error:
         pytest.exit(f"chaosblink: {error}", returncode=BAD_INPUT)
 
 
@@ -184,7 +188,7 @@ def _not_here(item: pytest.Item, target: Target) -> str:
     """
     needed = [item.callspec.params.get("component")] if hasattr(item, "callspec") else []
     for name in [*needed, *getattr(item, "fixturenames", ())]:
-        if name in ALL and not target.instances(name):
+        if name in components.KNOWN and not target.instances(name):
             return f"{name} is not deployed"
     needs = [marker.args for marker in item.iter_markers("only_on") if marker.args[0] != target.kind]
     return "; ".join(f"needs a {kind} platform, this one is {target.kind}: {why}" for kind, why in needs)

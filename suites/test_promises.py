@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from blinkchamber.runs import cache_watch
 from chaosblink.judgement import promises
 
 if TYPE_CHECKING:
@@ -17,4 +18,7 @@ PAIRS = sorted(((name, promise.id) for promise in promises.load() for name in pr
 
 @pytest.mark.parametrize(("experiment", "promise"), PAIRS)
 def test_a_promise_is_kept(session: Session, experiment: str, promise: str) -> None:
-    session.recording(experiment).keeps(promise)
+    recording = session.recording(experiment)
+    if promise == cache_watch.PROMISE and all(each.promise != promise for each in recording.verdicts):
+        pytest.skip("only judged on ZITADEL itself (docs/guides/zitadel.md)")
+    recording.keeps(promise)

@@ -7,9 +7,11 @@ import pkgutil
 import re
 
 import click
+import pytest
 from click.testing import CliRunner
 
-from chaosblink import cli
+from blinkchamber import cli as own_cli
+from chaosblink import cli, plugins
 from chaosblink.cli import help_page
 
 OF_ITS_OWN = "deploy"
@@ -17,8 +19,10 @@ OF_ITS_OWN = "deploy"
 
 
 def test_every_command_that_is_written_can_be_called() -> None:
-    names = {module.name for module in pkgutil.iter_modules(cli.__path__)} - {OF_ITS_OWN}
-    modules = [importlib.import_module(f"{cli.__name__}.{name}") for name in names]
+    found = [
+        f"{each.__name__}.{module.name}" for each in (cli, own_cli) for module in pkgutil.iter_modules(each.__path__)
+    ]
+    modules = [importlib.import_module(name) for name in found if not name.endswith(f".{OF_ITS_OWN}")]
     written = {value.name for module in modules for value in vars(module).values() if isinstance(value, click.Command)}
     assert written - {cli.main.name} == set(cli.main.commands)
 
@@ -30,8 +34,9 @@ def page(group, *words):
 
 
 def test_every_command_has_a_task_and_a_complete_line() -> None:
-    lines = {name: line for task in help_page.TASKS.values() for name, line in task.items()}
-    assert lines.keys() >= cli.main.commands.keys(), "give each command its line in chaosblink/cli/help_page.py"
+    lines = {name: line for task in cli.main.lines().values() for name, line in task.items()}
+    assert lines.keys() == cli.main.commands.keys()
+    assert help_page.OTHERS not in cli.main.lines(), "give each command its task and its line"
     shown = page(cli.main)
     assert shown.isascii()
     assert "\x1b" not in shown
@@ -39,14 +44,26 @@ def test_every_command_has_a_task_and_a_complete_line() -> None:
         assert re.search(rf"^  {name} +{re.escape(lines[name])}$", shown, re.MULTILINE), name
 
 
-def test_a_command_without_a_task_is_still_shown_with_its_whole_sentence() -> None:
-    group, sentence = help_page.ByTask("x"), f"Do {'very ' * 20}much."
-    group.add_by_task([click.Command("new", help=f"{sentence}\n\nMore.")])
-    assert " ".join(page(group).split()).endswith(f"Commands: new {sentence}")
-
-
 def test_the_options_of_run_are_grouped_with_the_common_ones_first() -> None:
     shown = page(cli.main, "run")
-    assert re.findall(r"^(\w.*):$", shown, re.MULTILINE) == [*help_page.SUBJECTS, "Other options"]
+    assert re.findall(r"^(\w.*):$", shown, re.MULTILINE) == [
+        *help_page.SUBJECTS,
+        "Values of a new platform",
+        "Other options",
+    ]
     others = re.findall(r"^  (?:-\w, )?(--[\w-]+)", shown.partition("Other options:")[2], re.MULTILINE)
     assert others == ["--help"], "give each option its subject in chaosblink/cli/help_page.py"
+
+
+def test_a_command_without_a_task_is_still_shown_with_its_whole_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
+    sentence = f"Do {'very ' * 20}much."
+    monkeypatch.setattr(plugins, "every", lambda _: {"mine": click.Command("new", help=f"{sentence}\n\nMore.")})
+    assert " ".join(page(help_page.ByTask("x", tasks={})).split()).endswith(f"Other commands: new {sentence}")
+
+
+def test_a_command_of_another_package_takes_the_place_of_the_engines(monkeypatch: pytest.MonkeyPatch) -> None:
+    theirs = click.Command("check", callback=lambda: click.echo("theirs"))
+    monkeypatch.setattr(plugins, "every", lambda _: {"mine": theirs})
+    group = help_page.ByTask("x", tasks=cli.TASKS)
+    assert CliRunner().invoke(group, ["check"]).output == "theirs\n"
+    assert help_page.OTHERS not in page(group)

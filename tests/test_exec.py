@@ -82,7 +82,7 @@ def test_redis_cli_logs_in_without_a_secret_in_an_argument(
 STARTS = """
 import os, sys
 from chaosblink.cli.options import clear_errors
-from chaosblink.cli.programs import exit_code_of
+from blinkchamber.cli.programs import exit_code_of
 sys.exit(clear_errors(exit_code_of)(sys.argv[1:], dict(os.environ)))
 """
 WAITS = "trap 'echo asked; exit 7' {}; echo ready; while :; do sleep 0.05; done"

@@ -50,7 +50,7 @@ def test_a_checker_that_was_a_module_is_still_that_checker():
 )
 def test_a_name_that_left_its_module_is_still_found_there_and_warns(name):
     module, _, last = f"chaosblink.{name}".rpartition(".")
-    with pytest.warns(DeprecationWarning, match=f"{name} is now chaosblink"):
+    with pytest.warns(DeprecationWarning, match=f"{name} is now (chaosblink|blinkchamber)"):
         assert getattr(importlib.import_module(module), last)
     assert not hasattr(importlib.import_module(module), "never_there")
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.runs.run import run
 from chaosblink.history import Event, Operation
 from chaosblink.judgement import machine, promises
 from chaosblink.judgement.checkers.rounds import Round
@@ -16,7 +17,6 @@ from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.verdicts import Verdict, judge_experiment, still_disturbed
 from chaosblink.platforms import PlatformError
 from chaosblink.runs.options import Options
-from chaosblink.runs.run import run
 from tests.synthetic_history import T0, a_round, around, role
 from tests.synthetic_scenarios import MS, SECOND
 

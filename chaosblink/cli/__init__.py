@@ -1,4 +1,4 @@
-"""The command line: `chaosblink up`, `status`, `watch`, `run`, `conformance`, `load`, `doctor`, `down`, ..."""
+"""The command line: the engine's commands, and those that other packages add."""
 
 from __future__ import annotations
 
@@ -7,13 +7,34 @@ from pathlib import Path
 
 import click
 
-from blinkchamber.cli import doctor, hunt_command, platform_commands
 from chaosblink import __version__, environment, terminal
 from chaosblink.cli import cluster_commands, combine_command, completion, run_commands, signoff_commands
-from chaosblink.cli.help_page import ByTask
+from chaosblink.cli.help_page import ByTask, Tasks
 from chaosblink.locations import ROOT, RUNS
 from chaosblink.ownership import give_back_at_exit
 from chaosblink.version import UNKNOWN, commit
+
+TASKS: Tasks = {
+    "Test your servers": {
+        cluster_commands.describe: "Print a first file for --platform.",
+        cluster_commands.check: "Try a file for --platform without a fault.",
+        run_commands.run: "Inject faults under load and write the report.",
+        run_commands.rollback: "Undo every fault that a run left behind.",
+    },
+    "Decide on a release": {
+        run_commands.report: "Judge a run again and write its report.",
+        combine_command.combine: "Join several runs into one report.",
+        signoff_commands.compare: "Say which figures really changed between two runs.",
+        signoff_commands.sign: "Record and sign your decision on a run.",
+        signoff_commands.verify: "Check a run's signature and list what has changed since.",
+    },
+    "Use a cluster": {
+        cluster_commands.allow: "Allow chaos in a cluster and install the agents.",
+        cluster_commands.fetch: "Download the run folders that are left in a cluster.",
+        cluster_commands.disallow: "Undo all faults in a cluster and remove the agents.",
+    },
+    "Prepare this machine": {completion.complete: "Print the completion script of a shell."},
+}
 
 
 def _print_version(context: click.Context, _option: click.Parameter, asked: bool) -> None:
@@ -23,7 +44,7 @@ def _print_version(context: click.Context, _option: click.Parameter, asked: bool
         context.exit()
 
 
-@click.group(cls=ByTask, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=ByTask, tasks=TASKS, context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "--version",
     is_flag=True,
@@ -33,30 +54,16 @@ def _print_version(context: click.Context, _option: click.Parameter, asked: bool
     help="Show the version, the commit it was built from, and exit.",
 )
 def main() -> None:
-    """Kill BlinkChamber's leaders under login load and prove with numbers what held.
+    """Kill, freeze and cut off the leaders of your servers under load, and measure outages and lost writes.
 
     \b
     Getting started:
-      chaosblink up              bring a local platform up (about half a minute)
-      chaosblink status          show leaders and health
-      chaosblink run --rounds 1  kill every leader once, write a report
-      chaosblink down            remove the platform
+      chaosblink describe > my.yaml        write a file that names your servers
+      chaosblink check --platform my.yaml  try it without a fault
+      chaosblink run --platform my.yaml    kill each leader, write a report
     """
     environment.isolate()
     terminal.use_utf8()
     give_back_at_exit(ROOT)
     give_back_at_exit(Path(sys.prefix))  # or users could not remove what Python compiled there as root
     give_back_at_exit(RUNS.parents[1], RUNS.parent.name)
-
-
-_MODULES = (
-    platform_commands,
-    run_commands,
-    hunt_command,
-    signoff_commands,
-    doctor,
-    completion,
-    cluster_commands,
-    combine_command,
-)
-main.add_by_task(each for module in _MODULES for each in vars(module).values() if isinstance(each, click.Command))

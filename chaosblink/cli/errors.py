@@ -12,6 +12,7 @@ import sys
 import tempfile
 import threading
 import traceback
+from collections.abc import Container
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -40,7 +41,7 @@ class CommandLine(click.Group):
         """Run the command line, as click does."""
         if signal.getsignal(signal.SIGHUP) == signal.SIG_DFL:  # `nohup` ignores it
             signal.signal(signal.SIGHUP, _hang_up)
-        threading.excepthook = lambda failed: _tell(failed.exc_value)
+        threading.excepthook = lambda failed: self._tell(failed.exc_value)
         try:
             try:
                 return super().main(*arguments, **options)
@@ -48,9 +49,13 @@ class CommandLine(click.Group):
                 if sys.stdout:
                     sys.stdout.flush()  # a failure at the interpreter's exit prints a traceback
         except Exception as error:
-            _tell(error)
+            self._tell(error)
             _drop_unwritten()
             sys.exit(BAD_INPUT)
+
+    def _tell(self, error: BaseException | None) -> None:
+        """Say why a command failed. Commands that are not loaded yet stay so, because that may be what failed."""
+        _tell(error, vars(self).get("commands", ()))
 
 
 def _drop_unwritten() -> None:
@@ -76,34 +81,40 @@ def _hang_up(_number: int, _frame: object) -> NoReturn:
     raise KeyboardInterrupt
 
 
-def _tell(error: BaseException | None) -> None:
+def _tell(error: BaseException | None, commands: Container[str]) -> None:
     """Say in one line why a command failed."""
     if not isinstance(error, Exception) or (isinstance(error, OSError) and error.errno == errno.EPIPE):
         return  # a thread that was told to end, or a closed pipe
     try:
-        line = foreseen(error) or _unforeseen(error)
+        line = foreseen(error, commands) or _unforeseen(error)
     except Exception as another:  # print one line here too, no traceback
         line = f"unforeseen: {type(error).__name__}, and its details are lost: {type(another).__name__}"
     with contextlib.suppress(OSError):
         click.echo(f"chaosblink: {line}", err=True)
 
 
-def foreseen(error: BaseException) -> str:
-    """Return cause and next step of an error that the user can fix; empty for any other."""
+def foreseen(error: BaseException, commands: Container[str] = ("status", "doctor")) -> str:
+    """Return cause and next step of an error that the user can fix; empty for any other.
+
+    The next step names `status` and `doctor` only if they are among the `commands` that are installed.
+    """
+    survey = "`chaosblink status`" if "status" in commands else "`chaosblink check --platform FILE`"
     if isinstance(error, PlatformError):
         return str(error)
     if isinstance(error, Timeout):
-        return f"{error}; `chaosblink status` says what is missing"
+        return f"{error}; {survey} says what is missing"
     if SILENT & {kind.__name__ for kind in type(error).__mro__}:
-        return f"a server does not answer ({_said(error)}): `chaosblink status` says which"
+        return f"a server does not answer ({_said(error)}): {survey} says which"
     if limit := _limit(error):
-        return f"{_said(error)}: raise the limit for {limit}; `chaosblink doctor` shows it"
+        shown = "; `chaosblink doctor` shows it" if "doctor" in commands else ""
+        return f"{_said(error)}: raise the limit for {limit}{shown}"
     if not isinstance(error, OSError):
         return ""
     if error.errno == errno.EADDRINUSE:
         return f"{error.strerror}: stop the program that listens there"
     if isinstance(error, FileNotFoundError) and error.filename and "/" not in str(error.filename):
-        return f"there is no program {error.filename}: `chaosblink doctor` says what is missing here"
+        step = "`chaosblink doctor` says what is missing here" if "doctor" in commands else "install it"
+        return f"there is no program {error.filename}: {step}"
     if error.errno in FULL:  # this error names no file
         return str(unwritten(error.filename or _full(), error))
     return str(unwritten(error.filename, error)) if error.filename and error.errno in REMEDIES else ""

@@ -2,97 +2,83 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Mapping
+from functools import cached_property
 from typing import Any
 
 import click
 import cloup
 
+from chaosblink import plugins
 from chaosblink.cli.errors import CommandLine
 
-TASKS = {
-    "Prepare this machine": {
-        "doctor": "Check whether this machine can run a platform.",
-        "packages": "Install the Debian packages of a local platform.",
-        "completion": "Print the completion script of a shell.",
-    },
-    "Start and inspect a platform": {
-        "up": "Bring up a platform and wait until it is healthy.",
-        "status": "Show address, role and health of every server.",
-        "watch": "Show roles and login success live.",
-        "logs": "Print the last lines of a server's log.",
-        "exec": "Run a command where a server runs.",
-        "down": "Remove the platform with all its state.",
-    },
-    "Test it": {
-        "run": "Inject faults under load and write the report.",
-        "hunt": "Search every stage of a failover for races.",
-        "conformance": "Test the rules that a healthy platform keeps.",
-        "soak": "Send thousands of events, mails or films during kills.",
-        "load": "Simulate users, or find how many the platform can serve.",
-        "restore-drill": "Restore every backup and compare it with the writes.",
-        "procedures": "Test the owner's commands on a cluster.",
-    },
-    "Break and repair it by hand": {
-        "stop": "Shut a server down and keep it down.",
-        "start": "Start a stopped server.",
-        "switchover": "Make a leader hand over, as before maintenance.",
-        "rollback": "Undo every fault that a run left behind.",
-    },
-    "Decide on a release": {
-        "report": "Judge a run again and write its report.",
-        "combine": "Join several runs into one report.",
-        "compare": "Say which figures really changed between two runs.",
-        "sign": "Record and sign your decision on a run.",
-        "verify": "Check a run's signature and list what has changed since.",
-    },
-    "Use your own cluster": {
-        "describe": "Print a first file for --platform from a cluster.",
-        "check": "Check a file for --platform against the cluster.",
-        "allow": "Allow chaos in a cluster and install the agents.",
-        "fetch": "Download the run folders that are left in a cluster.",
-        "disallow": "Undo all faults in a cluster and remove the agents.",
-    },
-}
-"""Every command with its line, which fits a terminal of 80 columns. A command without one is under "Other commands"."""
+Tasks = Mapping[str, Mapping[click.Command, str]]
+"""Commands by task, each with its line, which fits a terminal of 80 columns."""
+OTHERS = "Other commands"
 SUBJECTS = {
-    "Common options": ("--list", "--rounds", "--all", "--keep", "--seed"),
+    "Common options": ("--list", "--rounds", "--all", "--seed"),
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
-    "Which platform": ("--name", "--target", "--context", "--platform"),
-    "Values of a new platform": ("--values", "--set", "--set-string"),
+    "Which platform": ("--platform", "--name", "--context"),
     "What fails the run": ("--confirm", "--strict", "--slow-machine"),
     "Earlier runs": ("--baseline", "--history"),
 }
 """The options of `run`. Any other is under "Other options"."""
 
 
-class ByTask(cloup.SectionMixin, CommandLine):
-    """A group whose help lists its commands as `TASKS` does."""
+class ByTask(CommandLine):
+    """A group whose help lists its commands by task, together with those of `chaosblink.commands`.
 
-    context_class = cloup.Context
+    Such an entry point is a click command, or `Tasks`. A command that has the name of an earlier one takes its place.
+    """
 
-    def add_by_task(self, commands: Iterable[click.Command]) -> None:
-        """Add the commands, each to the section of its task."""
-        left = {str(command.name): command for command in commands}
-        for task, lines in TASKS.items():
-            section = cloup.Section(task)
-            for name in filter(left.__contains__, lines):
-                left[name].short_help = lines[name]
-                self.add_command(left.pop(name), section=section)
-        for command in left.values():
-            command.short_help = command.get_short_help_str(limit=1000)  # its whole first sentence
-            self.add_command(command)
+    def __init__(self, *arguments: Any, tasks: Tasks, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._tasks = tasks
+        del self.commands  # other packages import this one, so theirs are loaded at the first use
+
+    @cached_property
+    def _all_tasks(self) -> list[Tasks]:
+        added = plugins.every("commands").values()
+        return [self._tasks, *({OTHERS: {each: ""}} if isinstance(each, click.Command) else each for each in added)]
+
+    @cached_property
+    def commands(self) -> dict[str, click.Command]:  # type: ignore[override]
+        """Every command by its name."""
+        return {str(each.name): each for tasks in self._all_tasks for lines in tasks.values() for each in lines}
+
+    def lines(self) -> dict[str, dict[str, str]]:
+        """Return the line of each command by task; a command without one gets its whole first sentence."""
+        found: dict[str, dict[str, str]] = defaultdict(dict)
+        for task, lines in (entry for tasks in self._all_tasks for entry in tasks.items()):
+            for command, line in lines.items():
+                if not any(command.name in earlier for earlier in found.values()):
+                    found[task][str(command.name)] = line or command.get_short_help_str(limit=1000)
+        return found
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002
+        """Write a section for each task."""
+        width = max(map(len, self.commands))
+        for task, lines in self.lines().items():
+            with formatter.section(task):
+                formatter.write_dl([(name.ljust(width), line) for name, line in lines.items()])
 
 
 class BySubject(cloup.Command):
-    """A command whose help lists its options as `SUBJECTS` does."""
+    """A command whose help lists its options as `SUBJECTS` and its own `subjects` do."""
 
-    def __init__(self, *arguments: Any, params: list[click.Parameter], **options: Any) -> None:
+    def __init__(
+        self,
+        *arguments: Any,
+        params: list[click.Parameter],
+        subjects: Mapping[str, tuple[str, ...]] | None = None,
+        **options: Any,
+    ) -> None:
         by_flag: dict[str, Any] = {flag: each for each in params for flag in each.opts}
-        grouped = []
-        for subject, flags in SUBJECTS.items():
+        grouped, further = [], subjects or {}
+        for subject in {**SUBJECTS, **further}:
             group = cloup.OptionGroup(subject)
-            for flag in flags:
+            for flag in (*SUBJECTS.get(subject, ()), *further.get(subject, ())):
                 by_flag[flag].group = group
                 grouped.append(by_flag[flag])
         super().__init__(*arguments, params=[*grouped, *(each for each in params if each not in grouped)], **options)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import json
 import os
 import signal
 import sys
@@ -15,7 +14,7 @@ from typing import Any
 import click
 
 from chaosblink import scalars
-from chaosblink.cli import completion
+from chaosblink._moved import moved_names
 from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
 
 BAD_INPUT = 2
@@ -86,7 +85,7 @@ class Duration(click.ParamType):
         return seconds
 
 
-def _to_environment(variable: str) -> Callable[[click.Context, click.Parameter, str | None], None]:
+def to_environment(variable: str) -> Callable[[click.Context, click.Parameter, str | None], None]:
     """Return a callback that exports an option while the command runs, so that child processes have it too."""
 
     def keep(context: click.Context, _option: click.Parameter, chosen: str | None) -> None:
@@ -107,105 +106,26 @@ def set_until_closed(context: click.Context, variable: str, value: str) -> None:
     )
 
 
-_target_option = click.option(
-    "--target",
-    type=click.Choice(["local", "kind", "kubernetes"]),
-    expose_value=False,
-    is_eager=True,
-    callback=_to_environment(TARGET),
-    help="Where the platform runs [default: local, or kubernetes with --context].",
-)
-_context_option = click.option(
+context_option = click.option(
     "--context",
     metavar="NAME",
     expose_value=False,
-    callback=_to_environment(CONTEXT),
-    help="The kubeconfig's context that names the cluster [default for kind: kind-<name>].",
-)
-_name_option = click.option(
-    "--name",
-    default=DEFAULT_NAME,
-    show_default=True,
-    envvar="CHAOSBLINK_PLATFORM",
-    shell_complete=completion.platforms,
-    help="Name of the platform.",
+    callback=to_environment(CONTEXT),
+    help="The kubeconfig's context that names the cluster.",
 )
 platform_option = click.option(
     "--platform",
     "file",
     type=click.Path(path_type=Path),
     metavar="FILE",
-    help="YAML file that describes a platform installed by others (`chaosblink describe` writes a first one).",
+    help="YAML file that describes your servers (`chaosblink describe` writes a first one).",
 )
-instance_argument = click.argument("instance", shell_complete=completion.instances)
 
 
 def name_option(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options that select the platform and its place."""
-    return _name_option(_target_option(_context_option(command)))
-
-
-def values_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add Helm's options for the chart's values; the command gets them checked, as `overrides`.
-
-    Apply it below `clear_errors`.
-    """
-
-    @functools.wraps(command)
-    def wrapped(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...], **others: Any) -> Any:
-        alone = others.get("network") != "loopback"
-        overrides = _overrides(files, sets, texts, alone) if files or sets or texts else ()
-        return command(overrides=overrides, **others)
-
-    return _values_option(_set_option(_set_string_option(wrapped)))
-
-
-_values_option = click.option(
-    "-f",
-    "--values",
-    "files",
-    multiple=True,
-    type=click.Path(path_type=Path),
-    metavar="FILE",
-    help="YAML file of values of the chart (repeatable; the last wins).",
-)
-_set_option = click.option(
-    "--set",
-    "sets",
-    multiple=True,
-    metavar="KEY=VALUE",
-    shell_complete=completion.values,
-    help="Override a value of the chart, as Helm does: a.b=1,c.d=2 (repeatable; wins over files).",
-)
-_set_string_option = click.option(
-    "--set-string",
-    "texts",
-    multiple=True,
-    metavar="KEY=TEXT",
-    shell_complete=completion.values,
-    help="Like --set, but the value is always text.",
-)
-
-
-def _overrides(
-    files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...], own_network: bool
-) -> tuple[str, ...]:
-    """Check the given values and return them as one override; `own_network`: a local platform may have one."""
-    from blinkchamber.chart import chart_values
-    from blinkchamber.local import network
-    from blinkchamber.local.layout import load_values
-
-    chosen = chart_values.given(files, sets, texts)
-    overrides = (json.dumps(chosen),) if chosen else ()
-    local = os.environ.get(TARGET, "local") == "local"
-    host = chart_values.webhook_host(load_values(overrides) if local else chart_values.complete(chosen))
-    if chart_values.means_itself(host) and not (local and (os.geteuid() or not own_network)):
-        instead = f"http://{network.next_host()}:PORT/" if local else "that of a Service"
-        raise PlatformError(
-            f"ALERT_WEBHOOK: the Alertmanager has a network of its own, in which {host} is the Alertmanager; "
-            f"let your program listen on every address, and use {instead}"
-        )
-    return overrides
+    """Add the options that name the platform and its cluster."""
+    name = click.option("--name", default=DEFAULT_NAME, envvar="CHAOSBLINK_PLATFORM", help="Name of the platform.")
+    return name(context_option(command))
 
 
 def progress() -> Callable[[str], None]:
@@ -218,9 +138,6 @@ def progress() -> Callable[[str], None]:
     return line
 
 
-def or_in_cluster(name: str, *arguments: str) -> None:
-    """If the platform is in a cluster, run the same command there and exit with its exit code."""
-    from blinkchamber.cluster import cluster_life
-
-    if cluster := cluster_life.of(name):
-        sys.exit(cluster.carry_out([*arguments]))
+__getattr__ = moved_names(
+    __name__, **dict.fromkeys(("values_options", "or_in_cluster", "instance_argument"), "blinkchamber.cli.options")
+)

@@ -136,7 +136,9 @@ def verify(run: Path, signers: Path | None, complete: bool) -> None:
         _print(f"The report and the recordings ({len(absent)} files) are not here and were NOT checked.")
     _print(f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}")
     _print(*(f"  waived until {waiver.until}: {waiver.promise} ({waiver.reason})" for waiver in decision.waivers))
-    _print(*[f"  note: {decision.note}"] * bool(decision.note), *_scope(decision))
+    if decision.note:
+        _print(f"  note: {decision.note}")
+    _print(*_scope(decision))
     _print(_trust(signers, retired))
     sys.exit(1 if found else 0)
 
@@ -146,8 +148,10 @@ def _differences(differences: list[tuple[str, str]]) -> Iterator[str]:
     from chaosblink.signoff.files import IGNORED, LINE_ENDS, REMOVED
 
     for what, name in differences:
-        if what != LINE_ENDS:
-            yield f"  {what}: {name}" + " (left by a tool, not signed)" * (what == IGNORED)
+        if what == IGNORED:
+            yield f"  {what}: {name} (left by a tool, not signed)"
+        elif what != LINE_ENDS:
+            yield f"  {what}: {name}"
     if converted := sum(what == LINE_ENDS for what, _ in differences):
         yield f"  files that differ only in their line ends (CRLF), as after git on Windows: {converted}"
     removed = [name for what, name in differences if what == REMOVED]

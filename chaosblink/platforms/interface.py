@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 import filelock
 
 from chaosblink.instances import Instance, Lifetime, PlatformError, Services
 from chaosblink.platforms.holding import handed_on
+
+if TYPE_CHECKING:
+    from chaosblink.judgement.promises import Promise
 
 WHOLE_NODE = "node-"
 """Prefix of the faults that hit a node with all its instances."""
@@ -56,6 +60,10 @@ class Target:
     """What the platform was made from, nested and without secrets: a platform file's entries, or a chart's values."""
     options = ""
     """The options of `chaosblink` that select this platform; empty for the default one."""
+    checked: dict[str, Any] | None = None
+    """The entries of run.json that a check has found, if the platform was checked before the run."""
+    promised: list[Promise] | None = None
+    """What its description promises for the run's experiments; None for the promises that are installed."""
     ours = False
 
     def instances(self, component: str | None = None) -> list[Instance]:
@@ -76,7 +84,20 @@ class Target:
 
     def facts(self) -> dict[str, Any]:
         """Return the platform's entries of run.json: `versions`, `stand_ins`, and any that replace the usual ones."""
-        return {}
+        return self.checked or {"versions": self.versions(self.components())}
+
+    def versions(self, names: Collection[str]) -> dict[str, str]:
+        """Return the version of each of these components, as one of its instances reports it."""
+        from chaosblink import components  # a guardian needs no client libraries
+
+        with ThreadPoolExecutor(len(names) or 1) as pool:
+            return dict(zip(names, pool.map(lambda name: components.of(self, name).version(), names), strict=True))
+
+    def promises(self) -> list[Promise]:
+        """Return the promises by which a run on this platform is judged."""
+        from chaosblink.judgement.promises import load
+
+        return load() if self.promised is None else self.promised
 
     def why_absent(self, component: str) -> str:
         """Return the line for an experiment that needs a component of which the platform has no instance."""

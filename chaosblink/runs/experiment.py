@@ -17,7 +17,6 @@ from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from blinkchamber.chart import capacity
 from chaosblink import actions, arguments, components, scalars, text_files, yaml_files
 from chaosblink.clients.spec import usable_paths
 from chaosblink.faults import BY_CLUSTER, NAMES, OF_NODES, refusal
@@ -27,7 +26,6 @@ from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
 from chaosblink.judgement import promises
 from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.platforms import PlatformError, Target, selectors
-from chaosblink.platforms.kubernetes.names import selects_kind
 from chaosblink.runs.experiment_environment import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
@@ -115,11 +113,6 @@ class Experiment:
         file.write_text(json.dumps(told, indent=1, default=str), encoding="utf-8")
         return file
 
-    def too_heavy(self, target: Target, cores: int) -> str:
-        """Return the cores that it needs, if the target is a kind cluster on a machine with fewer; else ``."""
-        fits = cores >= self.kind_cores or not selects_kind(target.options)
-        return "" if fits else f"needs {self.kind_cores} cores on kind"
-
     def refused_by(self, target: Target) -> str:
         """Return the capability that the platform lacks for it, empty when it can be run there."""
         if self.needs_cluster and target.kind != "kubernetes":
@@ -132,8 +125,7 @@ class Experiment:
             return "restored data is compared only on a local platform; a cluster has its own nightly drill"
         for name in self.tags:
             if name in components.KNOWN and not target.instances(name):
-                where = "kind" if target.kind != "local" and selects_kind(target.options) else target.kind
-                return capacity.why_absent(name, where, target.settings if target.ours else {})
+                return target.why_absent(name)
         return "; ".join(filter(None, (refusal(fault, target) for fault in sorted(self.faults))))
 
 

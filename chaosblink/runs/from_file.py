@@ -38,7 +38,7 @@ from chaosblink.runs import (
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.jobs import Progress
 from chaosblink.runs.options import Options
-from chaosblink.runs.run import Terms, brought_back, check_options, on
+from chaosblink.runs.run import brought_back, check_options, on
 
 STORM_S = 150
 """The length of a storm that is named as an experiment."""
@@ -228,12 +228,14 @@ def _in_pod(name: str, chosen: list[Experiment], not_run: dict[str, str], option
     """Try every account, then run the rounds and judge them."""
     possible, parts = [each for each in chosen if each.name not in not_run], _target(name).parts
     with _checked(name, progress, _length_s(possible, parts, options.rounds)) as (target, checked):
-        promised = anywhere.promised((one for each in possible for one in subjects.of(each, parts)), target.copies)
-        facts = {
+        target.promised = anywhere.promised(
+            (one for each in possible for one in subjects.of(each, parts)), target.copies
+        )
+        target.checked = {
             "target": f"kubernetes/{target.name}",  # runs are compared only if their targets are equal
             "described": True,
             "versions": {kind: each.version for kind, each in checked.items()} | {"kubernetes": target.version()},
             "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
             "warnings": [line for each in checked.values() for line in each.warnings],
         }
-        return on(target, chosen, options, progress, Earlier(), Terms(promised, facts, not_run))
+        return on(target, chosen, options, progress, Earlier())

@@ -2,34 +2,27 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import click
-import pytest
 
-from blinkchamber.cluster import cluster_life
-from blinkchamber.components import ALL
-from blinkchamber.runs import cache_watch
-from blinkchamber.runs.platform_life import at_hand
-from chaosblink import components
+from chaosblink import plugins
+from chaosblink._moved import moved_names
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
-from chaosblink.platforms import PlatformError, Target, in_cluster
-from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms import PlatformError, Target
+from chaosblink.platforms._earlier import completed
 from chaosblink.report import summary
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.junit import add_failure, excuse_failures
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import costs, experiment, false_start, plan, rates, run_folder, suites
+from chaosblink.runs import costs, false_start, plan, rates, run_folder
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
@@ -39,34 +32,7 @@ from chaosblink.runs.watch import Unwell
 from chaosblink.waiting import Timeout
 
 Progress = Callable[[str], None]
-BROKEN = 1
-
-
-def run(
-    name: str,
-    options: Options,
-    keep: bool,
-    overrides: tuple[str, ...],
-    progress: Progress,
-    earlier: Earlier | None = None,
-) -> int:
-    """Run the chosen experiments on a platform that is up, or is brought up for them, and return the exit code.
-
-    0: every promise was kept; 1: one was broken or could not be judged; 130: interrupted. With `options.confirm`
-    experiments that broke a promise run twice, and 1 means broken both times (or data lost, or late in a
-    strict run). A run that kept its promises returns 1 if it is worse than the baseline in `earlier`.
-    """
-    options, earlier = options.settled(), earlier or Earlier()
-    check_options(options, earlier)
-    chosen = experiment.chosen(options, progress)
-    if cluster := cluster_life.of(name):
-        if options.storm:
-            raise PlatformError(f"{experiment.STORM_IS_LOCAL}: use --target local")
-        return brought_back(*cluster.run(_command(chosen, options), overrides, keep, progress), earlier)
-    if options.experiments and not names.in_pod() and (away := [each.name for each in chosen if each.needs_cluster]):
-        raise PlatformError(f"{away[0]} {experiment.NEEDS_CLUSTER}: --target kind, or --context NAME")
-    with at_hand(name, overrides, keep, progress) as target:
-        return on(target, chosen, options, progress, earlier)
+BROKEN, INTERRUPTED = 1, 130
 
 
 def check_options(options: Options, earlier: Earlier) -> None:
@@ -86,31 +52,26 @@ def brought_back(code: int, folders: list[Path], earlier: Earlier) -> int:
     return code or (earlier.exit_code(min(folders)) if folders else 0)
 
 
-@dataclass(frozen=True, slots=True)
-class Terms:
-    """What a platform file decides about a run: its promises, its facts in run.json, and what cannot be run."""
-
-    promises: list[promises.Promise]
-    facts: dict[str, Any]
-    not_run: dict[str, str]
-
-
 def on(
     target: Target,
     chosen: list[Experiment],
     options: Options,
     progress: Progress,
     earlier: Earlier,
-    terms: Terms | None = None,
 ) -> int:
-    """Run experiments on any platform that is up, and return the exit code of `run`."""
-    folder = run_folder.place("local")
-    code = _once(target, chosen, options, folder, earlier, terms)
+    """Run experiments on any platform that is up, and return the exit code of `run`.
+
+    0: every promise was kept; 1: one was broken or could not be judged; 130: interrupted. With `options.confirm`
+    experiments that broke a promise run twice, and 1 means broken both times (or data lost, or late in a
+    strict run). A run that kept its promises returns 1 if it is worse than the baseline in `earlier`.
+    """
+    folder = run_folder.place(target.kind)
+    code = _once(target, chosen, options, folder, earlier)
     broken = reruns.to_repeat(folder, options.slow_machine) if options.confirm and code == BROKEN else ()
     if broken:
         progress(f"running again to confirm the failure: {', '.join(broken)}")
         again = [each for each in chosen if each.name in broken]
-        code = _once(target, again, options, reruns.second(folder), earlier, terms)
+        code = _once(target, again, options, reruns.second(folder), earlier)
         if not code:
             excuse_failures(folder, "--confirm ran it again, and the second run passed")
             click.echo(f"The first run failed, and its report stays so: {folder / 'index.html'}")
@@ -124,42 +85,38 @@ def _once(
     options: Options,
     folder: Path,
     earlier: Earlier | None = None,
-    terms: Terms | None = None,
 ) -> int:
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
     terminal = Terminal({each.name: each.title for each in chosen})
-    code = suites.INTERRUPTED
+    code = INTERRUPTED
     try:
-        with opened(target, chosen, options, terminal.show, folder, terms) as session:
+        with opened(target, chosen, options, terminal.show, folder) as session:
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
-            own = suites.try_own(session)
+            own = _try_suites(session)
         code = own  # only now, since undoing leftover faults may fail too
     finally:
         terminal.close()
         if run_folder.begun(folder):
             (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
             run_folder.conclude(folder, earlier)
-            if code == suites.INTERRUPTED:
+            if code == INTERRUPTED:
                 add_failure(folder, "The run comes to its end", "it was interrupted, or ended with an error")
             elif code:
                 add_failure(folder, "Your own tests pass", f"pytest ended with exit code {code}")
-    if options.slow_machine and code != suites.INTERRUPTED:
+    if options.slow_machine and code != INTERRUPTED:
         if late := reruns.only_late(folder):
             excuse_failures(folder, "--slow-machine ignores it")
-            click.echo(reruns.ignored(late) + "; it also ignores that your own tests failed" * bool(code))
+            click.echo(reruns.ignored(late) + ("; it also ignores that your own tests failed" if code else ""))
             return 0
         if why := reruns.not_ignored(folder):
             click.echo(why)
     return code or (0 if kept(folder) else BROKEN)
 
 
-def _command(chosen: list[Experiment], options: Options) -> list[str]:
-    """Return the command for the same run in a pod, whose image has only the shipped experiments."""
-    if absent := [each.argument for each in chosen if each.argument != each.name]:
-        raise PlatformError(f"{absent[0]} is not in the suite's image: put it into experiments/ and deploy again")
-    named = tuple(each.name for each in chosen) if options.experiments else ()
-    return ["run", *replace(options, experiments=named).arguments()]
+def _try_suites(session: Session) -> int:
+    """Run the tests that other packages add (`chaosblink.suites`), and return the worst exit code."""
+    return max((try_suite(session) for try_suite in plugins.every("suites").values()), default=0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,8 +128,8 @@ class Recording:
 
     def keeps(self, promise: str) -> None:
         """Raise AssertionError with what was measured, unless the promise was kept in every round."""
-        if promise == cache_watch.PROMISE and all(each.promise != promise for each in self.verdicts):
-            pytest.skip("only judged on ZITADEL itself (docs/guides/zitadel.md)")
+        import pytest  # only tests call this
+
         verdicts.keeps(self.verdicts, promise, self.experiment, not_run=pytest.skip)
 
 
@@ -183,7 +140,6 @@ def opened(
     options: Options,
     progress: Progress,
     folder: Path | None = None,
-    terms: Terms | None = None,
 ) -> Iterator[Session]:
     """Hold the platform for a run, and undo leftover faults before and after it.
 
@@ -193,7 +149,7 @@ def opened(
         for undone in rollback(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         try:
-            with closing(Session(target, chosen, options, progress, folder, terms)) as session:
+            with closing(Session(target, chosen, options, progress, folder)) as session:
                 yield session
         finally:
             for undone in rollback(target):
@@ -210,16 +166,15 @@ class Session:
         options: Options,
         progress: Progress,
         folder: Path | None,
-        terms: Terms | None = None,
     ) -> None:
+        target = completed(target)
         self._target, self._weakened, self._progress = target, options.weakened, progress
         self._repeats = 0 if options.slow_machine else verdicts.TIMING_REPEATS  # repeats only serve the times
         self._chosen = {each.name: each for each in chosen}
         self._not_run = {each.name: why for each in chosen if (why := each.refused_by(target))}
         if options.everything and not options.slow_machine:  # an experiment that is named runs on any machine
-            heavy = {each.name: why for each in chosen if (why := each.too_heavy(target, os.cpu_count() or 1))}
+            heavy = {each.name: why for each in chosen if (why := target.too_small(each.kind_cores))}
             self._not_run = heavy | self._not_run
-        self._not_run |= terms.not_run if terms else {}
         possible = [each for each in chosen if each.name not in self._not_run]
         self._plan = plan.make(possible, options, target.options)
         self._recordings: dict[str, Recording] = {}
@@ -231,15 +186,10 @@ class Session:
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
-        about = terms.facts if terms else {"versions": versions(target)}
-        if possible:
-            about = about | _rates(target, folder, progress).facts()
-        self.folder = run_folder.create(target, facts, about["versions"], folder, about)
+        load = _rates(target, folder, progress).facts() if possible else {}
+        self.folder = run_folder.create(target, facts, folder=folder, facts=load)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
-        if terms:
-            promises.store(self.folder, terms.promises)
-        else:
-            promises.keep(self.folder)
+        promises.store(self.folder, target.promises())
         progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
     def close(self) -> None:
@@ -331,9 +281,4 @@ def _rates(target: Target, folder: Path | None, progress: Progress) -> rates.Rat
     return found
 
 
-def versions(target: Target) -> dict[str, str]:
-    """Return every component's version, as one of its instances reports it."""
-    cluster = {"kubernetes": target.version()} if in_cluster(target) else {}
-    with ThreadPoolExecutor(len(ALL)) as pool:
-        told = pool.map(lambda name: components.of(target, name).version(), ALL)
-        return cluster | dict(zip(ALL, told, strict=True))
+__getattr__ = moved_names(__name__, **dict.fromkeys(("run",), "blinkchamber.runs.run"))

@@ -19,17 +19,13 @@ from typing import TYPE_CHECKING, Any
 import click
 import psutil
 
-from blinkchamber.chart import stand_ins
-from blinkchamber.chart.stand_ins import STAND_INS as STAND_INS
 from chaosblink import __version__, text_files
 from chaosblink._moved import moved_names
 from chaosblink.history import CACHE_USE
-from chaosblink.instances import is_ours
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.locations import RUNS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.products.identity.server import runs_program
 from chaosblink.state import nearest, unwritable
 from chaosblink.version import commit
 
@@ -107,11 +103,11 @@ def begun(folder: Path) -> bool:
 def create(
     target: Target,
     options: dict[str, Any],
-    versions: dict[str, str],
+    versions: dict[str, str] | None = None,
     folder: Path | None = None,
     facts: dict[str, Any] | None = None,
 ) -> Path:
-    """Make the folder and write run.json, with `facts` added; the name is the local time and the kind of target."""
+    """Make the folder and write run.json with the target's facts and `facts`; `versions` replace the target's."""
     stamp = datetime.datetime.now().astimezone()
     run = folder or place(target.kind)
     run.mkdir(parents=True, exist_ok=True)
@@ -126,14 +122,16 @@ def create(
         "monotonic_ns": time.monotonic_ns(),
         "commit": commit(),
         "command": _command(sys.argv),
-        "records": [name for name in ADDED if name != CACHE_USE or runs_program(target.settings)],
+        "records": [name for name in ADDED if name != CACHE_USE],
         "options": options,
         "seed": options["seed"],
         "values": target.settings,
-        "versions": versions,
-        "stand_ins": stand_ins.of(target) if is_ours(target) else {},
+        "versions": {},
+        "stand_ins": {},
         "machine": _machine(),
+        **target.facts(),
     }
+    content["versions"] = versions or content["versions"]
     (run / "run.json").write_text(json.dumps(content | (facts or {}), indent=1))
     return run
 
@@ -169,5 +167,5 @@ def _machine() -> dict[str, Any]:
 
 
 __getattr__ = moved_names(
-    __name__, LOCAL_STAND_INS="blinkchamber.chart.stand_ins", OPTIONAL_STAND_INS="blinkchamber.chart.stand_ins"
+    __name__, **dict.fromkeys(("STAND_INS", "LOCAL_STAND_INS", "OPTIONAL_STAND_INS"), "blinkchamber.chart.stand_ins")
 )

@@ -9,11 +9,11 @@ from typing import Any, cast
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.conformance import cluster
 from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 
 COMPONENT = "app.kubernetes.io/component"
 REPLICATED = ("vault", "postgresql", "redis", "sentinel", "identity")
@@ -48,7 +48,7 @@ def test_13_an_upgrade_without_reuse_values_forgets_the_others(target: Target) -
 
 def helm(target: Target, *arguments: str) -> dict[str, Any]:
     """Return Helm's JSON output about the release."""
-    where = ["--kube-context", cast(KubernetesTarget, target).api.cluster]
+    where = ["--kube-context", cast(ReleaseTarget, target).api.cluster]
     done = subprocess.run(["helm", *arguments, *where], capture_output=True, text=True, check=False, timeout=60)
     assert done.returncode == 0, " ".join(done.stderr.split())[:300]
     return dict(json.loads(done.stdout) or {})

@@ -8,11 +8,11 @@ import httpx
 import pytest
 
 from blinkchamber import helm
+from blinkchamber.cluster import chart_names
 from blinkchamber.conformance import cluster
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
 from chaosblink.platforms import Target
-from chaosblink.platforms.kubernetes import names
 
 pytestmark = pytest.mark.only_on("kubernetes", "API versions are Kubernetes' own")
 
@@ -23,7 +23,7 @@ PLURALS = {"NetworkPolicy": "networkpolicies"}
 
 def manifest(target: Target) -> list[dict[str, Any]]:
     """Return all objects of the chart, rendered with the release's values."""
-    rendered = helm.render(CHART, target.settings, name=names.RELEASE, namespace="blinkchamber")
+    rendered = helm.render(CHART, target.settings, name=chart_names.RELEASE, namespace="blinkchamber")
     texts = [text for name, text in rendered.items() if name.endswith(".yaml")]
     found = [each for text in texts for each in yaml_files.load_all(text) if each]
     assert len(found) > 50
@@ -74,7 +74,7 @@ def test_what_is_there_was_written_with_versions_the_chart_names(target: Target)
         if kind in CLUSTER_WIDE:
             continue
         for one in cluster.listed(target, f"{root(version)}:{plural(kind)}"):
-            if one["metadata"].get("labels", {}).get(names.PART_OF[0]) != names.PART_OF[1]:
+            if one["metadata"].get("labels", {}).get(chart_names.PART_OF[0]) != chart_names.PART_OF[1]:
                 continue
             written = {entry["apiVersion"] for entry in one["metadata"].get("managedFields", [])}
             odd += [f"{kind} {cluster.called(one)}: {other}" for other in written - {version}]

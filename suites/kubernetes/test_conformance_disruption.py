@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.conformance.cluster import budgets, covered
 from chaosblink.platforms import Target
-from chaosblink.platforms.kubernetes.listing import PORTS
 
 pytestmark = pytest.mark.only_on("kubernetes", "budgets are objects of Kubernetes")
 

@@ -7,12 +7,14 @@ import socket
 
 import pytest
 
+from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed, inside
 from chaosblink.platforms import Instance, Target
-from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.listing import COMPONENT, PORTS, ready
+from chaosblink.platforms.kubernetes.layouts import COMPONENT
+from chaosblink.platforms.kubernetes.listing import ready
 
 pytestmark = pytest.mark.only_on("kubernetes", "NetworkPolicies are objects of Kubernetes")
 
@@ -25,7 +27,7 @@ OPEN_TO_ALL = {("edge", 443)}
 
 
 def test_every_namespace_denies_by_default(target: Target) -> None:
-    for namespace in names.PLATFORM_NAMESPACES:
+    for namespace in chart_names.PLATFORM_NAMESPACES:
         whole = [
             one["metadata"]["name"]
             for one in cluster.listed(target, POLICIES, (namespace,))
@@ -64,8 +66,8 @@ def reached(address: str, port: int) -> bool:
 def enforced(target: Target) -> None:
     """Skip tests of forbidden connections if a pod can be reached although deny-by-default forbids it."""
     with cluster.asking(target) as client:
-        pod = client.get(f"/api/v1/namespaces/identity/pods/{names.STRANGER}").raise_for_status().json()
-    assert ready(pod), f"{names.STRANGER} does not listen, so a failed connection would prove nothing"
+        pod = client.get(f"/api/v1/namespaces/identity/pods/{chart_names.STRANGER}").raise_for_status().json()
+    assert ready(pod), f"{chart_names.STRANGER} does not listen, so a failed connection would prove nothing"
     if reached(pod["status"]["podIP"], LISTENING):
         pytest.skip(
             "this cluster's network does not enforce NetworkPolicies: a pod was reached in spite of deny-by-default"
@@ -101,7 +103,7 @@ def places(target: Target) -> dict[tuple[str, int], Instance]:
 @pytest.mark.usefixtures("enforced")
 def test_a_stranger_reaches_the_edges_tls_alone(target: Target) -> None:
     known = places(target)
-    where = ("identity", names.STRANGER, "stranger")
+    where = ("identity", chart_names.STRANGER, "stranger")
     command = ["python", "-c", TRIES, json.dumps(list(known))]
     found = json.loads(output_of(cluster.of(target).api, where, command, within=30))
     assert {(known[address, port].component, port) for address, port in found} == OPEN_TO_ALL

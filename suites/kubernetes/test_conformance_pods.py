@@ -7,11 +7,13 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.listing import COMPONENT, PORTS
+from chaosblink.platforms.kubernetes.layouts import COMPONENT
 
 pytestmark = pytest.mark.only_on("kubernetes", "pods are objects of Kubernetes")
 
@@ -33,7 +35,7 @@ def servers(target: Target, component: str) -> list[tuple[str, dict[str, Any]]]:
 
 def test_every_instance_carries_the_platforms_label(target: Target) -> None:
     """`kubectl get pods -A -l app.kubernetes.io/part-of=blinkchamber-platform` must show all instances."""
-    label, value = names.PART_OF
+    label, value = chart_names.PART_OF
     labelled = {
         pod["metadata"]["name"] for pod in cluster.pods(target) if pod["metadata"]["labels"].get(label) == value
     }
@@ -41,7 +43,7 @@ def test_every_instance_carries_the_platforms_label(target: Target) -> None:
 
 
 def test_every_pod_of_the_platforms_namespaces_carries_it_too(target: Target) -> None:
-    label, value = names.PART_OF
+    label, value = chart_names.PART_OF
     assert [cluster.called(p) for p in cluster.pods(target) if p["metadata"]["labels"].get(label) != value] == []
 
 
@@ -122,7 +124,7 @@ def test_no_container_may_more_than_serve(target: Target) -> None:
         whole = pod["spec"].get("securityContext", {})
         for box in cluster.containers(pod):
             name, mine = f"{cluster.called(pod)} {box['name']}", box.get("securityContext", {})
-            as_root = pod["metadata"]["labels"].get("app.kubernetes.io/component") in names.STARTS_AS_ROOT
+            as_root = pod["metadata"]["labels"].get("app.kubernetes.io/component") in chart_names.STARTS_AS_ROOT
             assert mine.get("runAsNonRoot", whole.get("runAsNonRoot")) is not as_root, name
             assert mine.get("allowPrivilegeEscalation") is False, name
             assert mine.get("readOnlyRootFilesystem") is True, name
@@ -134,7 +136,7 @@ def test_no_container_may_more_than_serve(target: Target) -> None:
 
 def test_no_namespace_of_the_platform_admits_more(target: Target) -> None:
     with cluster.asking(target) as client:
-        for namespace in names.PLATFORM_NAMESPACES:
+        for namespace in chart_names.PLATFORM_NAMESPACES:
             labels = client.get(f"/api/v1/namespaces/{namespace}").raise_for_status().json()["metadata"]["labels"]
-            admits = "baseline" if namespace in names.STARTS_AS_ROOT.values() else "restricted"
+            admits = "baseline" if namespace in chart_names.STARTS_AS_ROOT.values() else "restricted"
             assert labels.get("pod-security.kubernetes.io/enforce") == admits, namespace

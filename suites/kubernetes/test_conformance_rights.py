@@ -7,13 +7,13 @@ from typing import Any
 import httpx
 import pytest
 
-from blinkchamber.cluster import cert_manager
+from blinkchamber.cluster import cert_manager, chart_names
 from blinkchamber.cluster.generated import CERTIFICATES, HOLDERS, SERVERS
+from blinkchamber.cluster.release_listing import PART_OF, PORTS
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import each, inspect
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.listing import PART_OF, PORTS
 
 pytestmark = pytest.mark.only_on("kubernetes", "service accounts and roles are objects of Kubernetes")
 
@@ -54,22 +54,22 @@ REVIEWS = {
 HOOKS = {(verb, "admissionregistration.k8s.io/mutatingwebhookconfigurations", "*") for verb in ("get", "list", "watch")}
 NEEDED: dict[tuple[str, str], set[Right]] = {
     ("blinkchamber/vault-setup", "blinkchamber"): {(verb, "/secrets", "vault-init") for verb in ("get", "patch")},
-    ("blinkchamber/vault-setup", "chaosblink"): {("patch", "/secrets", names.SECRETS)},
+    ("blinkchamber/vault-setup", "chaosblink"): {("patch", "/secrets", chart_names.SECRETS)},
 }
 """Necessary rights by account and namespace."""
 for namespace in HOLDERS:
     changed = {
-        ("/configmaps", names.CA),
+        ("/configmaps", chart_names.CA),
         *(("/secrets", name) for place, name, _ in CERTIFICATES if place == namespace),
         *(("/secrets", cert_manager.ISSUER) for place in cert_manager.NAMESPACES if place == namespace),
     }
     NEEDED["blinkchamber/certificates", namespace] = {(verb, *each) for verb in ("get", "patch") for each in changed}
-NEEDED["blinkchamber/certificates", "blinkchamber"].add(("patch", "apps/deployments", names.INJECTOR))
+NEEDED["blinkchamber/certificates", "blinkchamber"].add(("patch", "apps/deployments", chart_names.INJECTOR))
 NEEDED_EVERYWHERE = {
     "blinkchamber/vault": REVIEWS,
     "blinkchamber/vault-agent-injector": HOOKS,
     "blinkchamber/certificates": {
-        ("patch", "admissionregistration.k8s.io/mutatingwebhookconfigurations", names.INJECTOR)
+        ("patch", "admissionregistration.k8s.io/mutatingwebhookconfigurations", chart_names.INJECTOR)
     },
 }
 TOKENS_ARE_FOR = {"vault", "vault-agent-injector", "vault-setup", "certificates"}
@@ -111,7 +111,7 @@ def rights(client: httpx.Client, namespace: str) -> set[Right]:
 @pytest.mark.parametrize("account", ACCOUNTS)
 def test_an_account_may_what_it_needs_and_nothing_else(target: Target, account: str) -> None:
     with cluster.asking(target, token_of(target, account)) as client:
-        for namespace in (*names.PLATFORM_NAMESPACES, names.NAMESPACE, "kube-system", "default"):
+        for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE, "kube-system", "default"):
             needed = NEEDED.get((account, namespace), set()) | NEEDED_EVERYWHERE.get(account, set())
             found = rights(client, namespace)
             assert found - EVERYBODYS == needed, namespace
@@ -224,7 +224,7 @@ def test_no_role_of_the_platform_names_everything(target: Target) -> None:
 @pytest.mark.parametrize("account", [names.RUN_ACCOUNT, "chaosblink-agent"])
 def test_the_suites_own_accounts_make_no_pod_and_read_no_secret(target: Target, account: str) -> None:
     with cluster.asking(target, cluster.of(target).account_token(names.NAMESPACE, account)) as client:
-        for namespace in (*names.PLATFORM_NAMESPACES, names.NAMESPACE):
+        for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE):
             for verb, resource in (("create", "pods"), ("create", "pods/exec"), ("list", "secrets")):
                 where = f"namespaces/{namespace}"
                 assert not opinion(client, namespace, verb, resource, where), f"{verb} {resource} in {namespace}"

@@ -7,12 +7,13 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster import chart_names
 from blinkchamber.conformance import cluster, exposure
 from blinkchamber.conformance.fresh_vault import APPLICATIONS, vault_as
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.listing import COMPONENT
+from chaosblink.platforms.kubernetes.layouts import COMPONENT
 
 pytestmark = pytest.mark.only_on("kubernetes", "pods, ConfigMaps and service accounts are objects of Kubernetes")
 
@@ -54,8 +55,8 @@ def test_no_container_gets_a_secret_by_its_environment(target: Target) -> None:
 
 def test_no_secret_is_in_a_config_map(target: Target) -> None:
     secrets = exposure.writings(target)
-    maps = cluster.listed(target, "api/v1:configmaps", (*names.PLATFORM_NAMESPACES, names.NAMESPACE))
-    assert len(maps) > len(names.PLATFORM_NAMESPACES)
+    maps = cluster.listed(target, "api/v1:configmaps", (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE))
+    assert len(maps) > len(chart_names.PLATFORM_NAMESPACES)
     found = {cluster.called(one): exposure.named_in(_text(one), secrets) for one in maps}
     assert {name: leaked for name, leaked in found.items() if leaked} == {}
 

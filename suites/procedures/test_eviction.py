@@ -8,13 +8,13 @@ from typing import Any, NamedTuple
 import httpx
 import pytest
 
+from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import BUDGETS, budgets, covered
 from chaosblink import components
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Target
-from chaosblink.platforms.kubernetes.listing import PORTS
 from chaosblink.waiting import until
 
 pytestmark = pytest.mark.only_on("kubernetes", "evictions, budgets and Services are Kubernetes' own")

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
+from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.release import NAMESPACE, Release
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
 from blinkchamber.helm import Helm
 from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
-from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.server import Identity
 from chaosblink.waiting import until
 
@@ -45,7 +45,7 @@ def test_the_documents_upgrade_would_forget_every_other_value(target: Target) ->
     """Finding 13, computed by Helm's dry run on the live release."""
     context = cluster.of(target).api.cluster
     change = {"postgresql-ha": {"postgresql": {"replicaCount": 5}}}
-    helm = Helm(context, NAMESPACE, names.RELEASE)
+    helm = Helm(context, NAMESPACE, chart_names.RELEASE)
     given = helm.values().get("images", {})
     forgetful = images(helm.planned(CHART, change))
     careful = images(helm.planned(CHART, change, "--reuse-values"))

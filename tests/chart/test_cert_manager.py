@@ -7,9 +7,9 @@ import base64
 from cloudcoil.models.cert_manager.v1 import Certificate, Issuer
 
 from blinkchamber.cluster import cert_manager, generated
+from blinkchamber.cluster.chart_names import VAULT_INIT
 from blinkchamber.servers.certificate_secrets import Secrets
 from chaosblink.platforms.kubernetes.api import Api
-from chaosblink.platforms.kubernetes.names import VAULT_INIT
 from tests.chart.conftest import Objects, Render, named, of_kind
 from tests.chart.kept import Kept
 

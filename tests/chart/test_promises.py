@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster import generated
+from blinkchamber.cluster.chart_names import STARTS_AS_ROOT
 from blinkchamber.locations import CHART
-from chaosblink.platforms.kubernetes.names import STARTS_AS_ROOT
 from tests.chart.conftest import Objects, container, env, of_kind, pod_templates
 
 SERVED = {

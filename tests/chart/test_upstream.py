@@ -14,9 +14,9 @@ import yaml
 
 from blinkchamber.chart.chart_values import complete, merged
 from blinkchamber.clients.zitadel_setup import BCRYPT_COST
+from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from chaosblink import yaml_files
-from chaosblink.platforms.kubernetes import names
 from tests.chart.conftest import Objects, env, of_kind, pod_templates
 from tests.chart.pod_security import refused
 
@@ -220,4 +220,4 @@ def test_the_backup_server_knows_who_unseals_vault() -> None:
 def test_products_live_in_namespaces_of_the_platform() -> None:
     """They are removed with it, except shared ones."""
     own = {release["namespace"] for release in RELEASES.values() if "shared" not in release}
-    assert own <= set(names.PLATFORM_NAMESPACES)
+    assert own <= set(chart_names.PLATFORM_NAMESPACES)

@@ -15,11 +15,11 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import merged
-from blinkchamber.cluster import generated, zitadel
+from blinkchamber.cluster import chart_names, generated, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
-from chaosblink.platforms.kubernetes import layouts, names
+from chaosblink.platforms.kubernetes import layouts
 from tests.chart.conftest import Objects, pod_templates
 from tests.chart.pod_security import refused
 
@@ -27,7 +27,7 @@ CHARTS = Path(os.environ.get("CHAOSBLINK_CHARTS", "/nonexistent"))
 pytestmark = pytest.mark.skipif(not CHARTS.is_dir(), reason="the charts of others are not here: CHAOSBLINK_CHARTS")
 
 MADE = {"zitadel-masterkey", "zitadel-config", "login-client", "vault-injector-certs", "cert-manager-webhook-ca"}
-MADE |= {names.CA}
+MADE |= {chart_names.CA}
 """What the installer, ZITADEL's first Job, Vault's injector and cert-manager create."""
 REFERS = {
     **dict.fromkeys(("secret", "secretKeyRef", "secretRef"), "Secret"),
@@ -48,7 +48,7 @@ def documents(texts: dict[str, str]) -> Iterator[dict[str, Any]]:
 @pytest.fixture(scope="module")
 def deployed(has_helm: None) -> Objects:  # noqa: ARG001
     """Every object of all releases, each with its namespace."""
-    found = list(documents(helm.render(CHART, replaced(), name=names.RELEASE, namespace="blinkchamber")))
+    found = list(documents(helm.render(CHART, replaced(), name=chart_names.RELEASE, namespace="blinkchamber")))
     for release in releases():
         texts = helm.render(
             CHARTS / release["chart"], values_of(release), name=release["name"], namespace=release["namespace"]
@@ -69,13 +69,13 @@ def test_every_namespace_admits_its_pods(deployed: Objects) -> None:
         if item["kind"] in ("Deployment", "StatefulSet", "Job", "CronJob", "DaemonSet"):
             for name, pod in pod_templates([item]).items():
                 level = "restricted" if place(item) in generated.HOLDERS else "privileged"
-                level = "baseline" if place(item) in names.STARTS_AS_ROOT.values() else level
+                level = "baseline" if place(item) in chart_names.STARTS_AS_ROOT.values() else level
                 assert level == "privileged" or refused(level, pod["spec"]) == [], f"{place(item)}/{name}"
 
 
 def test_every_secret_and_configuration_exists(deployed: Objects) -> None:
     there = {(item["kind"], place(item), item["metadata"]["name"]) for item in deployed}
-    there |= {("Secret", namespace, names.SECRETS) for namespace in generated.HOLDERS}
+    there |= {("Secret", namespace, chart_names.SECRETS) for namespace in generated.HOLDERS}
     there |= {("Secret", namespace, name) for namespace, name, _ in generated.CERTIFICATES}
     for item in deployed:
         for kind, name in referred(item):

@@ -11,9 +11,9 @@ from typing import Any, cast
 import psutil
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.conformance.exposure import inspect
 from chaosblink.platforms import Instance, Target
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import until
 
 SERVER = Instance("vault-0", "vault", 0, "127.0.0.1", 8200, "")
@@ -70,8 +70,8 @@ def pod(monkeypatch: pytest.MonkeyPatch) -> Any:
     """A platform in a cluster, in whose pods every command prints what the test says."""
 
     def answering(text: str) -> Target:
-        monkeypatch.setattr(KubernetesTarget, "output_of", lambda *_: text)
-        return cast(Target, KubernetesTarget.__new__(KubernetesTarget))
+        monkeypatch.setattr(ReleaseTarget, "output_of", lambda *_: text)
+        return cast(Target, ReleaseTarget.__new__(ReleaseTarget))
 
     return answering
 

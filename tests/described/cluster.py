@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart.chart_values import merged
+from blinkchamber.cluster import chart_names
 from blinkchamber.helm import Helm
 from chaosblink import yaml_files
-from chaosblink.platforms.kubernetes import names
 from chaosblink.waiting import until
 from tests.chart.test_upstream_rendered import CHARTS
 from tests.described.guide import ROOT, blocks
@@ -38,7 +38,7 @@ def kubectl(namespace: str, *words: str, given: str = "") -> str:
 
 
 def images() -> dict[str, str]:
-    return dict(line.split("=") for line in (names.kept() / "images.env").read_text().split())
+    return dict(line.split("=") for line in (chart_names.kept() / "images.env").read_text().split())
 
 
 def build(*wanted: str | Path, **variables: str) -> None:
@@ -112,7 +112,7 @@ def install_vault(folder: Path) -> None:
     request = f"req -x509 -newkey rsa:2048 -nodes -subj /CN=vault -addext subjectAltName={hosts}"
     certificate = call("openssl", *request.split(), "-keyout", folder / "key")
     put(VAULT, "vault-tls", {"tls.crt": certificate, "tls.key": (folder / "key").read_text()})
-    put(VAULT, names.CA, {"ca.crt": certificate}, "ConfigMap")
+    put(VAULT, chart_names.CA, {"ca.crt": certificate}, "ConfigMap")
     kms = {name: (ROOT / "platform/chart/files/kms" / name).read_text() for name in ("kms.py", "seal.hcl")}
     put(VAULT, "kms", kms | {"seal-key": secrets.token_hex(16), "entrypoint": ENTRYPOINT})
     Helm("mine", VAULT, "vault").install(CHARTS / "vault", _values(), 300, wait=False)

@@ -292,14 +292,14 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
 
 def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, shop, monkeypatch):
     runs = []
-    monkeypatch.setattr(from_file, "on", lambda _target, chosen, *rest: runs.append((chosen, rest[-1])) or 0)
+    monkeypatch.setattr(from_file, "on", lambda target, chosen, *_: runs.append((chosen, target)) or 0)
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert "set dbname" in check(2, "run", postgresql=orders | {"dbname": "absent"})
     check(0, "run --rounds 1", postgresql=orders)
-    [([chosen], terms)] = runs
-    assert (chosen.name, terms.not_run) == ("postgresql-primary-kill", {})
-    assert terms.facts["settings"]["postgresql"]["replication"] == "asynchronous"
-    assert terms.facts["versions"]["postgresql"]
+    [([chosen], target)] = runs
+    assert (chosen.name, chosen.refused_by(target)) == ("postgresql-primary-kill", "")
+    assert target.facts()["settings"]["postgresql"]["replication"] == "asynchronous"
+    assert target.facts()["versions"]["postgresql"]
 
 
 def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, orders, shop, tmp_path):

@@ -8,6 +8,7 @@ from chaoslib.experiment import ensure_experiment_is_valid
 from blinkchamber.components import ALL
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
+from blinkchamber.runs.run import run
 from chaosblink import faults
 from chaosblink.clients.spec import bystander_paths, focus_paths
 from chaosblink.faults.drain import WITHOUT
@@ -17,7 +18,6 @@ from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
 from chaosblink.runs import experiment
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
-from chaosblink.runs.run import run
 
 EVERY = [experiment.read(file) for file in experiment.known().values()]
 each = pytest.mark.parametrize("one", EVERY, ids=lambda one: one.name)

@@ -35,7 +35,7 @@ RUN = """
 import sys
 from types import SimpleNamespace
 from chaosblink.judgement.verdicts import Verdict
-from chaosblink.runs import suites
+from blinkchamber.runs import suites
 from chaosblink.runs.run import Recording
 
 def recording(name):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.cli.run_commands import run
+from blinkchamber.cli.extended import run
 from chaosblink.runs import experiment, plan
 from chaosblink.runs.options import Options
 

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import json
+import os
 from contextlib import nullcontext
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
+from blinkchamber.runs import run as own_run
+from blinkchamber.runs import suites
 from chaosblink.judgement import verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import PlatformError
@@ -49,9 +54,8 @@ class Rounds:
 def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
     made = Rounds()
     monkeypatch.setattr(run, "run_rounds", made)
-    monkeypatch.setattr(run, "versions", lambda _: {})
     monkeypatch.setattr(run.costs, "measured_rates", lambda *_: run.rates.Rates())
-    monkeypatch.setattr(run.suites, "own", list)  # a test that runs beside this one writes a suite
+    monkeypatch.setattr(suites, "own", list)  # a test that runs beside this one writes a suite
     monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [])
     return made
 
@@ -60,7 +64,13 @@ def rounds(monkeypatch: pytest.MonkeyPatch) -> Rounds:
 def session(rounds: Rounds, tmp_path: Path) -> run.Session:
     assert rounds
     target: Any = SimpleNamespace(
-        name="x", kind="local", options="--name x", settings={}, cannot=lambda _: "", instances=lambda name: [name]
+        name="x",
+        kind="local",
+        options="--name x",
+        settings={},
+        cannot=lambda _: "",
+        instances=lambda name: [name],
+        facts=dict,
     )
     return run.Session(target, CHOSEN, Options(rounds=2, seed=5), print, tmp_path / "run")
 
@@ -88,15 +98,15 @@ def test_a_report_written_during_the_run_is_replaced(
 def test_a_confirming_run_says_that_the_first_one_failed(
     session: run.Session, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    target = session._target
+    target = session._target._earlier
     target.hold = nullcontext
-    monkeypatch.setattr(run.cluster_life, "of", lambda _: None)
-    monkeypatch.setattr(run, "at_hand", lambda *_: nullcontext(target))
+    monkeypatch.setattr(own_run.cluster_life, "of", lambda _: None)
+    monkeypatch.setattr(own_run, "at_hand", lambda *_: nullcontext(target))
     monkeypatch.setattr(run, "rollback", lambda _: [])
     monkeypatch.setattr(run.run_folder, "place", lambda _: tmp_path / "first")
     monkeypatch.setattr(run.run_folder, "conclude", lambda folder, _: verdicts.write_verdicts(folder))
     monkeypatch.setattr(run, "kept", lambda folder: folder.name == "first-again")
-    assert run.run("x", Options(("edge-kill",), rounds=1, confirm=True), False, (), print) == 0
+    assert own_run.run("x", Options(("edge-kill",), rounds=1, confirm=True), False, (), print) == 0
     assert f"The first run failed, and its report stays so: {tmp_path}/first/index.html" in capsys.readouterr().out
     assert read_run(tmp_path / "first-again").facts["options"]["second_try_after_failed_run"] == "first"
 
@@ -209,8 +219,13 @@ def test_an_interrupted_planned_round_is_unknown(session: run.Session, rounds: R
     ],
 )
 def test_all_leaves_out_what_is_too_heavy_for_kind(session, tmp_path, monkeypatch, where, cores, options, left_out):
-    monkeypatch.setattr(run.os, "cpu_count", lambda: cores)
-    monkeypatch.setattr(session._target, "options", where)
+    monkeypatch.setattr(os, "cpu_count", lambda: cores)
+    monkeypatch.setattr(
+        session._target._earlier,
+        "too_small",
+        partial(ReleaseTarget.too_small, SimpleNamespace(options=where)),
+        raising=False,
+    )
     heavy = replace(CHOSEN[0], kind_cores=3)
     made = run.Session(session._target, [heavy], Options(seed=5, **options), print, tmp_path / "heavy")
     assert made._not_run == ({heavy.name: "needs 3 cores on kind"} if left_out else {})

@@ -15,6 +15,7 @@ from types import SimpleNamespace
 import pytest
 import redis
 
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import vdso
 from blinkchamber.faults.clock_jump import _patch
 from blinkchamber.faults.delay import round_trip_ms
@@ -27,7 +28,6 @@ from chaosblink.faults.effect import snapshot
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import carry_out, inject
 from chaosblink.platforms import Instance
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
 from tests.faults.process_target import ProcessTarget
@@ -205,7 +205,7 @@ def test_a_target_without_the_capability_refuses_before_anything_is_journaled(ta
     with pytest.raises(FaultError, match="needs namespaces"):
         inject(target, fault, "identity/any")
     assert not journal.folder(target).exists()
-    assert faults.refusal(fault, object.__new__(KubernetesTarget)) == f"{fault} needs a local platform"
+    assert faults.refusal(fault, object.__new__(ReleaseTarget)) == f"{fault} needs a local platform"
 
 
 def test_a_machine_without_strace_says_so(monkeypatch):

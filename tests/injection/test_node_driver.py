@@ -12,6 +12,8 @@ from typing import Any
 import psutil
 import pytest
 
+from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.node_driver import launch, nodes
 from blinkchamber.node_driver.nodes import Container, Engine, of_cluster
 from chaosblink.faults import OF_NODES
@@ -20,8 +22,7 @@ from chaosblink.injection.driver import residue, undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Instance, PlatformError
-from chaosblink.platforms.kubernetes import agent_client, names
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.waiting import until
 
 
@@ -240,13 +241,13 @@ def test_a_node_fault_refuses_arguments_of_other_faults(cluster: Any) -> None:
 
 
 def test_without_a_driver_node_faults_are_not_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(names.HOST, raising=False)
-    target = object.__new__(KubernetesTarget)
+    monkeypatch.delenv(chart_names.HOST, raising=False)
+    target = object.__new__(ReleaseTarget)
     assert all("kind cluster's host" in target.cannot(fault) for fault in OF_NODES)
     assert target.cannot("kill") == ""
     with pytest.raises(PlatformError, match="kind cluster's host"):
         target.host()
-    monkeypatch.setenv(names.HOST, "198.19.0.1")
+    monkeypatch.setenv(chart_names.HOST, "198.19.0.1")
     assert [target.cannot(fault) for fault in OF_NODES] == ["", "", ""]
 
 

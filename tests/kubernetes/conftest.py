@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.platforms import open_target
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes import fake_api
 from tests.kubernetes.fake_api import CONTEXT
 
@@ -25,8 +25,8 @@ def api(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
 
 
 @pytest.fixture
-def target(api: Any) -> KubernetesTarget:
+def target(api: Any) -> ReleaseTarget:
     assert api
     opened = open_target()
-    assert isinstance(opened, KubernetesTarget)
+    assert isinstance(opened, ReleaseTarget)
     return opened

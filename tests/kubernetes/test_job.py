@@ -10,12 +10,13 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import cluster_life, values
+from blinkchamber.cluster import cluster_life, release_job, values
+from blinkchamber.cluster.release_job import ReleaseJob
+from blinkchamber.cluster.release_manifests import render
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.execution import Reader
-from chaosblink.platforms.kubernetes.manifests import render
 from chaosblink.runs import jobs
 from tests.kubernetes import fake_api
 
@@ -26,7 +27,7 @@ SYSTEM = "/api/v1/namespaces/kube-system"
 class Applied:
     """Records what would have been applied and removed with the user's credentials."""
 
-    def __init__(self, _api: Api) -> None:
+    def __init__(self) -> None:
         self.there: list[str] = []
 
     def apply(self, objects: list[dict[str, Any]]) -> None:
@@ -42,7 +43,9 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     with fake_api.serving(tmp_path, "somewhere", monkeypatch) as made:
         monkeypatch.setenv("CHAOSBLINK_TARGET", "kubernetes")
         monkeypatch.setenv("CHAOSBLINK_CONTEXT", "somewhere")
-        monkeypatch.setattr(job, "Applier", Applied)
+        applied = Applied()
+        for module in (job, release_job):
+            monkeypatch.setattr(module, "Applier", lambda _: applied)
         monkeypatch.setattr(values, "of_release", lambda _: {"images": {"suite": "suite:1"}})
         yield made
 
@@ -74,7 +77,7 @@ def test_an_interrupted_log_resumes_after_the_last_line(cluster: Any) -> None:
     first = "2026-01-01T00:00:01.1Z one\n2026-01-01T00:00:01.2Z two\n"
     Container(cluster, [first, first + "2026-01-01T00:00:02.1Z three\n"], exit_code=1)
     said: list[str] = []
-    assert job.Job(connect("x"), ["run"], "").run(said.append) == 1
+    assert ReleaseJob(connect("x"), ["run"], "").run(said.append) == 1
     assert said == ["one", "two", "three"]
 
 
@@ -83,13 +86,13 @@ def test_no_line_is_lost_between_stamps_that_are_equal_or_lack_their_zeros(clust
     log = "".join(f"2026-01-01T00:00:{stamp} {n}\n" for n, stamp in enumerate(stamps))
     Container(cluster, [log], exit_code=0)
     said: list[str] = []
-    job.Job(connect("x"), ["run"], "").run(said.append)
+    ReleaseJob(connect("x"), ["run"], "").run(said.append)
     assert said == ["0", "1", "2", "3"]
 
 
 def test_a_conformance_run_creates_and_removes_its_own_account(cluster: Any) -> None:
     assert cluster
-    made = job.Job(connect("x"), ["conformance"], "")
+    made = ReleaseJob(connect("x"), ["conformance"], "")
     there = list(made._applier.there)  # type: ignore[attr-defined]
     assert there[0] == "ConfigMap"
     assert there[-1] == "Job", "what it may do must be there before it starts"
@@ -102,7 +105,7 @@ def test_a_conformance_run_creates_and_removes_its_own_account(cluster: Any) -> 
 
 def test_any_other_run_has_the_account_of_runs_and_nothing_else(cluster: Any) -> None:
     assert cluster
-    made = job.Job(connect("x"), ["run"], "")
+    made = ReleaseJob(connect("x"), ["run"], "")
     assert [each["kind"] for each in made._objects] == ["Job"]
     assert made._objects[0]["spec"]["template"]["spec"]["serviceAccountName"] == "chaosblink-run"
 
@@ -152,14 +155,14 @@ def test_a_pod_that_never_starts_says_why(cluster: Any, monkeypatch: pytest.Monk
     waiting = {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}
     cluster.objects[PODS] = {"items": [_pod(waiting)]}
     with pytest.raises(PlatformError, match="run-x: suite ImagePullBackOff after 0 restarts: no such image"):
-        job.Job(connect("x"), ["run"], "").run(print)
+        ReleaseJob(connect("x"), ["run"], "").run(print)
 
 
 def test_a_job_without_a_pod_points_to_allow(cluster: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(job, "STARTED_WITHIN_S", 0.3)
     cluster.objects[PODS] = {"items": []}
     with pytest.raises(PlatformError, match="chaosblink allow --context somewhere"):
-        job.Job(connect("x"), ["run"], "").run(print)
+        ReleaseJob(connect("x"), ["run"], "").run(print)
 
 
 def test_a_pod_that_vanished_left_no_exit_code(cluster: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -172,7 +175,7 @@ def test_a_pod_that_vanished_left_no_exit_code(cluster: Any, monkeypatch: pytest
 
     cluster.objects[f"{PODS}/run-x/log"] = vanish
     with pytest.raises(PlatformError, match="left no exit code"):
-        job.Job(connect("x"), ["run"], "").run(print)
+        ReleaseJob(connect("x"), ["run"], "").run(print)
 
 
 @pytest.fixture
@@ -223,7 +226,7 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
     monkeypatch.setattr(cluster_life.run_folder, "conclude", judged.append)
     monkeypatch.setattr(cluster_life.run_folder, "RUNS", tmp_path / "here")
     monkeypatch.setattr(jobs, "reader", lambda api, _: contextlib.nullcontext(Reader(api, "reader")))
-    monkeypatch.setattr(cluster_life.Job, "__init__", _named(cluster_life.Job.__init__))
+    monkeypatch.setattr(ReleaseJob, "__init__", _named(ReleaseJob.__init__))
     assert cluster_life.Cluster("x", "kubernetes").run(["run", "--rounds=1"], (), False, print)[0] == 137
     (place,) = judged
     assert place.name.endswith("-kubernetes")

@@ -15,6 +15,8 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.cluster import values
+from blinkchamber.cluster.release_listing import NOWHERE
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.cli import main
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.platforms import CONTEXT as CONTEXT_VARIABLE
@@ -22,8 +24,6 @@ from chaosblink.platforms import TARGET, Instance, PlatformError, open_target
 from chaosblink.platforms.kubernetes import allowing, listing, names
 from chaosblink.platforms.kubernetes import api as api_calls
 from chaosblink.platforms.kubernetes.api import Api, Away, connect
-from chaosblink.platforms.kubernetes.listing import NOWHERE
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import until
 from tests.kubernetes import fake_api
 from tests.kubernetes.fake_api import CONTEXT
@@ -51,7 +51,7 @@ def test_a_context_that_is_not_there_is_refused(monkeypatch: pytest.MonkeyPatch)
         open_target()
 
 
-def test_a_missing_permission_is_named(api: Any, target: KubernetesTarget) -> None:
+def test_a_missing_permission_is_named(api: Any, target: ReleaseTarget) -> None:
     api.refused.add("/api/v1/namespaces/database/pods")
     with pytest.raises(PlatformError, match="no permission to list pods in namespace database"):
         target.instances()
@@ -66,7 +66,7 @@ def test_an_unreachable_cluster_is_reported_in_one_line(api: Any) -> None:
 
 
 def test_a_followed_log_may_be_silent_for_longer_than_a_connection_may_take(
-    api: Any, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    api: Any, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def slow(_: Any) -> tuple[int, Any]:
         time.sleep(0.4)  # the server's silence is what is tested
@@ -78,7 +78,7 @@ def test_a_followed_log_may_be_silent_for_longer_than_a_connection_may_take(
 
 
 def test_a_run_keeps_its_open_target_while_the_api_is_down(
-    target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     seen = [instance.name for instance in target.instances()]
 
@@ -162,7 +162,7 @@ def test_a_pod_of_the_suite_in_another_cluster_touches_nothing(
 # --- the listing
 
 
-def test_instances_are_what_the_workloads_should_have(target: KubernetesTarget) -> None:
+def test_instances_are_what_the_workloads_should_have(target: ReleaseTarget) -> None:
     found = {instance.name: instance for instance in target.instances()}
     assert list(found) == [
         "edge-0",
@@ -187,7 +187,7 @@ def test_a_second_replica_belongs_to_the_set_of_its_master(api: Any) -> None:
     assert sets["redis-replica-3"] == 1
 
 
-def test_an_instance_without_a_pod_is_down_and_not_forgotten(target: KubernetesTarget) -> None:
+def test_an_instance_without_a_pod_is_down_and_not_forgotten(target: ReleaseTarget) -> None:
     (missing,) = [i for i in target.instances("vault") if i.name == "vault-2"]
     assert missing.address == NOWHERE
     assert target.lifetime(missing) is None
@@ -195,7 +195,7 @@ def test_an_instance_without_a_pod_is_down_and_not_forgotten(target: KubernetesT
         target.pod_reference(missing)
 
 
-def test_a_life_is_pod_and_container(api: Any, target: KubernetesTarget) -> None:
+def test_a_life_is_pod_and_container(api: Any, target: ReleaseTarget) -> None:
     (instance, *_) = target.instances("vault")
     life = target.lifetime(instance)
     assert life is not None
@@ -211,7 +211,7 @@ def test_a_life_is_pod_and_container(api: Any, target: KubernetesTarget) -> None
 
 
 def test_the_last_answer_stays_valid_while_the_api_is_down(
-    api: Any, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    api: Any, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     before = target.instances()
     monkeypatch.setattr("chaosblink.platforms.kubernetes.listing.FRESH_S", 0.0)
@@ -228,7 +228,7 @@ def test_an_instance_is_found_by_its_dns_name() -> None:
     assert not instance.is_at("10.1.0.40")
 
 
-def test_endpoints_are_the_edges_service(target: KubernetesTarget) -> None:
+def test_endpoints_are_the_edges_service(target: ReleaseTarget) -> None:
     assert target.endpoint("identity") == ("10.96.0.7", 443)
     assert target.endpoint("postgresql") == ("10.96.0.7", 5432)
     with pytest.raises(PlatformError, match="no endpoint 'mail'"):
@@ -253,7 +253,7 @@ def test_a_log_holds_the_container_before_a_restart_too(api: Any) -> None:
     assert 10 <= int(asked[-1]["sinceSeconds"][0]) <= 12
 
 
-def test_secrets_come_from_the_suites_secret_alone(api: Any, target: KubernetesTarget) -> None:
+def test_secrets_come_from_the_suites_secret_alone(api: Any, target: ReleaseTarget) -> None:
     held = {"chaos-password": base64.b64encode(b"not-a-secret").decode()}
     api.objects["/api/v1/namespaces/chaosblink/secrets/blinkchamber-secrets"] = {"data": held}
     path = target.secret_file("chaos-password")
@@ -263,7 +263,7 @@ def test_secrets_come_from_the_suites_secret_alone(api: Any, target: KubernetesT
         target.secret("root-token")
 
 
-def test_values_are_those_of_the_deployed_release(api: Any, target: KubernetesTarget) -> None:
+def test_values_are_those_of_the_deployed_release(api: Any, target: ReleaseTarget) -> None:
     release = {"chart": {"values": {"a": {"b": 1, "c": 2}, "images": {}}}, "config": {"a": {"b": 3, "c": None}}}
     text = base64.b64encode(gzip.compress(json.dumps(release).encode()))
     secret = {"metadata": {"labels": {"version": "2"}}, "data": {"release": base64.b64encode(text).decode()}}

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.platforms.kubernetes import layouts
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes.fake_api import pod, workload
 
 NAME, COMPONENT = "app.kubernetes.io/name", "app.kubernetes.io/component"
@@ -33,7 +33,7 @@ def deployed(api: Any, kind: str, labels: dict[str, str], container: str) -> Non
 
 
 @pytest.mark.parametrize("chart", CHARTS)
-def test_a_server_of_its_own_chart_is_found(chart: str, api: Any, target: KubernetesTarget) -> None:
+def test_a_server_of_its_own_chart_is_found(chart: str, api: Any, target: ReleaseTarget) -> None:
     kind, labels, container, component = CHARTS[chart]
     deployed(api, kind, labels, container)
     (found,) = [each for each in target.instances() if each.address in ("10.1.0.20", "10.1.0.21")]
@@ -44,7 +44,7 @@ def test_a_server_of_its_own_chart_is_found(chart: str, api: Any, target: Kubern
     assert api.query["container"] == [container]
 
 
-def test_mailu_is_not_mistaken_for_its_stand_in(api: Any, target: KubernetesTarget) -> None:
+def test_mailu_is_not_mistaken_for_its_stand_in(api: Any, target: ReleaseTarget) -> None:
     """Its Dovecot would get queries that only the stand-in can answer."""
     deployed(api, "Deployment", {NAME: "mailu", COMPONENT: "dovecot"}, "dovecot")
     assert "dovecot" not in {each.component for each in target.instances()}

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.platforms import PlatformError, open_target
 from chaosblink.platforms.kubernetes import lease
 from chaosblink.platforms.kubernetes.agent_client import digest
 from chaosblink.platforms.kubernetes.api import Away
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import until
 
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/chaosblink/leases/chaosblink-run"
@@ -59,7 +59,7 @@ def _answers(api: Any, monkeypatch: pytest.MonkeyPatch, spoilt: Callable[[str], 
 
 @pytest.mark.parametrize("clock", [LONG_AGO, FAR_AHEAD])
 def test_a_run_that_renews_its_lease_keeps_it_whatever_its_clock_says(
-    api: Any, target: KubernetesTarget, clock: str
+    api: Any, target: ReleaseTarget, clock: str
 ) -> None:
     over = threading.Event()
 
@@ -81,13 +81,13 @@ def test_a_run_that_renews_its_lease_keeps_it_whatever_its_clock_says(
 
 
 @pytest.mark.parametrize("clock", [LONG_AGO, FAR_AHEAD])
-def test_a_lease_that_is_not_renewed_is_free_after_its_duration(api: Any, target: KubernetesTarget, clock: str) -> None:
+def test_a_lease_that_is_not_renewed_is_free_after_its_duration(api: Any, target: ReleaseTarget, clock: str) -> None:
     _held_by(api, "a-laptop_1", clock)
     with target.hold():
         assert api.objects[LEASE]["spec"]["holderIdentity"] != "a-laptop_1"
 
 
-def test_two_runs_of_one_machine_exclude_each_other(api: Any, target: KubernetesTarget) -> None:
+def test_two_runs_of_one_machine_exclude_each_other(api: Any, target: ReleaseTarget) -> None:
     with target.hold(), pytest.raises(PlatformError, match="another run holds the platform"), open_target().hold():
         pytest.fail("two runs hold the platform")
     assert api.objects[LEASE]["spec"]["holderIdentity"] == ""
@@ -95,7 +95,7 @@ def test_two_runs_of_one_machine_exclude_each_other(api: Any, target: Kubernetes
         pass
 
 
-def test_a_finished_pod_holds_no_lease(api: Any, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_finished_pod_holds_no_lease(api: Any, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lease, "HELD_S", 600)
     pod = "/api/v1/namespaces/chaosblink/pods/chaosblink-run-1-x"
     for there in ({}, {pod: {"status": {"phase": "Failed"}}}):
@@ -116,7 +116,7 @@ BROKEN = {
 
 @pytest.mark.parametrize("answer", BROKEN.values(), ids=BROKEN)
 def test_a_run_outlives_an_api_that_answers_nonsense(
-    api: Any, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch, told_to_end: threading.Event, answer: Any
+    api: Any, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch, told_to_end: threading.Event, answer: Any
 ) -> None:
     asked: list[str] = []
     with target.hold():
@@ -133,7 +133,7 @@ def test_a_run_outlives_an_api_that_answers_nonsense(
 
 
 def test_a_run_whose_answers_are_slow_keeps_its_lease(
-    api: Any, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch, told_to_end: threading.Event
+    api: Any, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch, told_to_end: threading.Event
 ) -> None:
     def slow(_: str) -> None:
         threading.Event().wait(0.8 * HELD_S)
@@ -146,7 +146,7 @@ def test_a_run_whose_answers_are_slow_keeps_its_lease(
 
 
 def test_a_run_whose_lease_was_taken_ends_and_leaves_it_alone(
-    api: Any, target: KubernetesTarget, told_to_end: threading.Event
+    api: Any, target: ReleaseTarget, told_to_end: threading.Event
 ) -> None:
     with target.hold():
         _held_by(api, "somebody-else_1")
@@ -156,7 +156,7 @@ def test_a_run_whose_lease_was_taken_ends_and_leaves_it_alone(
     assert api.objects[TOKEN]["data"]["digest"] == "somebody else's"
 
 
-def test_a_run_has_a_token_of_its_own_that_ends_with_it(api: Any, target: KubernetesTarget) -> None:
+def test_a_run_has_a_token_of_its_own_that_ends_with_it(api: Any, target: ReleaseTarget) -> None:
     seen = set()
     for _ in range(2):
         with target.hold():
@@ -170,7 +170,7 @@ def test_a_run_has_a_token_of_its_own_that_ends_with_it(api: Any, target: Kubern
     assert not any(token in json.dumps(api.objects, default=str) for token in seen)
 
 
-def test_a_missing_lease_is_reported(api: Any, target: KubernetesTarget) -> None:
+def test_a_missing_lease_is_reported(api: Any, target: ReleaseTarget) -> None:
     del api.objects[LEASE]
     with pytest.raises(PlatformError, match="chaosblink allow --context"), target.hold():
         pytest.fail("held without a lease")

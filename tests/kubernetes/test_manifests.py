@@ -7,19 +7,21 @@ from typing import Any
 import pytest
 import yaml
 
+from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.release_manifests import config_map, render
 from blinkchamber.cluster.values import settle
 from chaosblink import yaml_files
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.manifests import Applier, config_map, render
+from chaosblink.platforms.kubernetes.manifests import Applier
 from tests.kubernetes.fake_api import CONTEXT
 
 
 def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
     rules = [
         (verb, resource, tuple(rule.get("resourceNames", ())))
-        for each in render("suite", image="i", certificate="c", nodes=["worker", "worker2"])
+        for each in render("release", image="i", certificate="c", nodes=["worker", "worker2"])
         if each["kind"] in ("Role", "ClusterRole") and each["metadata"]["name"] != "chaosblink-agent"
         for rule in each["rules"]
         for verb in rule["verbs"]
@@ -36,26 +38,26 @@ def test_a_run_may_read_the_platform_and_inject_the_known_faults() -> None:
         ("create", "pods/eviction", ()),
         ("patch", "statefulsets", ()),
         ("patch", "deployments", ()),
-        ("patch", "deployments/scale", (names.IDENTITY, names.INJECTOR)),
+        ("patch", "deployments/scale", (chart_names.IDENTITY, chart_names.INJECTOR)),
         ("patch", "nodes", ("worker", "worker2")),
-        ("delete", "serviceaccounts", (names.IDENTITY,)),
-        ("create", "serviceaccounts", (names.IDENTITY,)),
-        ("patch", "serviceaccounts", (names.IDENTITY,)),
-        ("create", "serviceaccounts/token", (names.IDENTITY,)),
+        ("delete", "serviceaccounts", (chart_names.IDENTITY,)),
+        ("create", "serviceaccounts", (chart_names.IDENTITY,)),
+        ("patch", "serviceaccounts", (chart_names.IDENTITY,)),
+        ("create", "serviceaccounts/token", (chart_names.IDENTITY,)),
     }
     assert not [rule for rule in rules if rule[1] == "secrets" and rule[0] in ("get", "list", "watch")]
     assert [rule for rule in rules if rule[1] == "namespaces"] == [
-        ("get", "namespaces", ("kube-system", *names.PLATFORM_NAMESPACES))
+        ("get", "namespaces", ("kube-system", *chart_names.PLATFORM_NAMESPACES))
     ]
 
 
 def test_without_drainable_nodes_no_right_to_drain_is_granted() -> None:
-    made = render("suite", image="i", certificate="c", nodes=[])
+    made = render("release", image="i", certificate="c", nodes=[])
     assert not [each for each in made if each["metadata"]["name"] == "chaosblink-drain"]
 
 
 def test_what_a_run_may_patch_is_bound_by_admission() -> None:
-    made = render("suite", image="i", certificate="c", nodes=["worker"])
+    made = render("release", image="i", certificate="c", nodes=["worker"])
     policies = {one["metadata"]["name"]: one["spec"] for one in made if one["kind"] == "ValidatingAdmissionPolicy"}
     bound = [one["spec"] for one in made if one["kind"] == "ValidatingAdmissionPolicyBinding"]
     resources = [rule["resources"] for spec in policies.values() for rule in spec["matchConstraints"]["resourceRules"]]
@@ -68,7 +70,7 @@ def test_what_a_run_may_patch_is_bound_by_admission() -> None:
 
 def test_a_job_is_not_repeated_and_sits_on_the_suites_node() -> None:
     variables = {"image": "i", "cluster": "u", "options": '--target kind --name "x"', "commit": "c", "folder": "f"}
-    variables |= {"host": "198.19.0.1", "account": "chaosblink-run"}
+    variables |= {"variables": {"CHAOSBLINK_NODE_DRIVER": "198.19.0.1"}, "account": "chaosblink-run"}
     (job,) = render("job", name="n", arguments=["run", "--experiment=a b"], **variables)
     pod = job["spec"]["template"]["spec"]
     assert job["spec"]["backoffLimit"] == 0
@@ -76,7 +78,7 @@ def test_a_job_is_not_repeated_and_sits_on_the_suites_node() -> None:
     assert pod["containers"][0]["command"] == ["chaosblink", "run", "--experiment=a b"]
     assert pod["serviceAccountName"] == "chaosblink-run"
     assert {"name": "CHAOSBLINK_NODE_DRIVER", "value": "198.19.0.1"} in pod["containers"][0]["env"]
-    assert pod["volumes"][0]["secret"]["defaultMode"] == 0o400
+    assert [each["secret"]["defaultMode"] for each in pod["volumes"] if "secret" in each] == [0o400, 0o400]
     (nightly,) = render("nightly", schedule="0 2 * * *", arguments=["run"], **variables)
     assert nightly["spec"]["jobTemplate"]["spec"]["template"]["spec"]["restartPolicy"] == "Never"
     assert yaml_files.load(yaml.safe_dump(nightly)) == nightly

@@ -4,8 +4,8 @@ import queue
 
 import pytest
 
+from blinkchamber.cluster.watched import Watched
 from chaosblink.platforms.kubernetes import api as client
-from chaosblink.platforms.kubernetes.watched import Watched
 from chaosblink.waiting import until
 from tests.kubernetes.fake_api import CONTEXT
 

@@ -119,7 +119,7 @@ def test_nothing_is_removed_that_is_in_use(machine: Machine) -> None:
 
 
 def test_the_command_line_passes_its_options_on(machine: Machine) -> None:
-    call = "from chaosblink.cli.cluster_commands import packages; packages()"
+    call = "from blinkchamber.cli.platform_commands import packages; packages()"
     done = machine.run(sys.executable, "-c", call, "--kind", "--dry-run")
     assert "podman" in done.stdout, done.stderr
     done = machine.run(sys.executable, "-c", call, "--remove")

@@ -31,7 +31,7 @@ def ended(tmp_path, monkeypatch):
     def ended(*tries, own=lambda _: 0, baseline=None, **chosen):
         verdicts = iter(tries)
 
-        def opened(_target, _chosen, options, _show, folder, _terms):
+        def opened(_target, _chosen, options, _show, folder):
             folder.mkdir()
             (folder / "run.json").write_text(json.dumps({"options": {"strict": options.strict}}))
             promises.store(folder, [each for each in promises.load() if each.id in (KEPT.promise, BESIDE.promise)])
@@ -39,10 +39,10 @@ def ended(tmp_path, monkeypatch):
             return nullcontext(SimpleNamespace(experiments=[]))
 
         monkeypatch.setattr(run, "opened", opened)
-        monkeypatch.setattr(run.suites, "try_own", own)
+        monkeypatch.setattr(run, "_try_suites", own)
         monkeypatch.setattr(run.run_folder, "place", lambda _: tmp_path / "run")
         monkeypatch.setattr(run.run_folder, "conclude", lambda folder, _: junit(folder))
-        return run.on(None, [EXPERIMENT], Options(**chosen), print, earlier.Earlier(baseline))
+        return run.on(SimpleNamespace(kind="local"), [EXPERIMENT], Options(**chosen), print, earlier.Earlier(baseline))
 
     return ended
 

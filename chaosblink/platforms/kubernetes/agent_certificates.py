@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import hashlib
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -10,7 +11,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from chaosblink.certificates import builder, private_pem
+from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import SERVER_NAME
+from chaosblink.platforms.kubernetes.api import Json
+from chaosblink.platforms.kubernetes.manifests import secret
 
 LIFETIME = datetime.timedelta(days=90)
 """`chaosblink allow` renews the certificates; without that, chaos is no longer allowed after 90 days."""
@@ -47,3 +51,10 @@ def _leaf(ca: x509.Certificate, signer: ec.EllipticCurvePrivateKey, name: str, u
         "tls.crt": certificate.public_bytes(serialization.Encoding.PEM),
         "tls.key": private_pem(key),
     }
+
+
+def as_secrets() -> tuple[list[Json], str]:
+    """Return new certificates as Secrets, and a digest whose change restarts the agents."""
+    agents, runs = issue()
+    digest = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
+    return [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs)], digest

@@ -13,7 +13,6 @@ import ssl
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import cached_property
 from typing import Any, TypeVar
 from urllib.parse import urlencode
 
@@ -181,20 +180,6 @@ class Api:
             if answer.status >= 300:
                 raise self._refusal(what, answer.status, _said(answer))
         return answer
-
-    @cached_property
-    def namespaces(self) -> tuple[str, ...]:
-        """The platform's namespaces; those added by later releases only if they exist and the caller may read them."""
-        return tuple(name for name in names.PLATFORM_NAMESPACES if name not in names.LATER or self._has(name))
-
-    def _has(self, namespace: str) -> bool:
-        try:
-            self.namespace(namespace)
-        except Away:
-            raise
-        except PlatformError:
-            return False
-        return True
 
     def namespace(self, name: str) -> Json:
         return self.ask(f"get namespace {name}", f"{CORE}/namespaces/{name}")

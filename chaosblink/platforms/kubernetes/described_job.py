@@ -11,9 +11,9 @@ from chaosblink.components import plugins
 from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import APPS, Api, Json
+from chaosblink.platforms.kubernetes.api import APPS, Api
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
-from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
+from chaosblink.platforms.kubernetes.manifests import render, secret
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.plugins import installed
 
@@ -23,7 +23,7 @@ LARGEST = 900_000
 
 
 class DescribedJob(Job):
-    """A Job that gets the platform file instead of the chart's values and secrets, and the agents' image."""
+    """A Job that gets the platform file and the agents' image."""
 
     def __init__(
         self,
@@ -36,23 +36,28 @@ class DescribedJob(Job):
         files: dict[str, bytes] | None = None,
     ) -> None:
         """`files` appear in the pod's folder `FILES`, by their relative paths."""
-        agents = api.ask("get the agents", f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent")
-        self._api, self._applier, self.name = api, Applier(api), f"chaosblink-{command}-{secrets.token_hex(4)}"
-        self.image = agents["spec"]["template"]["spec"]["containers"][0]["image"]
+        name, image = f"chaosblink-{command}-{secrets.token_hex(4)}", agents_image(api)
         files = {"platform": json.dumps(parts.given).encode(), **_stores(parts), **(files or {})}
         if sum(map(len, files.values())) > LARGEST:
             raise PlatformError(f"a run takes at most {LARGEST // 1000} kB of your files along: name smaller ones")
         words = [command, "--platform", str(FILES / "platform"), *arguments]
-        [job] = render("job", name=self.name, **pod_variables(api, self.image, words, options, folder))
-        pod = job["spec"]["template"]["spec"]
         items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
-        own: Json = {"secrets": {"emptyDir": {}}, "ca": {"emptyDir": {}}, "tmp": {"emptyDir": {"medium": "Memory"}}}
-        own["values"] = {"secret": {"secretName": self.name, "items": items}}
-        pod["volumes"] = [{"name": one["name"], **own.get(one["name"], one)} for one in pod["volumes"]]
-        for box in (*pod["containers"], *pod["initContainers"]):
-            box["env"] = [*box["env"], {"name": DESCRIPTION, "value": str(FILES / "platform")}]
-        self._objects = [secret(self.name, {str(n): content for n, content in enumerate(files.values())}), job]
-        self._applier.apply(self._objects)
+        pod = pod_variables(api, image, words, options, folder)
+        pod["variables"] = {DESCRIPTION: str(FILES / "platform")}
+        pod["volumes"] = {
+            "secrets": {"emptyDir": {}},
+            "ca": {"emptyDir": {}},
+            "values": {"secret": {"secretName": name, "items": items}},
+            "tmp": {"emptyDir": {"medium": "Memory"}},
+        }
+        contents = secret(name, {str(number): content for number, content in enumerate(files.values())})
+        super().__init__(api, name, image, [contents, *render("job", name=name, **pod)])
+
+
+def agents_image(api: Api) -> str:
+    """Return the image that `chaosblink allow` gave the agents."""
+    agents = api.ask("get the agents", f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent")
+    return str(agents["spec"]["template"]["spec"]["containers"][0]["image"])
 
 
 def _stores(parts: Parts) -> dict[str, bytes]:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import hashlib
 from collections.abc import Iterator
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, described, names
-from chaosblink.platforms.kubernetes.allowing import label, until_agents_are_ready
+from chaosblink.platforms.kubernetes.allowing import until_agents_are_ready
 from chaosblink.platforms.kubernetes.api import Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.described_target import RIGHTS
-from chaosblink.platforms.kubernetes.granting import all_or_nothing, existing
-from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
+from chaosblink.platforms.kubernetes.granting import all_or_nothing, existing, label
+from chaosblink.platforms.kubernetes.manifests import Applier, render
 from chaosblink.platforms.platform_file import Parts
 
 RBAC, ROLE = "/apis/rbac.authorization.k8s.io/v1", "chaosblink-described-run"
@@ -37,15 +36,14 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
     `also` names the rights beyond those for the agents' faults.
     """
     described.check(api, parts)
-    nodes = nodes_by_use(api)[1] * ("drain" in also)
-    if "drain" in also and not nodes:
+    nodes = nodes_by_use(api)[1]  # also checks that a node is reserved for the suite
+    if "drain" not in also:
+        nodes = []
+    elif not nodes:
         raise PlatformError("every node is reserved for the suite, so none can be drained: leave out --also drain")
-    agents, runs = agent_certificates.issue()
-    certificate = hashlib.sha256(agents["tls.crt"]).hexdigest()[:16]
-    cluster = {"nodes": [], "platform_namespaces": [], "openshift": api.is_openshift()}
-    namespace, *suite = render("suite", image=image, certificate=certificate, **cluster)
+    tls, certificate = agent_certificates.as_secrets()
+    namespace, *suite = render("suite", image=image, certificate=certificate, openshift=api.is_openshift())
     own = [each for each in suite if each["metadata"].get("namespace") == names.NAMESPACE]
-    tls = [secret(names.AGENT_TLS, agents), secret(names.RUN_TLS, runs)]
     pulling = agent_placement.pulling(api, pull_secret, own) if pull_secret else []
     _place(api, parts, agent_placement.daemon_set(own))
     # This policy lets a run change nothing of a node but its cordon.

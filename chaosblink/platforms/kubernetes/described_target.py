@@ -58,8 +58,6 @@ class Selected(Listing):
 class DescribedTarget(KubernetesTarget):
     """The pods of a platform file, with the cluster's lease and agents."""
 
-    ours = False
-
     def __init__(self, api: Api, name: str, parts: Parts, state: Path, private: Path | None = None) -> None:
         """`state` gets the journal of faults. `private` gets the accounts, for all processes of a run."""
         self.api, self.name, self.parts, self.state, self._private = api, name, parts, state, private or state
@@ -107,12 +105,11 @@ class DescribedTarget(KubernetesTarget):
         """The remedies that are peculiar to a cluster."""
         return PlaceAdvice("its Secret", "the pods of the namespace chaosblink", POLICIES, self._hang_up_cause)
 
+    def why_absent(self, component: str) -> str:
+        return f"the platform file describes no {component}"
+
     def cannot(self, fault: str) -> str:
         return refusal(fault, self.granted)
-
-    def log(self, instance: Instance, after: float = 0) -> str:  # noqa: ARG002
-        """Return nothing: the logs of other people's servers may contain their secrets."""
-        return ""
 
     def agent(self, node: str) -> Agent:
         if node not in self._agents and node not in self.agent_addresses():

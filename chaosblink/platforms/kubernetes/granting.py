@@ -38,6 +38,16 @@ def existing(api: Api, manifest: Json) -> Json | None:
         return None
 
 
+def label(api: Api, namespace: str, value: str | None) -> None:
+    """Set the label that allows chaos, or remove it with None. Missing if it cannot be set for lack of a namespace."""
+    body = {"metadata": {"labels": {names.LABEL: value}}}
+    try:
+        api.ask(f"label namespace {namespace}", f"{CORE}/namespaces/{namespace}", "PATCH", body)
+    except Missing:
+        if value is not None:
+            raise
+
+
 def _allows(api: Api, namespace: str) -> bool:
     try:
         return bool((api.namespace(namespace)["metadata"].get("labels") or {}).get(names.LABEL) == names.ALLOWED)
@@ -50,10 +60,7 @@ def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[
     applier, restored = Applier(api), True
     for name in unlabelled:
         try:
-            body = {"metadata": {"labels": {names.LABEL: None}}}
-            api.ask(f"label namespace {name}", f"{CORE}/namespaces/{name}", "PATCH", body)
-        except Missing:
-            continue
+            label(api, name, None)
         except PlatformError:
             restored &= not _still(api, name)
     for manifest, earlier in reversed(before):

@@ -2,37 +2,25 @@
 
 from __future__ import annotations
 
-import secrets
-import time
 from collections.abc import Callable
 from typing import Any
 
-import yaml
-
-from blinkchamber.cluster import values
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import Api, Away, Missing
+from chaosblink.platforms.kubernetes.api import Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import why_not_ready
-from chaosblink.platforms.kubernetes.manifests import Applier, config_map, render
+from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.version import commit
 from chaosblink.waiting import Timeout, until
 
 STARTED_WITHIN_S = 300.0
 """Seconds until the pod's container must run; pulling the image takes most of it."""
 ENDED_WITHIN_S = 120.0
-CONFORMANCE = "conformance"
 Say = Callable[[str], None]
 
 
-def pod_variables(
-    api: Api, image: str, arguments: list[str], options: str, folder: str, host: str = ""
-) -> dict[str, Any]:
-    """Return the variables of the pod's template.
-
-    `folder` is the run's folder, or "" to name it after the start time; `host` is the address of the driver of node
-    faults.
-    """
+def pod_variables(api: Api, image: str, arguments: list[str], options: str, folder: str) -> dict[str, Any]:
+    """Return the variables of the pod's template; `folder` is the run's, or "" to name it after the start time."""
     return {
         "image": image,
         "arguments": arguments,
@@ -40,7 +28,6 @@ def pod_variables(
         "cluster": api.uid(),
         "commit": commit(),
         "folder": folder,
-        "host": host,
         "account": names.RUN_ACCOUNT,
     }
 
@@ -48,23 +35,11 @@ def pod_variables(
 class Job:
     """One command in the cluster; always call `remove` or `stop` at the end."""
 
-    def __init__(self, api: Api, arguments: list[str], options: str, folder: str = "", host: str = "") -> None:
-        """Create the Job. `arguments` are those of `chaosblink`; `folder` and `host` as in `pod_variables`.
-
-        A conformance run has its own account, which may run commands in the platform's pods and is removed with it.
-        """
-        self._api = api
-        self.name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
-        found = values.of_release(api)
-        self.image = values.suite_image(found)
-        variables = pod_variables(api, self.image, arguments, options, folder, host)
-        granted: list[dict[str, Any]] = []
-        if arguments[0] == CONFORMANCE:
-            variables["account"] = names.CONFORMANCE_ACCOUNT
-            granted = render("conformance", image=self.image, platform_namespaces=api.namespaces)
-        self._objects = [*granted, *render("job", name=self.name, **variables)]
-        self._applier = Applier(api)
-        self._applier.apply([config_map(names.VALUES, {"values.yaml": yaml.safe_dump(found)}), *self._objects])
+    def __init__(self, api: Api, name: str, image: str, objects: list[Json]) -> None:
+        """Create the objects: the Job of this name, and what is removed together with it."""
+        self._api, self._applier, self._objects = api, Applier(api), objects
+        self.name, self.image = name, image
+        self._applier.apply(objects)
 
     def run(self, say: Say) -> int:
         """Pass each log line to `say`, and return the exit code; PlatformError if the command cannot start."""

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import base64
 import contextlib
+from pathlib import Path
 from typing import Any
 
 import jinja2
 
 from chaosblink import yaml_files
+from chaosblink._moved import moved_names
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPLY, Api, Json, Missing
@@ -16,27 +18,19 @@ from chaosblink.platforms.kubernetes.api import APPLY, Api, Json, Missing
 MANAGER = "chaosblink"
 NAMES = {
     "namespace": names.NAMESPACE,
-    "platform_namespaces": list(names.PLATFORM_NAMESPACES),
     "openshift": False,
     "lease": names.LEASE,
     "token": names.TOKEN,
     "volume": names.VOLUME,
-    "secrets": names.SECRETS,
-    "ca": names.CA,
-    "values": names.VALUES,
     "run_tls": names.RUN_TLS,
     "agent_tls": names.AGENT_TLS,
-    "conformance": names.CONFORMANCE_ACCOUNT,
-    "stranger": names.STRANGER,
-    "identity": names.IDENTITY,
-    "injector": names.INJECTOR,
 }
 
 
-def render(template: str, **variables: Any) -> list[dict[str, Any]]:
-    """Return the objects of a file in platform/kubernetes."""
+def render(template: str, *folders: Path, **variables: Any) -> list[dict[str, Any]]:
+    """Return the objects of a file in platform/kubernetes, or in these other folders."""
     environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(PLATFORM / "kubernetes"),
+        loader=jinja2.FileSystemLoader([PLATFORM / "kubernetes", *folders]),
         undefined=jinja2.StrictUndefined,
         autoescape=False,
     )
@@ -47,15 +41,11 @@ def render(template: str, **variables: Any) -> list[dict[str, Any]]:
 def secret(name: str, content: dict[str, bytes]) -> dict[str, Any]:
     """Return a Secret in the suite's namespace."""
     data = {key: base64.b64encode(text).decode() for key, text in content.items()}
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": _in_suite(name), "data": data}
+    return {"apiVersion": "v1", "kind": "Secret", "metadata": in_suite(name), "data": data}
 
 
-def config_map(name: str, content: dict[str, str]) -> dict[str, Any]:
-    """Return a ConfigMap in the suite's namespace."""
-    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": _in_suite(name), "data": content}
-
-
-def _in_suite(name: str) -> dict[str, str]:
+def in_suite(name: str) -> dict[str, str]:
+    """Return the metadata of an object in the suite's namespace."""
     return {"name": name, "namespace": names.NAMESPACE}
 
 
@@ -77,3 +67,6 @@ class Applier:
             what = f"delete {each['kind']} {each['metadata']['name']}"
             with contextlib.suppress(Missing):
                 self.api.ask(what, self.api.path_of(each), "DELETE", {"propagationPolicy": "Background"})
+
+
+__getattr__ = moved_names(__name__, **dict.fromkeys(("config_map",), "blinkchamber.cluster.release_manifests"))

@@ -14,10 +14,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.cluster.chart_names import kept
 from chaosblink.environment import for_tools
 from chaosblink.instances import PlatformError
 from chaosblink.locations import PLATFORM
-from chaosblink.platforms.kubernetes.names import kept
 
 Values = dict[str, Any]
 OLDEST = 4

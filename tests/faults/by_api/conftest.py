@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.cluster import release_listing
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.injection import guardian
 from chaosblink.platforms.kubernetes import listing
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes import fake_api
 from tests.kubernetes.fake_cluster import FakeCluster
 from tests.kubernetes.fake_deployment import FakeDeployment
@@ -30,11 +31,11 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeClu
 
 @pytest.fixture
 def identity(cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch) -> FakeDeployment:
-    monkeypatch.setattr(listing, "WORKLOADS_FRESH_S", 0.0)
+    monkeypatch.setattr(release_listing, "WORKLOADS_FRESH_S", 0.0)
     return FakeDeployment(cluster.api, "identity", "zitadel", "identity", 2)
 
 
 @pytest.fixture
-def target(cluster: FakeCluster) -> KubernetesTarget:
+def target(cluster: FakeCluster) -> ReleaseTarget:
     assert cluster
-    return KubernetesTarget(of_context(CONTEXT), "blinkchamber", "")
+    return ReleaseTarget(of_context(CONTEXT), "blinkchamber", "")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes.fake_deployment import FakeDeployment
 
 REFUSED = 'failed calling webhook "vault.hashicorp.com": connection refused'
@@ -24,7 +24,7 @@ def injector(identity: FakeDeployment) -> FakeDeployment:
 
 
 def test_without_the_injector_a_replacement_pod_is_refused(
-    identity: FakeDeployment, injector: FakeDeployment, target: KubernetesTarget
+    identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget
 ) -> None:
     old, injectors = identity.uids(), injector.uids()
     effect = inject(target, "injector-down", "identity/any", seed=1)
@@ -42,7 +42,7 @@ def test_without_the_injector_a_replacement_pod_is_refused(
 
 
 def test_a_pod_created_without_the_injector_is_reported(
-    identity: FakeDeployment, injector: FakeDeployment, target: KubernetesTarget
+    identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget
 ) -> None:
     identity.refusal = str
     effect = inject(target, "injector-down", "identity/any", seed=1)
@@ -51,7 +51,7 @@ def test_a_pod_created_without_the_injector_is_reported(
 
 
 def test_if_the_injector_stays_the_fault_fails_and_deletes_no_pod(
-    identity: FakeDeployment, injector: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
     injector.obeys, old = False, identity.uids()
@@ -61,7 +61,7 @@ def test_if_the_injector_stays_the_fault_fails_and_deletes_no_pod(
 
 
 def test_without_an_attempt_to_create_a_pod_nothing_was_refused(
-    identity: FakeDeployment, injector: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("blinkchamber.faults.injector_down.TRIED_S", 0.5)
     identity.controls = False
@@ -71,7 +71,7 @@ def test_without_an_attempt_to_create_a_pod_nothing_was_refused(
 
 
 def test_pods_refused_for_another_reason_prove_nothing(
-    identity: FakeDeployment, injector: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    identity: FakeDeployment, injector: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("blinkchamber.faults.injector_down.TRIED_S", 0.5)
     identity.refusal = lambda: "exceeded quota"
@@ -80,7 +80,7 @@ def test_pods_refused_for_another_reason_prove_nothing(
     assert injector.scaled == [0, 2]
 
 
-def test_only_identity_is_injected(injector: FakeDeployment, target: KubernetesTarget) -> None:
+def test_only_identity_is_injected(injector: FakeDeployment, target: ReleaseTarget) -> None:
     with pytest.raises(FaultError, match="only identity's pods use the injector"):
         inject(target, "injector-down", "postgresql/any", seed=1)
     assert injector.scaled == []

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink import faults
 from chaosblink.faults import pods
 from chaosblink.faults.effect import Effect, FaultError, Victim
@@ -15,7 +16,6 @@ from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes import fake_api
 from tests.kubernetes.fake_cluster import FakeCluster
 
@@ -28,7 +28,7 @@ def told(effect: Effect) -> dict[str, Any]:
 # --- pods deleted
 
 
-def test_a_deleted_pod_is_proven_gone_by_its_uid(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_a_deleted_pod_is_proven_gone_by_its_uid(cluster: FakeCluster, target: ReleaseTarget) -> None:
     old, before = cluster.uid("postgresql-0"), time.monotonic_ns()
     effect = inject(target, "pod-delete", "postgresql/any", seed=1)
     (name,) = told(effect)
@@ -41,14 +41,14 @@ def test_a_deleted_pod_is_proven_gone_by_its_uid(cluster: FakeCluster, target: K
     assert residue(target) == []
 
 
-def test_a_forced_deletion_has_no_grace_period(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_a_forced_deletion_has_no_grace_period(cluster: FakeCluster, target: ReleaseTarget) -> None:
     effect = inject(target, "pod-delete", "postgresql/*", force=True)
     assert cluster.grace == [0, 0, 0]
     assert effect.proof["force"] is True
     assert proven(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
 
 
-def test_a_pod_that_took_over_a_name_is_not_deleted(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_a_pod_that_took_over_a_name_is_not_deleted(cluster: FakeCluster, target: ReleaseTarget) -> None:
     fault = pods.PodDelete(target)
     victims = fault.victims("postgresql/*")
     cluster._replace("postgresql-0")
@@ -58,7 +58,7 @@ def test_a_pod_that_took_over_a_name_is_not_deleted(cluster: FakeCluster, target
 
 
 def test_a_pod_that_is_not_replaced_is_residue(
-    cluster: FakeCluster, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.3)
     cluster.replaces = False
@@ -69,7 +69,7 @@ def test_a_pod_that_is_not_replaced_is_residue(
 
 
 def test_the_fault_fails_if_the_pod_does_not_end(
-    cluster: FakeCluster, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("chaosblink.faults.pods.GONE_S", 0.3)
     monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.3)
@@ -78,7 +78,7 @@ def test_the_fault_fails_if_the_pod_does_not_end(
         inject(target, "pod-delete", "postgresql/*")
 
 
-def test_an_instance_without_a_pod_is_no_victim(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_an_instance_without_a_pod_is_no_victim(cluster: FakeCluster, target: ReleaseTarget) -> None:
     cluster.pods["postgresql-1"]["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
     with pytest.raises(FaultError, match="postgresql-1 is already down"):
         inject(target, "pod-delete", "postgresql/*")
@@ -88,7 +88,7 @@ def test_an_instance_without_a_pod_is_no_victim(cluster: FakeCluster, target: Ku
 # --- rolling restarts
 
 
-def test_every_pod_is_replaced_and_the_rollout_seen_to_end(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_every_pod_is_replaced_and_the_rollout_seen_to_end(cluster: FakeCluster, target: ReleaseTarget) -> None:
     old = {name: cluster.uid(name) for name in cluster.pods}
     effect = inject(target, "rolling-restart", "postgresql/*")
     assert {name: entry["uid"] for name, entry in told(effect).items()} == old
@@ -97,7 +97,7 @@ def test_every_pod_is_replaced_and_the_rollout_seen_to_end(cluster: FakeCluster,
     rollback(target)
 
 
-def test_old_pods_that_outlive_the_rollout_are_awaited(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_old_pods_that_outlive_the_rollout_are_awaited(cluster: FakeCluster, target: ReleaseTarget) -> None:
     cluster.lingers, cluster.ends_after = True, 4
     old = {name: cluster.uid(name) for name in cluster.pods}
     effect = inject(target, "rolling-restart", "postgresql/*")
@@ -106,7 +106,7 @@ def test_old_pods_that_outlive_the_rollout_are_awaited(cluster: FakeCluster, tar
 
 
 def test_a_rollout_that_replaces_no_pod_fails(
-    cluster: FakeCluster, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.3)
     monkeypatch.setattr("chaosblink.faults.pods.GONE_S", 0.3)
@@ -115,7 +115,7 @@ def test_a_rollout_that_replaces_no_pod_fails(
         inject(target, "rolling-restart", "postgresql/*")
 
 
-def test_a_rollout_that_does_not_end_is_residue(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_a_rollout_that_does_not_end_is_residue(cluster: FakeCluster, target: ReleaseTarget) -> None:
     inject(target, "rolling-restart", "postgresql/*")
     cluster.set["status"]["updatedReplicas"] = 2
     victims = journal.load(journal.open_faults(target)[0]).victims
@@ -126,7 +126,7 @@ def test_a_rollout_that_does_not_end_is_residue(cluster: FakeCluster, target: Ku
 # --- a node drained
 
 
-def test_a_drained_node_is_cordoned_emptied_and_uncordoned(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_a_drained_node_is_cordoned_emptied_and_uncordoned(cluster: FakeCluster, target: ReleaseTarget) -> None:
     cluster.budget = 3
     effect = inject(target, "drain", "postgresql/* without postgresql/any:2", seed=2)
     (name,) = told(effect)
@@ -142,7 +142,7 @@ def test_a_drained_node_is_cordoned_emptied_and_uncordoned(cluster: FakeCluster,
     assert residue(target) == []
 
 
-def test_the_platforms_other_pods_are_evicted_too(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_the_platforms_other_pods_are_evicted_too(cluster: FakeCluster, target: ReleaseTarget) -> None:
     extra = fake_api.pod("injector-x", "injector", "10.1.0.20", owner="ReplicaSet")
     extra["spec"]["nodeName"] = "worker0"
     cluster.pods["injector-x"] = extra
@@ -157,7 +157,7 @@ def test_the_platforms_other_pods_are_evicted_too(cluster: FakeCluster, target: 
 
 
 def test_a_blocking_budget_ends_the_drain_and_the_node_is_uncordoned(
-    cluster: FakeCluster, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("chaosblink.faults.drain.DRAINED_S", 0.5)
     cluster.budget = 10**6
@@ -166,7 +166,7 @@ def test_a_blocking_budget_ends_the_drain_and_the_node_is_uncordoned(
     assert cluster.cordoned == [True, False]
 
 
-def test_the_suites_node_is_never_drained(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_the_suites_node_is_never_drained(cluster: FakeCluster, target: ReleaseTarget) -> None:
     for found in cluster.pods.values():
         found["spec"]["nodeName"] = "worker3"
     with pytest.raises(FaultError, match="worker3 hosts the suite itself"):
@@ -174,7 +174,7 @@ def test_the_suites_node_is_never_drained(cluster: FakeCluster, target: Kubernet
     assert cluster.cordoned == []
 
 
-def test_an_already_cordoned_node_is_not_drained(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_an_already_cordoned_node_is_not_drained(cluster: FakeCluster, target: ReleaseTarget) -> None:
     for number in range(3):
         cluster.node(number)["spec"]["unschedulable"] = True
     with pytest.raises(FaultError, match="is already cordoned"):
@@ -185,7 +185,7 @@ def test_an_already_cordoned_node_is_not_drained(cluster: FakeCluster, target: K
     assert cluster.grace == []
 
 
-def test_a_selector_without_a_matching_node_is_an_error(cluster: FakeCluster, target: KubernetesTarget) -> None:
+def test_a_selector_without_a_matching_node_is_an_error(cluster: FakeCluster, target: ReleaseTarget) -> None:
     assert cluster
     with pytest.raises(FaultError, match="matches no node now"):
         inject(target, "drain", "postgresql/* without postgresql/*")
@@ -194,7 +194,7 @@ def test_a_selector_without_a_matching_node_is_an_error(cluster: FakeCluster, ta
 # --- where there is no cluster
 
 
-def test_without_a_cluster_there_are_no_such_faults(target: KubernetesTarget) -> None:
+def test_without_a_cluster_there_are_no_such_faults(target: ReleaseTarget) -> None:
     class Local:
         kind = "local"
 
@@ -205,13 +205,13 @@ def test_without_a_cluster_there_are_no_such_faults(target: KubernetesTarget) ->
     assert injection.TTL_S > 0
 
 
-def test_a_fault_with_only_the_three_verbs_hits_pods(target: KubernetesTarget) -> None:
+def test_a_fault_with_only_the_three_verbs_hits_pods(target: ReleaseTarget) -> None:
     """As docs/extending.md describes one."""
     victims = injection.victims_of(object(), target, "postgresql/*")  # type: ignore[arg-type]
     assert victims == pods.PodFault(target).victims("postgresql/*")
 
 
-def test_victims_survive_the_journal(target: KubernetesTarget) -> None:
+def test_victims_survive_the_journal(target: ReleaseTarget) -> None:
     victims = pods.PodFault(target).victims("postgresql/*")
     entry = journal.plan(target, "pod-delete", {}, "postgresql/*", victims, 10)
     read = journal.load(journal.path(target, entry.id)).victims

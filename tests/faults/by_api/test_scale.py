@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.cluster.values import settled
 from blinkchamber.faults.scale import Scale
 from chaosblink.faults.effect import FaultError
@@ -15,13 +16,12 @@ from chaosblink.injection.driver import residue, rollback, undo
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import Timeout
 from tests.faults.by_api.conftest import CONTEXT
 from tests.kubernetes.fake_deployment import FakeDeployment
 
 
-def test_the_added_pod_is_proven_by_its_new_uid(identity: FakeDeployment, target: KubernetesTarget) -> None:
+def test_the_added_pod_is_proven_by_its_new_uid(identity: FakeDeployment, target: ReleaseTarget) -> None:
     old, before = identity.uids(), time.monotonic_ns()
     effect = inject(target, "scale", "identity/*")
     (new,) = identity.uids() - old
@@ -38,7 +38,7 @@ def test_the_added_pod_is_proven_by_its_new_uid(identity: FakeDeployment, target
     assert residue(target) == []
 
 
-def test_an_upgrade_resets_a_scaled_number(identity: FakeDeployment, target: KubernetesTarget) -> None:
+def test_an_upgrade_resets_a_scaled_number(identity: FakeDeployment, target: ReleaseTarget) -> None:
     inject(target, "scale", "identity/*")
     record = identity.item["metadata"]["managedFields"]
     assert [one["manager"] for one in record] == ["helm", "chaosblink-run"]
@@ -47,7 +47,7 @@ def test_an_upgrade_resets_a_scaled_number(identity: FakeDeployment, target: Kub
 
 @pytest.mark.parametrize("broken", [{"obeys": False}, {"controls": False}, {"starts_after": 10**6}])
 def test_scaling_that_creates_no_pod_fails(
-    identity: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch, broken: dict[str, Any]
+    identity: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch, broken: dict[str, Any]
 ) -> None:
     monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
     monkeypatch.setattr("chaosblink.injection.driver.HEAL_S", 0.5)
@@ -59,7 +59,7 @@ def test_scaling_that_creates_no_pod_fails(
 
 
 def test_a_replacement_does_not_count_as_the_added_pod(
-    identity: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    identity: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Three are ready in the end, and one of them took the place of one that was there before."""
     monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
@@ -73,7 +73,7 @@ def test_a_replacement_does_not_count_as_the_added_pod(
 
 
 def test_a_number_that_is_not_restored_is_residue(
-    identity: FakeDeployment, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    identity: FakeDeployment, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     inject(target, "scale", "identity/*")
     monkeypatch.setattr("blinkchamber.faults.scale.SCALED_S", 2.0)
@@ -86,18 +86,16 @@ def test_a_number_that_is_not_restored_is_residue(
     assert residue(target) == []
 
 
-def test_the_journal_is_enough_to_undo_it_without_the_run(identity: FakeDeployment, target: KubernetesTarget) -> None:
+def test_the_journal_is_enough_to_undo_it_without_the_run(identity: FakeDeployment, target: ReleaseTarget) -> None:
     """As a guardian does: nothing but the entry on disk says what the number was."""
     inject(target, "scale", "identity/*")
     (place,) = journal.open_faults(target)
-    another = KubernetesTarget(of_context(CONTEXT), "blinkchamber", "")
+    another = ReleaseTarget(of_context(CONTEXT), "blinkchamber", "")
     assert "nothing is left" in undo(another, place)
     assert identity.item["spec"]["replicas"] == 2
 
 
-def test_a_deployment_that_is_already_changing_is_not_scaled(
-    identity: FakeDeployment, target: KubernetesTarget
-) -> None:
+def test_a_deployment_that_is_already_changing_is_not_scaled(identity: FakeDeployment, target: ReleaseTarget) -> None:
     identity.item["spec"]["replicas"] = 3
     identity.controls = False
     with pytest.raises(FaultError, match="another change is in progress"):
@@ -106,7 +104,7 @@ def test_a_deployment_that_is_already_changing_is_not_scaled(
     assert journal.open_faults(target) == []
 
 
-def test_only_a_deployment_is_scaled(identity: FakeDeployment, target: KubernetesTarget) -> None:
+def test_only_a_deployment_is_scaled(identity: FakeDeployment, target: ReleaseTarget) -> None:
     with pytest.raises(FaultError, match="one Deployment at a time, not postgresql"):
         inject(target, "scale", "postgresql/*")
     assert identity.scaled == []

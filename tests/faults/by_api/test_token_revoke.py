@@ -7,6 +7,7 @@ from typing import Any
 import hvac
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import token_revoke
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
@@ -14,7 +15,6 @@ from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes.fake_account import FakeAccount
 from tests.kubernetes.fake_cluster import FakeCluster
 from tests.kubernetes.fake_deployment import FakeDeployment
@@ -30,7 +30,7 @@ def account(identity: FakeDeployment, monkeypatch: pytest.MonkeyPatch) -> FakeAc
 
 
 def test_revoked_tokens_are_seen_refused_and_every_pod_gets_another(
-    identity: FakeDeployment, account: FakeAccount, target: KubernetesTarget
+    identity: FakeDeployment, account: FakeAccount, target: ReleaseTarget
 ) -> None:
     old, body = identity.uids(), account.body
     effect = inject(target, "token-revoke", "identity/*")
@@ -48,7 +48,7 @@ def test_revoked_tokens_are_seen_refused_and_every_pod_gets_another(
     assert residue(target) == []
 
 
-def test_no_token_reaches_the_journal(account: FakeAccount, target: KubernetesTarget) -> None:
+def test_no_token_reaches_the_journal(account: FakeAccount, target: ReleaseTarget) -> None:
     inject(target, "token-revoke", "identity/*")
     (place,) = journal.open_faults(target)
     assert len(account.tokens) == 2
@@ -56,7 +56,7 @@ def test_no_token_reaches_the_journal(account: FakeAccount, target: KubernetesTa
 
 
 def test_the_fault_fails_if_vault_still_accepts_the_tokens(
-    identity: FakeDeployment, account: FakeAccount, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    identity: FakeDeployment, account: FakeAccount, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("blinkchamber.faults.token_revoke.REFUSED_S", 0.7)
     account.forgetful, old = True, identity.uids()
@@ -66,7 +66,7 @@ def test_the_fault_fails_if_vault_still_accepts_the_tokens(
 
 
 def test_a_vault_that_accepts_no_token_leaves_nothing_to_revoke(
-    identity: FakeDeployment, account: FakeAccount, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+    identity: FakeDeployment, account: FakeAccount, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(token_revoke, "admits", lambda *_: False)
     with pytest.raises(FaultError, match="there is nothing to revoke"):
@@ -74,7 +74,7 @@ def test_a_vault_that_accepts_no_token_leaves_nothing_to_revoke(
     assert (account.lives, account.there, identity.restarts) == (1, True, 0)
 
 
-def test_an_unreachable_vault_does_not_count_as_a_refusal(account: FakeAccount, target: KubernetesTarget) -> None:
+def test_an_unreachable_vault_does_not_count_as_a_refusal(account: FakeAccount, target: ReleaseTarget) -> None:
     account.away = True
     with pytest.raises(FaultError, match="neither accepted nor refused"):
         inject(target, "token-revoke", "identity/*")
@@ -82,7 +82,7 @@ def test_an_unreachable_vault_does_not_count_as_a_refusal(account: FakeAccount, 
 
 
 def test_a_missing_account_is_residue_until_it_is_recreated(
-    identity: FakeDeployment, account: FakeAccount, target: KubernetesTarget
+    identity: FakeDeployment, account: FakeAccount, target: ReleaseTarget
 ) -> None:
     account.lost = True
     with pytest.raises(FaultError, match="the service account identity/zitadel is gone"):
@@ -95,7 +95,7 @@ def test_a_missing_account_is_residue_until_it_is_recreated(
 
 
 def test_an_account_that_was_not_touched_replaces_no_pod_when_it_is_undone(
-    identity: FakeDeployment, account: FakeAccount, target: KubernetesTarget
+    identity: FakeDeployment, account: FakeAccount, target: ReleaseTarget
 ) -> None:
     """A run that died between the journal and the fault."""
     victims = token_revoke.TokenRevoke(target).victims("identity/*")
@@ -104,7 +104,7 @@ def test_an_account_that_was_not_touched_replaces_no_pod_when_it_is_undone(
     assert (account.lives, identity.restarts) == (1, 0)
 
 
-def test_the_victims_must_be_exactly_the_pods_of_identity(account: FakeAccount, target: KubernetesTarget) -> None:
+def test_the_victims_must_be_exactly_the_pods_of_identity(account: FakeAccount, target: ReleaseTarget) -> None:
     with pytest.raises(FaultError, match="all are victims"):
         inject(target, "token-revoke", "identity/any", seed=1)
     with pytest.raises(FaultError, match="only identity logs in"):
@@ -114,7 +114,7 @@ def test_the_victims_must_be_exactly_the_pods_of_identity(account: FakeAccount, 
 
 @pytest.mark.parametrize(("status", "admitted"), [(200, True), (403, False), (500, None), (400, None)])
 def test_only_a_403_is_a_refusal(
-    cluster: FakeCluster, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch, status: int, admitted: bool | None
+    cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch, status: int, admitted: bool | None
 ) -> None:
     shown: list[dict[str, Any]] = []
 

@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster import chart_names, release_listing
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import upgrade
 from chaosblink.faults import pods
 from chaosblink.faults.effect import FaultError
@@ -13,9 +15,8 @@ from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import changes, listing, names
+from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.agent_client import Reply
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from tests.kubernetes.fake_cluster import FakeCluster
 
 RELEASE = {"instance": "blinkchamber", "pid": 1, "started": 0.0, "processes": {}}
@@ -27,7 +28,7 @@ class Host:
 
     node = "this cluster's host"
 
-    def __init__(self, target: KubernetesTarget) -> None:
+    def __init__(self, target: ReleaseTarget) -> None:
         self._target, self.rolls, self.changed = target, True, False
         self.told: list[str] = []
 
@@ -44,16 +45,16 @@ class Host:
 
 
 @pytest.fixture
-def host(cluster: FakeCluster, target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch) -> Host:
+def host(cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch) -> Host:
     assert cluster
     made = Host(target)
-    monkeypatch.setenv(names.HOST, "127.0.0.1")
-    monkeypatch.setattr(KubernetesTarget, "host", lambda _: made)
+    monkeypatch.setenv(chart_names.HOST, "127.0.0.1")
+    monkeypatch.setattr(ReleaseTarget, "host", lambda _: made)
     monkeypatch.setattr(upgrade, "keep_contact", lambda _: None)
     return made
 
 
-def test_every_victim_is_proven_to_be_replaced(target: KubernetesTarget, host: Host) -> None:
+def test_every_victim_is_proven_to_be_replaced(target: ReleaseTarget, host: Host) -> None:
     effect = inject(target, "upgrade", "postgresql/*", values=VALUES)
     assert proven(effect.proof) == ["postgresql-0", "postgresql-1", "postgresql-2"]
     assert (effect.proof["release"]["revision"], effect.proof["values"]) == (2, VALUES)
@@ -65,7 +66,7 @@ def test_every_victim_is_proven_to_be_replaced(target: KubernetesTarget, host: H
 
 
 def test_an_upgrade_may_only_add_pods(
-    target: KubernetesTarget, host: Host, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
+    target: ReleaseTarget, host: Host, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def ask(verb: str, *more: Any) -> Reply:
         if verb == "upgrade":
@@ -73,7 +74,7 @@ def test_an_upgrade_may_only_add_pods(
             cluster.pods["postgresql-3"] = cluster._born("postgresql-3", "worker0")
         return Host.ask(host, verb, *more)
 
-    monkeypatch.setattr(listing, "WORKLOADS_FRESH_S", 0.0)
+    monkeypatch.setattr(release_listing, "WORKLOADS_FRESH_S", 0.0)
     monkeypatch.setattr(host, "ask", ask)
     host.rolls = False
     effect = inject(target, "upgrade", "postgresql/*", values=VALUES)
@@ -82,7 +83,7 @@ def test_an_upgrade_may_only_add_pods(
 
 
 def test_an_upgrade_that_replaces_no_pod_fails(
-    target: KubernetesTarget, host: Host, monkeypatch: pytest.MonkeyPatch
+    target: ReleaseTarget, host: Host, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pods, "GONE_S", 0.3)
     host.rolls = False
@@ -91,7 +92,7 @@ def test_an_upgrade_that_replaces_no_pod_fails(
     assert not host.changed
 
 
-def test_arguments_of_other_faults_are_refused(target: KubernetesTarget, host: Host) -> None:
+def test_arguments_of_other_faults_are_refused(target: ReleaseTarget, host: Host) -> None:
     with pytest.raises(PlatformError, match="upgrade: got an unexpected keyword argument 'force'"):
         inject(target, "upgrade", "postgresql/*", values=VALUES, force=True)
     assert host.told == []

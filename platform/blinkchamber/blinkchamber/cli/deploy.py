@@ -7,12 +7,13 @@ from pathlib import Path
 
 import click
 
+from blinkchamber.cli.options import values_options
+from blinkchamber.cluster.chart_names import kept_images
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.errors import CommandLine
-from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed, values_options
+from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import TARGET
-from chaosblink.platforms.kubernetes.names import kept_images
 from chaosblink.terminal import use_utf8
 
 DEFAULT_CONTEXT = "kind-blinkchamber"

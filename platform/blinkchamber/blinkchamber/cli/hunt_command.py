@@ -6,7 +6,8 @@ import sys
 
 import click
 
-from chaosblink.cli.options import Duration, clear_errors, name_option, progress, values_options
+from blinkchamber.cli.options import name_option, values_options
+from chaosblink.cli.options import Duration, clear_errors, progress
 
 
 @click.command()

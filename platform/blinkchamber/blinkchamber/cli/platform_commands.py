@@ -7,22 +7,14 @@ import os
 import shlex
 import shutil
 import sys
-from pathlib import Path
 
 import click
 
+from blinkchamber.cli.options import instance_argument, name_option, or_in_cluster, values_options
+from blinkchamber.cli.programs import exit_code_of
 from blinkchamber.local.target import LocalTarget, own_state
-from chaosblink.cli.options import (
-    Duration,
-    clear_errors,
-    instance_argument,
-    name_option,
-    or_in_cluster,
-    platform_option,
-    progress,
-    values_options,
-)
-from chaosblink.cli.programs import exit_code_of
+from blinkchamber.locations import SCRIPTS
+from chaosblink.cli.options import Duration, clear_errors, progress
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding, refuse_while_held
@@ -207,26 +199,6 @@ def _instance(target: Target, name: str) -> Instance:
     return found[name]
 
 
-@click.command()
-@name_option
-@platform_option
-@clear_errors
-def rollback(name: str, file: Path | None = None) -> None:
-    """Undo every fault a run left behind, and prove that it is gone.
-
-    With --platform, also remove the scratch data of a run or check that was killed.
-    """
-    from chaosblink.injection.driver import rollback as undo
-
-    if file:
-        from chaosblink.runs import from_file
-
-        sys.exit(from_file.rollback(name, file))
-    or_in_cluster(name, "rollback")
-    undone = undo(open_target(name))
-    click.echo("\n".join(undone) or "no fault was left")
-
-
 @click.command(name="restore-drill")
 @name_option
 @clear_errors
@@ -260,3 +232,23 @@ def switchover(name: str, component: str) -> None:
     or_in_cluster(name, "switchover", component)
     old, new, took = switch_over(open_target(name), selector)
     click.echo(f"{new} leads after {took:.1f} s; {old} follows it")
+
+
+@click.command()
+@click.option("--kind", is_flag=True, help="Also install what a kind cluster needs.")
+@click.option("--remove", is_flag=True, help="Remove what this command installed, unless it is in use now.")
+@click.option("--dry-run", is_flag=True, help="List the packages and change nothing.")
+@clear_errors
+def packages(kind: bool, remove: bool, dry_run: bool) -> None:
+    """Install the Debian packages that a local platform needs.
+
+    Their services are neither started nor enabled. If apt would have to remove or downgrade a package, the command
+    names it and changes nothing (exit code 2).
+    """
+    if kind and remove:
+        raise PlatformError("--remove removes everything that was installed here: leave out --kind")
+    if not shutil.which("bash"):
+        raise PlatformError("bash is missing: a local platform needs Debian 12 or 13")
+    options = [flag for flag, is_set in (("--kind", kind), ("--remove", remove), ("--dry-run", dry_run)) if is_set]
+    sys.stdout.flush()
+    os.execvp("bash", ["bash", str(SCRIPTS / "install-packages.sh"), *options])

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from blinkchamber.cluster import generated
-from chaosblink.platforms.kubernetes import names
+from blinkchamber.cluster import chart_names, generated
 from chaosblink.platforms.kubernetes.api import Api, Json, Missing
 
 VERSION = "/apis/cert-manager.io/v1"
@@ -21,8 +20,8 @@ def wanted(api: Api, authority: str) -> list[Json]:
         api.ask("look for cert-manager", VERSION)
     except Missing:
         return []
-    if "ca.pem" in api.secret(*names.VAULT_INIT):
-        password = api.secret("blinkchamber", names.SECRETS)["vault-certificates-password"]
+    if "ca.pem" in api.secret(*chart_names.VAULT_INIT):
+        password = api.secret("blinkchamber", chart_names.SECRETS)["vault-certificates-password"]
         for namespace in NAMESPACES:
             generated.put_secret(api, namespace, ISSUER, {"secret-id": password, "ca.crt": authority.encode()})
     if not _has_issuers(api):

@@ -15,6 +15,9 @@ from pathlib import Path
 import click
 
 from blinkchamber.cluster import values
+from blinkchamber.cluster.release_job import ReleaseJob
+from blinkchamber.cluster.release_rights import allow, command_options, guard
+from blinkchamber.cluster.target import state_of
 from blinkchamber.locations import SCRIPTS
 from blinkchamber.node_driver.launch import driver as node_driver
 from blinkchamber.node_driver.launch import undo_left
@@ -22,10 +25,7 @@ from blinkchamber.node_driver.nodes import state_name
 from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.allowing import allow, command_options, guard
 from chaosblink.platforms.kubernetes.api import Api, Away, Later, connect, context_of
-from chaosblink.platforms.kubernetes.job import Job
-from chaosblink.platforms.kubernetes.target import state_of
 from chaosblink.runs import run_folder
 from chaosblink.runs.jobs import follow
 from chaosblink.state import state_root
@@ -99,7 +99,7 @@ class Cluster:
                 click.echo(line)
         api = self._opened()
         with node_driver(api.cluster, click.echo) if rolls_back else nullcontext("") as host:
-            job = Job(api, arguments, command_options(self.name), host=host)
+            job = ReleaseJob(api, arguments, command_options(self.name), host=host)
             try:
                 return job.run(click.echo)
             finally:
@@ -143,7 +143,7 @@ class Cluster:
     def _run(self, api: Api, command: list[str], progress: Progress, host: str) -> tuple[int, list[Path]]:
         what = "" if command[0] == "run" else f"-{command[0]}"
         folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{what}"
-        job = Job(api, command, command_options(self.name), folder=folder, host=host)
+        job = ReleaseJob(api, command, command_options(self.name), folder=folder, host=host)
         return follow(api, job, folder, progress)
 
     def _opened(self) -> Api:
@@ -166,9 +166,9 @@ class Cluster:
 
 def _deploy(api: Api, options: str, overrides: tuple[str, ...], progress: Progress) -> None:
     """Install release and agents at the same time, as neither needs the other."""
+    from blinkchamber.cluster.chart_names import kept_images
     from blinkchamber.cluster.release import Release
     from blinkchamber.cluster.release import values as chosen
-    from chaosblink.platforms.kubernetes.names import kept_images
 
     release = Release(api.cluster, progress)
     if release.helm_status() == "deployed":

@@ -15,7 +15,9 @@ from blinkchamber import helm
 from blinkchamber.chart.capacity import fitting, here, said
 from blinkchamber.chart.chart_values import complete, laid_over, overridden, with_text_variables
 from blinkchamber.chart.zitadel_program import refuse_unfit
-from blinkchamber.cluster import cert_manager, generated, zitadel
+from blinkchamber.cluster import cert_manager, chart_names, generated, zitadel
+from blinkchamber.cluster.chart_names import is_kind
+from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
 from blinkchamber.cluster.values import settle
 from blinkchamber.locations import CHART
 from chaosblink import text_files, yaml_files
@@ -23,16 +25,15 @@ from chaosblink.instances import PlatformError
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
-from chaosblink.platforms.kubernetes.listing import PART_OF, Workload, pods, unready, workloads
+from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.platforms.kubernetes.names import is_kind
 from chaosblink.products.identity.server import runs_program
 from chaosblink.products.vault.server import is_hashicorp
 from chaosblink.waiting import Timeout, until
 
 Progress = Callable[[str], None]
 
-RELEASE = names.RELEASE
+RELEASE = chart_names.RELEASE
 NAMESPACE = "blinkchamber"
 KIND = "kind"
 WITHIN_S = 600
@@ -240,9 +241,9 @@ class Release:
 
     def _namespaces(self, allow_chaos: bool) -> None:
         for name in generated.HOLDERS:
-            labels = dict([names.PART_OF])
+            labels = dict([chart_names.PART_OF])
             if name != names.NAMESPACE:
-                admits = "baseline" if name in names.STARTS_AS_ROOT.values() else "restricted"
+                admits = "baseline" if name in chart_names.STARTS_AS_ROOT.values() else "restricted"
                 labels["pod-security.kubernetes.io/enforce"] = admits
                 labels |= {names.LABEL: names.ALLOWED} if allow_chaos else {}
             body = {"metadata": {"name": name, "labels": labels}}

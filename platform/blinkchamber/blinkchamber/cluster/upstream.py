@@ -11,17 +11,18 @@ import httpx
 
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete, laid_over, merged
-from blinkchamber.cluster import zitadel
+from blinkchamber.cluster import chart_names, zitadel
 from blinkchamber.cluster.generated import held_secret, put_secret
 from blinkchamber.cluster.release import Progress, Release
+from blinkchamber.cluster.release_listing import PART_OF
 from blinkchamber.cluster.values import of_release
 from blinkchamber.locations import SCRIPTS
 from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.locations import PLATFORM
-from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing, of_context
-from chaosblink.platforms.kubernetes.listing import COMPONENT, PART_OF, ready, why_not_ready
+from chaosblink.platforms.kubernetes.layouts import COMPONENT
+from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.waiting import Timeout, until
 
@@ -202,7 +203,7 @@ def _volumes_of_the_stand_in(api: Api) -> list[Json]:
 
 def _share_secrets(api: Api) -> None:
     """Create the Secrets that ZITADEL's values name, unless they exist: its data is encrypted with the master key."""
-    held = api.secret("blinkchamber", names.SECRETS)
+    held = api.secret("blinkchamber", chart_names.SECRETS)
     administrator = f"{secrets.token_urlsafe(24)}Aa1!"  # contains every kind of character that ZITADEL wants
     settings = {
         "Database": {"Postgres": {"User": {"Password": held["zitadel-password"].decode()}}},

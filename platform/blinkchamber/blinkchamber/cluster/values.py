@@ -9,6 +9,7 @@ import json
 from typing import Any
 
 from blinkchamber.chart.chart_values import merged
+from blinkchamber.cluster import chart_names
 from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -18,10 +19,10 @@ from chaosblink.platforms.kubernetes.manifests import Applier
 
 def of_release(api: Api) -> dict[str, Any]:
     """Return the values of the deployed release, with the user's credentials; PlatformError if there is none."""
-    selector = f"owner=helm,name={names.RELEASE},status=deployed"
+    selector = f"owner=helm,name={chart_names.RELEASE},status=deployed"
     found = api.ask("list Helm's secrets", f"{CORE}/secrets", labelSelector=selector)["items"]
     if not found:
-        raise PlatformError(f"cluster {api.cluster} has no deployed release {names.RELEASE}")
+        raise PlatformError(f"cluster {api.cluster} has no deployed release {chart_names.RELEASE}")
     newest = max(found, key=lambda secret: int(secret["metadata"]["labels"]["version"]))
     text = base64.b64decode(base64.b64decode(newest["data"]["release"]))
     release = json.loads(gzip.decompress(text))

@@ -8,13 +8,14 @@ from collections.abc import Callable
 from typing import Any
 
 from blinkchamber.chart import zitadel_clients
-from blinkchamber.cluster import generated
+from blinkchamber.cluster import chart_names, generated
+from blinkchamber.cluster.release_manifests import render
 from blinkchamber.cluster.values import suite_image
 from chaosblink.instances import PlatformError
-from chaosblink.platforms.kubernetes import changes, listing, names
+from chaosblink.platforms.kubernetes import changes, listing
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.manifests import Applier, render
+from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.waiting import Timeout, until
 
 NAMESPACE = "blinkchamber"
@@ -50,7 +51,7 @@ def keep_admin_token(api: Api) -> None:
 
 
 def _order(api: Api, values: Json) -> Json:
-    held = api.secret(NAMESPACE, names.SECRETS)
+    held = api.secret(NAMESPACE, chart_names.SECRETS)
     token = (generated.held_secret(api, *ADMINISTRATOR) or {}).get("pat")
     if not token:
         raise PlatformError(f"store a token of a user with the role IAM_OWNER as `pat` in {'/'.join(ADMINISTRATOR)}")
@@ -78,7 +79,7 @@ def _hand_out(api: Api, secret: dict[str, str]) -> None:
     files = zitadel_clients.files(secret)
     for namespace, held in generated.HOLDERS.items():
         if wanted := {name: text.encode() for name, text in files.items() if name in held}:
-            generated.put_secret(api, namespace, names.SECRETS, wanted)
+            generated.put_secret(api, namespace, chart_names.SECRETS, wanted)
 
 
 def _restart_servers(api: Api, within: int) -> None:

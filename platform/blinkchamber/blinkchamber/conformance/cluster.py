@@ -15,21 +15,21 @@ from typing import Any
 import httpx
 import pexpect
 
+from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.chart_names import kept
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
-from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.kubernetes.listing import COMPONENT
-from chaosblink.platforms.kubernetes.names import kept
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.kubernetes.layouts import COMPONENT
 
 WITHIN_S = 15.0
 NAME = "app.kubernetes.io/name"
 
 
-def of(target: Target) -> KubernetesTarget:
+def of(target: Target) -> ReleaseTarget:
     """Return the target as one in a cluster; PlatformError if it is not."""
-    if not isinstance(target, KubernetesTarget):
+    if not isinstance(target, ReleaseTarget):
         raise PlatformError(f"platform {target.name!r} is not in a cluster")
     return target
 
@@ -62,7 +62,7 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
     version, _, kind = path.partition(":")
     found: list[Json] = []
     with asking(target) as client:
-        for namespace in namespaces or of(target).api.namespaces:
+        for namespace in namespaces or of(target).namespaces:
             answer = client.get(f"/{version}/namespaces/{namespace}/{kind}")
             if answer.status_code != 200:
                 raise PlatformError(f"listing {kind} in namespace {namespace} returned {answer.status_code}")
@@ -72,7 +72,7 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
 
 def pods(target: Target) -> list[Json]:
     """Return the platform's pods, including those of Jobs, but without the suite's own stranger pod."""
-    found = [pod for pod in listed(target, "api/v1:pods") if pod["metadata"]["name"] != names.STRANGER]
+    found = [pod for pod in listed(target, "api/v1:pods") if pod["metadata"]["name"] != chart_names.STRANGER]
     assert found, "the platform has no pod"
     return found
 

@@ -11,9 +11,9 @@ from typing import Any, NamedTuple, cast
 
 import pytest
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.redaction import ways_to_write
 
 WITHIN_S = 20.0
@@ -34,7 +34,7 @@ def inside(target: Target, instance: Instance, command: list[str]) -> str:
 
     The command's environment is the instance's own: DATA, SECRETS, FILES, ADDRESS (docs/reference/configuration.md).
     """
-    if isinstance(target, KubernetesTarget):
+    if isinstance(target, ReleaseTarget):
         return target.output_of(instance, command)
     enter = getattr(target, "inside", None)
     if enter is None:
@@ -125,7 +125,7 @@ def writings_at_hand(target: Target) -> dict[bytes, str]:
 
 def held(target: Target) -> dict[str, bytes]:
     """Return the contents of the platform's secret files by name."""
-    if isinstance(target, KubernetesTarget):
+    if isinstance(target, ReleaseTarget):
         return target.every_secret()
     return _files_beside(target.secret_file(ANY_SECRET))
 

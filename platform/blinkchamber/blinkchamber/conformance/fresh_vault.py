@@ -13,6 +13,8 @@ from typing import Any
 import httpx
 
 from blinkchamber import helm
+from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.cluster.values import merged
 from blinkchamber.conformance.cluster import Kubectl, Where
 from blinkchamber.locations import CHART
@@ -23,11 +25,10 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.products.vault.server import HOST
 from chaosblink.waiting import Timeout, until
 
-APPLICATIONS = {"zitadel": (names.APP_ROLE, "identity", names.IDENTITY)}
+APPLICATIONS = {"zitadel": (chart_names.APP_ROLE, "identity", chart_names.IDENTITY)}
 """Applications that use Kubernetes auth in a cluster: role in Vault, namespace and name of the service account."""
 
 
@@ -72,7 +73,7 @@ def _log_in(target: Target, role: str) -> str:
 
 def _credentials(target: Target, role: str) -> tuple[str, dict[str, str]]:
     """Return login method and credentials of a role; in a cluster, applications use their service account's token."""
-    if isinstance(target, KubernetesTarget) and role in APPLICATIONS:
+    if isinstance(target, ReleaseTarget) and role in APPLICATIONS:
         vaults_role, namespace, account = APPLICATIONS[role]
         return "kubernetes", {"role": vaults_role, "jwt": target.account_token(namespace, account)}
     return "approle", {f"{half}_id": target.secret(f"{role}-{half}-id") for half in ("role", "secret")}
@@ -117,7 +118,7 @@ def _objects(api: Api, namespace: str, settings: dict[str, Any], unseals_itself:
     """Return the objects to create. The namespace comes first, because deleting it deletes the others."""
     server, files = _rendered(settings, unseals_itself)
     made: list[Json] = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}]
-    for name, keys in ((names.SECRETS, ("seal-key",)), ("vault-tls", ("ca.crt", "tls.crt", "tls.key"))):
+    for name, keys in ((chart_names.SECRETS, ("seal-key",)), ("vault-tls", ("ca.crt", "tls.crt", "tls.key"))):
         held = api.secret("blinkchamber", name)
         data = {key: base64.b64encode(held[key]).decode() for key in keys}
         made.append({"apiVersion": "v1", "kind": "Secret", "metadata": _named(name, namespace), "data": data})
@@ -130,7 +131,7 @@ def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Jso
     """Return the chart's StatefulSet of one Vault without automatic setup, and its files."""
     alone = {"server": {"ha": {"replicas": 1}}, "setup": {"enabled": False}}
     chosen = merged(settings, {"vault": {**alone, "env": {AUTOMATIC: "true" if unseals_itself else "false"}}})
-    texts = helm.render(CHART, chosen, name=names.RELEASE, namespace="blinkchamber")
+    texts = helm.render(CHART, chosen, name=chart_names.RELEASE, namespace="blinkchamber")
     found = [each for each in yaml_files.load_all(texts["blinkchamber/templates/vault.yaml"]) if each]
     by_kind = {each["kind"]: each for each in found}
     return by_kind["StatefulSet"], by_kind["ConfigMap"]

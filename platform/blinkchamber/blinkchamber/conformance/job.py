@@ -19,14 +19,13 @@ from blinkchamber.conformance.exposure import writings, writings_at_hand
 from blinkchamber.conformance.verdict_list import ONLY_AGAIN, VerdictList, by_pytest
 from blinkchamber.locations import SUITES
 from blinkchamber.runs.platform_life import at_hand
+from blinkchamber.runs.suites import INTERRUPTED, try_files
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.report.junit import add_failure
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
-from chaosblink.runs.run import versions
-from chaosblink.runs.suites import INTERRUPTED, try_files
 from chaosblink.waiting import Timeout, until
 
 __all__ = ["TURN_S", "Timeout", "shared", "turn"]
@@ -164,7 +163,7 @@ def _try(
     """
     began, folder = time.monotonic(), into or run_folder.place(f"{target.kind}-{kind}")
     if not into:
-        run_folder.create(target, {"seed": None, kind: True}, versions(target), folder)
+        run_folder.create(target, {"seed": None, kind: True}, folder=folder)
         # an empty plan shows that no round is missing
         (folder / "plan.json").write_text(json.dumps({"seed": None, "rounds": []}))
     listed = VerdictList()

@@ -5,10 +5,11 @@ from __future__ import annotations
 import time
 from typing import Any
 
+from blinkchamber.cluster import chart_names, release_changes
 from blinkchamber.faults import scale
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.faults.pods import Departures, delete, workloads
-from chaosblink.platforms.kubernetes import changes, names
+from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.waiting import until
 
@@ -30,7 +31,7 @@ class InjectorDown(scale.Rescaling):
         victims = super().victims(selector, seed)
         if [workload[:2] for workload in workloads(victims)] != [("Deployment", "identity")]:
             raise FaultError("injector-down: only identity's pods use the injector")
-        return scale.record(self._target.api, NAMESPACE, names.INJECTOR, victims)
+        return scale.record(self._target.api, NAMESPACE, chart_names.INJECTOR, victims)
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Remove the injector, delete the pods, and return once a replacement was refused or created."""
@@ -56,7 +57,7 @@ class InjectorDown(scale.Rescaling):
 
     def _take_away(self, recorded: scale.Recorded) -> None:
         api = self._target.api
-        changes.scale(api, recorded.namespace, recorded.name, 0)
+        release_changes.scale(api, recorded.namespace, recorded.name, 0)
 
         def away() -> bool:
             found = changes.workload(api, "Deployment", recorded.namespace, recorded.name)

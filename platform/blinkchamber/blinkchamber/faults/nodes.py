@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places
 from chaosblink.injection.by_agents import AgentFault
 from chaosblink.platforms import WHOLE_NODE
 from chaosblink.platforms.kubernetes.agent_client import Agent
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 
 
 class NodeFault(AgentFault):
@@ -19,7 +19,7 @@ class NodeFault(AgentFault):
 
     needs = Needs.WHOLE_NODE
 
-    def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
+    def __init__(self, target: ReleaseTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
         if unknown := set(arguments) - {"inbound", "outbound"}:
             raise FaultError(f"{name} has no argument {', '.join(sorted(unknown))}")
         super().__init__(target, name.removeprefix(WHOLE_NODE), ttl, arguments)
@@ -60,19 +60,19 @@ class NodeFault(AgentFault):
 class NodeKill(NodeFault):
     """The node loses power."""
 
-    def __init__(self, target: KubernetesTarget, ttl: float, **arguments: Any) -> None:
+    def __init__(self, target: ReleaseTarget, ttl: float, **arguments: Any) -> None:
         super().__init__(target, "node-kill", ttl, arguments)
 
 
 class NodePause(NodeFault):
     """The node freezes."""
 
-    def __init__(self, target: KubernetesTarget, ttl: float, **arguments: Any) -> None:
+    def __init__(self, target: ReleaseTarget, ttl: float, **arguments: Any) -> None:
         super().__init__(target, "node-pause", ttl, arguments)
 
 
 class NodeIsolate(NodeFault):
     """The node is cut off."""
 
-    def __init__(self, target: KubernetesTarget, ttl: float, **arguments: Any) -> None:
+    def __init__(self, target: ReleaseTarget, ttl: float, **arguments: Any) -> None:
         super().__init__(target, "node-isolate", ttl, arguments)

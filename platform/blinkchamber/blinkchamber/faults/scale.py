@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from dataclasses import asdict, dataclass, replace
 
+from blinkchamber.cluster import release_changes
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.pods import PodFault, workloads
 from chaosblink.platforms.kubernetes import changes
@@ -37,7 +38,7 @@ class Rescaling(PodFault):
     def revert(self, effect: Effect) -> None:
         """Restore the Deployment's number and return once exactly that many pods exist, all ready."""
         recorded = recorded_of(effect.victims)
-        changes.scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas)
+        release_changes.scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas)
         what = f"{recorded.name} has its {recorded.replicas} pods again"
         until(lambda: not left(self._target.api, recorded), SCALED_S, what, every=0.2)
 
@@ -64,7 +65,7 @@ class Scale(Rescaling):
         """Scale out and return once the new pod is ready and all old ones still exist."""
         recorded = recorded_of(victims)
         asked = time.monotonic_ns()
-        changes.scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
+        release_changes.scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
         answered = time.monotonic_ns()
         now = until(lambda: self._grown(recorded), SCALED_S, f"{recorded.name} has one more ready pod", every=0.2)
         (new,) = [pod["metadata"]["uid"] for pod in now if pod["metadata"]["uid"] not in recorded.pods.values()]

@@ -7,13 +7,14 @@ from dataclasses import replace
 
 import hvac
 
+from blinkchamber.cluster import chart_names, release_changes
+from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import scale
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.pods import state, workloads
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import changes, names
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.kubernetes import changes
 from chaosblink.waiting import until
 
 NAMESPACE, PLACE = "identity", "account"
@@ -34,15 +35,15 @@ class TokenRevoke(scale.Rescaling):
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return all identity pods with the state of their account and Deployment; FaultError for other victims."""
         victims, api = super().victims(selector, seed), self._target.api
-        if workloads(victims) != [("Deployment", NAMESPACE, names.IDENTITY)]:
+        if workloads(victims) != [("Deployment", NAMESPACE, chart_names.IDENTITY)]:
             raise FaultError("token-revoke: only identity logs in to Vault with the token of its pods")
-        noted = scale.record(api, NAMESPACE, names.IDENTITY, victims)
+        noted = scale.record(api, NAMESPACE, chart_names.IDENTITY, victims)
         if len(victims) != scale.recorded_of(noted).replicas:
             raise FaultError("token-revoke: all pods share the account, so all are victims: identity/*")
-        found = changes.account(api, NAMESPACE, names.IDENTITY)
+        found = release_changes.account(api, NAMESPACE, chart_names.IDENTITY)
         if found is None:
-            raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{names.IDENTITY}")
-        account = {"uid": found["metadata"]["uid"], "body": changes.made_again(found)}
+            raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{chart_names.IDENTITY}")
+        account = {"uid": found["metadata"]["uid"], "body": release_changes.made_again(found)}
         return [replace(victim, place={**victim.place, PLACE: account}) for victim in noted]
 
     def inject(self, victims: list[Victim]) -> Effect:
@@ -51,11 +52,11 @@ class TokenRevoke(scale.Rescaling):
         tokens = {victim.instance: self._token(victim) for victim in victims}
         if shut := [name for name, token in tokens.items() if not admits(self._target, token)]:
             raise FaultError(f"token-revoke: Vault already refuses {', '.join(shut)}: there is nothing to revoke")
-        changes.apply_account(api, NAMESPACE, account["body"], rehearse=True)
+        release_changes.apply_account(api, NAMESPACE, account["body"], rehearse=True)
         asked = time.monotonic_ns()
-        changes.delete_account(api, NAMESPACE, names.IDENTITY, account["uid"])
+        release_changes.delete_account(api, NAMESPACE, chart_names.IDENTITY, account["uid"])
         answered = time.monotonic_ns()
-        changes.apply_account(api, NAMESPACE, account["body"])
+        release_changes.apply_account(api, NAMESPACE, account["body"])
         left = dict(tokens)
 
         def refused() -> bool:
@@ -82,13 +83,13 @@ class TokenRevoke(scale.Rescaling):
         api, victims = self._target.api, effect.victims
         account = victims[0].place[PLACE]
         if not self._account_uid():
-            changes.apply_account(api, NAMESPACE, account["body"])
+            release_changes.apply_account(api, NAMESPACE, account["body"])
         if self._stale(victims):
             changes.restart(api, *workloads(victims)[0])
         until(lambda: not self.residue(victims), RESTARTED_S, "every pod has a valid token", every=0.2)
 
     def residue(self, victims: list[Victim]) -> list[str]:
-        gone = [] if self._account_uid() else [f"the service account {NAMESPACE}/{names.IDENTITY} is gone"]
+        gone = [] if self._account_uid() else [f"the service account {NAMESPACE}/{chart_names.IDENTITY} is gone"]
         stale = [f"{name} holds a revoked token" for name in self._stale(victims)]
         return gone + stale + super().residue(victims)
 
@@ -101,19 +102,19 @@ class TokenRevoke(scale.Rescaling):
         return [name for name, pod in found.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
 
     def _account_uid(self) -> str:
-        found = changes.account(self._target.api, NAMESPACE, names.IDENTITY)
+        found = release_changes.account(self._target.api, NAMESPACE, chart_names.IDENTITY)
         return str(found["metadata"]["uid"]) if found else ""
 
     def _token(self, victim: Victim) -> str:
         pod = (victim.place["name"], victim.place["uid"])
-        return self._target.account_token(NAMESPACE, names.IDENTITY, pod)
+        return self._target.account_token(NAMESPACE, chart_names.IDENTITY, pod)
 
 
-def admits(target: KubernetesTarget, token: str) -> bool:
+def admits(target: ReleaseTarget, token: str) -> bool:
     """Return whether Vault accepts a token of identity's account; PlatformError if there is no clear answer."""
     client = components.of(target, "vault").client()
     try:
-        client.auth.kubernetes.login(names.APP_ROLE, token, use_token=False)
+        client.auth.kubernetes.login(chart_names.APP_ROLE, token, use_token=False)
     except hvac.exceptions.Forbidden:
         return False
     except (hvac.exceptions.VaultError, OSError) as error:  # the message may quote the token

@@ -6,11 +6,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.pods import Departures, PodFault
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import Reply, keep_contact
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import Timeout, until
 
 UPGRADE = "upgrade"
@@ -27,7 +27,7 @@ class Upgrade(PodFault):
     It needs the rights of the person who started the run, so the driver on the host carries it out.
     """
 
-    def __init__(self, target: KubernetesTarget, values: dict[str, str], ttl: float) -> None:
+    def __init__(self, target: ReleaseTarget, values: dict[str, str], ttl: float) -> None:
         super().__init__(target)
         self._ttl, self._arguments = ttl, {"values": values}
 

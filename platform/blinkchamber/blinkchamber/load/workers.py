@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.cluster.release_job import ReleaseJob
 from blinkchamber.load.steps import LOGIN, SETUP
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
@@ -85,7 +86,7 @@ def _said(api: Api, command_options: str, workers: int, load: Load) -> list[str]
 
 @contextmanager
 def _pod(api: Api, command_options: str, options: list[str]) -> Iterator[Job]:
-    job = Job(api, ["load", *options], command_options)
+    job = ReleaseJob(api, ["load", *options], command_options)
     try:
         yield job
     finally:

@@ -14,16 +14,15 @@ from typing import Any
 
 import psutil
 
-from blinkchamber.chart import description
-from blinkchamber.components import ALL
+from blinkchamber.chart.target import ChartTarget
 from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, enter, environment
 from blinkchamber.local.supervisor import Supervisor
 from chaosblink import text_files
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.environment import forget_network
-from chaosblink.instances import Instance, Lifetime, PlatformError, Services
-from chaosblink.platforms.interface import DEFAULT_NAME, WHOLE_NODE, Target
+from chaosblink.instances import Instance, Lifetime, PlatformError
+from chaosblink.platforms.interface import DEFAULT_NAME, WHOLE_NODE
 from chaosblink.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
 
@@ -103,12 +102,10 @@ def refuse_while_coming_up(state: Path) -> None:
                 ) from None
 
 
-class LocalTarget(Target):
+class LocalTarget(ChartTarget):
     """Supervised processes on this machine; see `chaosblink.platforms.Target` for the methods."""
 
     kind = "local"
-    ours = True
-    component_classes = ALL
 
     def __init__(self, name: str) -> None:
         forget_network()
@@ -165,9 +162,6 @@ class LocalTarget(Target):
         files = sum(len(names) for _, _, names in os.walk(data))
         shutil.rmtree(data)
         return files
-
-    def services(self) -> Services:
-        return description.services(self)
 
     def endpoint(self, name: str) -> tuple[str, int]:
         edge = self.layout.edges[0]

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import filelock
 
+from blinkchamber.cluster.chart_names import cluster_of
+from blinkchamber.cluster.release_rights import guard
 from blinkchamber.node_driver.guardian import arm
 from blinkchamber.node_driver.nodes import Machine, Nodes, alone, open_nodes
 from blinkchamber.node_driver.verbs import Admission, HostVerbs
@@ -18,10 +20,8 @@ from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import PORT
-from chaosblink.platforms.kubernetes.allowing import guard
 from chaosblink.platforms.kubernetes.api import Api, of_context
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
-from chaosblink.platforms.kubernetes.names import cluster_of
 from chaosblink.state import write_private
 
 

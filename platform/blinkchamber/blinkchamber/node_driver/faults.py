@@ -9,6 +9,7 @@ from typing import Any
 
 import psutil
 
+from blinkchamber.cluster.chart_names import PREFIX
 from blinkchamber.cluster.release import Release, overridden
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.nodes import Nodes
@@ -16,7 +17,6 @@ from chaosblink.faults import Driver, made
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, instances_of
 from chaosblink.faults.isolate import Isolate
 from chaosblink.platforms import Instance, processes
-from chaosblink.platforms.kubernetes.names import PREFIX
 from chaosblink.waiting import until
 
 DEATH_S, STATE_S = 10.0, 10.0

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterator
 
 import filelock
 
+from blinkchamber.cluster.chart_names import cluster_of, is_kind
 from blinkchamber.node_driver.nodes import Engine, alone, of_cluster, open_nodes, state_name, state_of
 from chaosblink.companions.companion import Companion
 from chaosblink.injection.driver import undo_all
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.agent_client import PORT
-from chaosblink.platforms.kubernetes.names import cluster_of, is_kind
 from chaosblink.state import state_root
 from chaosblink.waiting import Timeout, until
 

@@ -14,10 +14,10 @@ from typing import Any
 import filelock
 import psutil
 
+from blinkchamber.cluster.chart_names import kept
 from chaosblink.injection.agent.node import Subject, Subjects
 from chaosblink.injection.agent.partition import TABLE, Network, Partition, replace_table
 from chaosblink.platforms import Instance, Lifetime, PlatformError
-from chaosblink.platforms.kubernetes.names import kept
 from chaosblink.state import state_root
 
 CLUSTER_LABEL, ROLE_LABEL = "io.x-k8s.kind.cluster", "io.x-k8s.kind.role"

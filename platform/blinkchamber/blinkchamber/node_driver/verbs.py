@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from blinkchamber.cluster import chart_names
 from blinkchamber.faults.upgrade import UPGRADE
 from blinkchamber.node_driver.faults import UpgradeRelease, release_on
 from blinkchamber.node_driver.nodes import CONTROL_PLANE, Container, Machine, Nodes
 from chaosblink.faults.effect import FaultError
 from chaosblink.injection import journal
 from chaosblink.injection.agent.verbs import Body, Verbs, victims_of
-from chaosblink.platforms.kubernetes import names
 
 
 class Admission:
@@ -53,7 +53,12 @@ class HostVerbs(Verbs):
 
     def release(self, _: Body) -> Body:
         """Return the release as a victim."""
-        return {"instance": names.RELEASE, "pid": release_on(self._nodes).revision(), "started": 0.0, "processes": {}}
+        return {
+            "instance": chart_names.RELEASE,
+            "pid": release_on(self._nodes).revision(),
+            "started": 0.0,
+            "processes": {},
+        }
 
     def inject(self, fault: str, body: Body) -> Body:
         """Inject a fault unless another node is already a victim, because no experiment hits more than one."""

@@ -8,7 +8,7 @@ from contextlib import suppress
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from blinkchamber.cluster import cert_manager, generated
+from blinkchamber.cluster import cert_manager, chart_names, generated
 from chaosblink._moved import moved_names
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Missing
@@ -29,7 +29,7 @@ class Secrets:
         self._api = api
 
     def trusted(self) -> list[x509.Certificate]:
-        return x509.load_pem_x509_certificates(self._api.config_map(names.NAMESPACE, names.CA)["ca.crt"].encode())
+        return x509.load_pem_x509_certificates(self._api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
 
     def trust(self, authorities: list[x509.Certificate]) -> None:
         """Write the suite's copy last, because `trusted` reads it.
@@ -44,7 +44,7 @@ class Secrets:
         for namespace in generated.HOLDERS:
             generated.put_ca(self._api, namespace, pem.decode())
         with suppress(Missing):
-            restart(self._api, "Deployment", "blinkchamber", names.INJECTOR)
+            restart(self._api, "Deployment", "blinkchamber", chart_names.INJECTOR)
 
     def certificates(self) -> dict[str, x509.Certificate]:
         found = {}

@@ -15,7 +15,7 @@ from chaosblink.locations import ROOT
 SHIPPED = ("test_conformance*.py", "findings/*", "procedures/*", "test_promises.py", "*/test_soak.py")
 """The product's own suites; all other files are the users' rules for experiments (docs/extending.md)."""
 SESSION = pytest.StashKey[Any]()
-"""The current run, which this module only hands to the fixtures of the root conftest.py."""
+"""The current run. The root conftest.py, which must work without this package, reads `config.chaosblink_session`."""
 INTERRUPTED = 130
 
 
@@ -28,7 +28,7 @@ class _Run:
     def pytest_configure(self, config: pytest.Config) -> None:
         """Called by pytest before it collects anything."""
         if self._session:
-            config.stash[SESSION] = self._session
+            config.stash[SESSION] = vars(config)["chaosblink_session"] = self._session
 
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         """Called by pytest for both: its own exit code is 2 for either."""
@@ -39,10 +39,10 @@ def try_files(
     files: Iterable[Path], options: Iterable[str], plugins: Iterable[object] = (), session: object = None
 ) -> int:
     """Run pytest on test files and return its exit code, 130 when it was interrupted."""
-    ours = ["-c", os.devnull, f"--rootdir={ROOT}", f"--confcutdir={ROOT}", "-o", f"pythonpath={ROOT}"]
-    ours += ["--import-mode=importlib", "-p", "no:cacheprovider"]
+    fixed = ["-c", os.devnull, f"--rootdir={ROOT}", f"--confcutdir={ROOT}", "-o", f"pythonpath={ROOT}"]
+    fixed += ["--import-mode=importlib", "-p", "no:cacheprovider"]
     run = _Run(session)
-    code = int(pytest.main([*map(str, files), *ours, *options], plugins=[run, *plugins]))
+    code = int(pytest.main([*map(str, files), *fixed, *options], plugins=[run, *plugins]))
     return INTERRUPTED if run.interrupted else code
 
 

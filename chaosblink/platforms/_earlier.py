@@ -1,0 +1,25 @@
+"""Keeps a target working that was written for an earlier release, in which `Target` was no base class."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from chaosblink.platforms.interface import Target
+
+
+class _Completed(Target):
+    """Another object's attributes, with the defaults of `Target` for those that it lacks."""
+
+    ours = True
+
+    def __init__(self, earlier: object) -> None:
+        self._earlier = earlier
+
+    def __getattribute__(self, name: str) -> Any:
+        earlier = object.__getattribute__(self, "_earlier")
+        return getattr(earlier, name) if hasattr(earlier, name) else object.__getattribute__(self, name)
+
+
+def completed(target: object) -> Target:
+    """Return a target that has every method of today's."""
+    return target if isinstance(target, Target) else _Completed(target)

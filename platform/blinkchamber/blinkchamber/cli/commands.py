@@ -1,0 +1,36 @@
+"""BlinkChamber's commands by task, each with its line in the help: the entry point `chaosblink.commands`."""
+
+from __future__ import annotations
+
+from blinkchamber.cli import doctor, extended, hunt_command, suite_commands
+from blinkchamber.cli import platform_commands as platform
+from chaosblink.cli.help_page import Tasks
+
+TASKS: Tasks = {
+    "Prepare this machine": {
+        doctor.examine_machine: "Check whether this machine can run BlinkChamber.",
+        platform.packages: "Install the Debian packages of a local BlinkChamber.",
+    },
+    "Start and inspect BlinkChamber, the example platform": {
+        platform.up: "Bring up a platform and wait until it is healthy.",
+        platform.status: "Show address, role and health of every server.",
+        platform.watch_live: "Show roles and login success live.",
+        platform.logs: "Print the last lines of a server's log.",
+        platform.execute: "Run a command where a server runs.",
+        platform.down: "Remove the platform with all its state.",
+    },
+    "Test BlinkChamber (`run` does, without --platform)": {
+        hunt_command.hunt: "Search every stage of a failover for races.",
+        suite_commands.conformance: "Test the rules that a healthy platform keeps.",
+        suite_commands.soak: "Send thousands of events, mails or films during kills.",
+        suite_commands.load: "Simulate users, or find how many the platform can serve.",
+        platform.restore_drill: "Restore every backup and compare it with the writes.",
+        suite_commands.procedures: "Test the owner's commands on a cluster.",
+    },
+    "Break and repair BlinkChamber by hand": {
+        platform.stop: "Shut a server down and keep it down.",
+        platform.start: "Start a stopped server.",
+        platform.switchover: "Make a leader hand over, as before maintenance.",
+    },
+    "In the place of the engine's": dict.fromkeys(extended.COMMANDS, ""),
+}

@@ -1,0 +1,33 @@
+"""Shell completion of the names of local platforms, their instances and the chart's values."""
+
+from __future__ import annotations
+
+import click
+from click.shell_completion import CompletionItem
+
+from blinkchamber.local.target import read_record, standing
+from chaosblink.cli.completion import matching
+from chaosblink.platforms import DEFAULT_NAME, PlatformError
+
+
+def platforms(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
+    """Return the names of the local platforms."""
+    return matching(standing(), begun)
+
+
+def instances(context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
+    """Return the names of the instances of platform `--name`; nothing if there is none."""
+    try:
+        layout, _ = read_record(str(context.params.get("name") or DEFAULT_NAME))
+    except (PlatformError, OSError, ValueError, KeyError):
+        return []
+    return matching([instance.name for instance in layout.instances()], begun)
+
+
+def values(_context: click.Context, _parameter: click.Parameter, begun: str) -> list[CompletionItem]:
+    """Return the chart's keys with their defaults, also after a comma."""
+    from blinkchamber.chart import chart_values
+
+    before, comma, key = begun.rpartition(",")
+    known = [f"{name}={default}" for name, default in chart_values.defaults().items()]
+    return matching([f"{before}{comma}{each}" for each in known if each.startswith(key)], begun)

@@ -1,0 +1,167 @@
+"""The engine's commands with what BlinkChamber adds: without --platform, they act on BlinkChamber."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from copy import copy
+from functools import partial
+from inspect import cleandoc
+from pathlib import Path
+from typing import Any
+
+import click
+
+from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_options
+from blinkchamber.local.target import standing
+from chaosblink.cli import cluster_commands, run_commands
+from chaosblink.cli.options import clear_errors, progress
+from chaosblink.platforms import TARGET, PlatformError, open_target
+
+SUBJECTS = {
+    "Common options": ("--keep",),
+    "Which platform": ("--target",),
+    "Values of a new platform": ("--values", "--set", "--set-string"),
+}
+"""The options that `run` gains."""
+_image_option = click.option(
+    "--image", default="", help="The suite's image [default: images.suite of the release's values]."
+)
+
+
+def _extends(command: click.Command, **arguments: Any) -> Callable[[Callable[..., None]], click.Command]:
+    """Return a decorator that makes a command with the options and the help of both `command` and the function."""
+
+    def extended(function: Callable[..., None]) -> click.Command:
+        added = click.command()(function)
+        params = {each.name: copy(each) for each in (*command.params, *added.params)}
+        text = "\n\n".join(cleandoc(each.help) for each in (command, added) if each.help)
+        return type(command)(command.name, params=[*params.values()], callback=function, help=text, **arguments)
+
+    return extended
+
+
+def _engine(command: click.Command, **options: Any) -> None:
+    """Leave the work to the engine's command."""
+    click.get_current_context().invoke(command, **options)
+
+
+def _place() -> str:
+    return os.environ.get(TARGET, "local")
+
+
+@_extends(run_commands.run, subjects=SUBJECTS)
+@name_option
+@click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
+@clear_errors
+@values_options
+def run(keep: bool, overrides: tuple[str, ...], **choices: Any) -> None:
+    """Without --platform, it uses the running BlinkChamber, or else starts one and removes it at the end."""
+    if choices["file"] and (keep or overrides):
+        raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
+    if choices["file"] or _place() not in PLACES:
+        _engine(run_commands.run, **choices)
+        return
+    from chaosblink.runs import experiment
+
+    if choices["listing"]:
+        click.echo(experiment.table(partial(click.echo, err=True)))
+        return
+    from blinkchamber.runs.run import run as run_chaos
+
+    options, earlier = run_commands.read_choices(choices)
+    if (options.variables or options.var_files) and _place() != "local":
+        raise PlatformError(run_commands.NO_VARIABLES)
+    sys.exit(run_chaos(choices["name"], options, keep, overrides, progress(), earlier))
+
+
+@_extends(run_commands.rollback)
+@name_option
+@clear_errors
+def rollback(name: str, file: Path | None) -> None:
+    if not file and _place() in PLACES:
+        or_in_cluster(name, "rollback")
+    _engine(run_commands.rollback, name=name, file=file)
+
+
+@_extends(run_commands.report)
+@clear_errors
+def report(run: Path, **options: Any) -> None:
+    """The folder of `load --find-knee` gets its page again."""
+    from blinkchamber.load import load_page
+
+    if (run / load_page.KNEE).exists():
+        click.echo(load_page.render(run_commands.folder_for_report(run)))
+    else:
+        _engine(run_commands.report, run=run, **options)
+
+
+@_extends(cluster_commands.describe)
+@name_option
+@click.option("--own", is_flag=True, help="Print the description of the BlinkChamber there [default for a local one].")
+@clear_errors
+def describe(name: str, own: bool, **options: Any) -> None:
+    from blinkchamber.chart import description
+
+    if own or (_place() == "local" and not any(options.values()) and name in standing()):
+        click.echo(description.printed(open_target(name)))
+    else:
+        _engine(cluster_commands.describe, name=name, **options)
+
+
+@_extends(cluster_commands.check)
+@name_option
+def check(**options: Any) -> None:
+    _engine(cluster_commands.check, **options)
+
+
+@_extends(cluster_commands.allow)
+@name_option
+@_image_option
+@click.option("--nightly", default="", metavar="SCHEDULE", help='Also run the suites from a CronJob ("0 2 * * *").')
+@clear_errors
+def allow(name: str, image: str, nightly: str, **options: Any) -> None:
+    from blinkchamber.cluster import release_rights, values
+    from chaosblink.platforms.kubernetes.api import connect
+
+    if options["file"] and nightly:
+        raise PlatformError("--platform needs --image with the suite's image, and has no --nightly")
+    if options["file"]:
+        _engine(cluster_commands.allow, name=name, image=image, **options)
+        return
+    if options["pull_secret"] or options["also"]:
+        raise PlatformError(f"{'--also' if options['also'] else '--pull-secret'} needs --platform")
+    api = connect(name)
+    image = image or values.suite_image(values.of_release(api))
+    release_rights.allow(api, image, release_rights.command_options(name), nightly, progress())
+
+
+@_extends(cluster_commands.disallow)
+@name_option
+@clear_errors
+def disallow(name: str) -> None:
+    from blinkchamber.cluster import release_rights
+    from chaosblink.platforms.kubernetes import described_rights
+    from chaosblink.platforms.kubernetes.api import connect
+
+    api = connect(name)
+    described_rights.revoke(api)
+    release_rights.disallow(api, progress())
+
+
+@_extends(cluster_commands.fetch)
+@name_option
+@_image_option
+@clear_errors
+def fetch(name: str, image: str) -> None:
+    from blinkchamber.cluster import values
+    from chaosblink.platforms.kubernetes.api import connect
+
+    with suppress(PlatformError):  # without a release, the engine takes the agents' image
+        image = image or values.suite_image(values.of_release(connect(name)))
+    _engine(cluster_commands.fetch, name=name, image=image)
+
+
+COMMANDS = (run, rollback, report, describe, check, allow, disallow, fetch)

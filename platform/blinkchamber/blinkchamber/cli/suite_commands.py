@@ -1,0 +1,135 @@
+"""Commands that test BlinkChamber without an experiment: `conformance`, `soak`, `procedures`, `load`."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+
+from blinkchamber.cli.options import name_option, or_in_cluster, values_options
+from blinkchamber.cli.programs import exit_code_of
+from chaosblink.cli.options import Duration, clear_errors, progress
+from chaosblink.platforms import PlatformError, open_target
+from chaosblink.platforms.holding import holding
+
+
+@click.command()
+@name_option
+@click.option("--suite", "names", multiple=True, metavar="NAME", help="Run only this folder of suites/ (repeatable).")
+@click.option(
+    "--into",
+    type=click.Path(exists=True, file_okay=False, writable=True, path_type=Path),
+    help="Folder of a chaos run: its report then also shows these verdicts [default: a new folder].",
+)
+@click.option("-n", "--workers", default=None, type=click.IntRange(0), help="Parallel tests [default: 3].")
+@click.option("--confirm", is_flag=True, help="Rerun failed tests once; fail only if they fail again.")
+@click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
+@clear_errors
+@values_options
+def conformance(name: str, **options: Any) -> None:
+    """Test the rules that a healthy platform keeps: quorum, roles, policies, separation, TLS, secrets, live bounds.
+
+    Uses the running platform if there is one; otherwise starts one and removes it at the end.
+    Exit code 0 when everything holds (or is not run here), 1 when something does not, 2 when no run was possible.
+    """
+    from blinkchamber.conformance.job import run_conformance
+    from chaosblink.signoff.signature import check_unsigned
+
+    if options["into"]:
+        check_unsigned(options["into"])
+    sys.exit(run_conformance(name, progress=progress(), **options))
+
+
+@click.command()
+@name_option
+@click.option("--events", type=click.IntRange(1), help="How many events to send [default: 100000].")
+@click.option("--mails", type=click.IntRange(1), help="Send this many mails instead.")
+@click.option("--films", type=click.IntRange(1), help="Upload this many films instead; each is converted.")
+@click.option("--seed", default=1, show_default=True, help="Decides the order and targets of the kills.")
+@click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
+@clear_errors
+@values_options
+def soak(name: str, events: int | None, mails: int | None, films: int | None, **options: Any) -> None:
+    """Send thousands of events, mails or films while their servers are killed.
+
+    Exit code 0 when each arrived once (events also in order), 1 when not, 2 when no run was possible.
+    """
+    from blinkchamber.conformance.job import run_soak
+
+    chosen = {what: number for what, number in (("events", events), ("mails", mails), ("films", films)) if number}
+    if len(chosen) > 1:
+        raise PlatformError("one kind at a time: --events, --mails or --films")
+    options["what"], options["number"] = next(iter(chosen.items()), ("events", 100_000))
+    sys.exit(run_soak(name, progress=progress(), **options))
+
+
+@click.command()
+@name_option
+@click.option("-k", "only", default="", metavar="EXPRESSION", help="Run only the matching tests (pytest's -k).")
+@clear_errors
+def procedures(name: str, only: str) -> None:
+    """Test the owner's commands on a cluster, from here and with your own rights: status, backup, restore, scale.
+
+    Needs kubectl. Exit code 0 when each did what it should (or is not run here), 1 when one did not, 2 when no run was
+    possible.
+    """
+    from blinkchamber.conformance.job import run_procedures
+
+    sys.exit(run_procedures(name, only))
+
+
+@click.command(context_settings={"ignore_unknown_options": True})
+@name_option
+@click.option("--find-knee", is_flag=True, help="Add users until throughput stops growing; writes a page.")
+@click.option("--step-s", default=None, type=Duration(5), help="Time per step [with --find-knee: 12s].")
+@click.option("--mix", default="everyday", help="What users do: everyday, or logins alone (loadtests/mix.py).")
+@click.option("--workers", default="", metavar="N[,N...]", help="In a cluster: use N Locust pods, each number in turn.")
+@click.argument("options", nargs=-1, type=click.UNPROCESSED, metavar="[LOCUST_OPTIONS]...")
+@clear_errors
+def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: str, options: tuple[str, ...]) -> None:
+    """Put load on a platform that is up, from Locust's web page or headless, or search for the platform's knee.
+
+    \b
+      chaosblink load                                          http://127.0.0.1:8089
+      chaosblink load --headless --users 20 --run-time 60s --shape step
+      chaosblink load --find-knee
+      chaosblink load --target kind --workers 1,2,4            logins per second with so many pods
+
+    All other options are Locust's; --shape is steady, step or spike.
+    """
+    from blinkchamber.load import measure
+    from chaosblink.clients import locust
+
+    if mix not in measure.mixes():
+        raise PlatformError(f"no mix {mix!r}; there are {', '.join(measure.mixes())}")
+    if find_knee and options:
+        raise PlatformError(f"--find-knee chooses Locust's options itself; leave out {' '.join(options)}")
+    if workers:
+        if find_knee or options:
+            raise PlatformError("--workers sets its own load; leave out all options except --mix")
+        from blinkchamber.cluster import cluster_life
+
+        if not (cluster := cluster_life.of(name)):
+            raise PlatformError("--workers needs a cluster: --target kind, or --context NAME")
+        click.echo(cluster.load(workers, mix, progress()))
+        return
+    chosen = ("--mix", mix, *(("--step-s", str(step_s)) if step_s else ()), *options)
+    or_in_cluster(name, "load", *(["--find-knee"] if find_knee else []), *chosen)
+    target = open_target(name)
+    if find_knee:
+        from blinkchamber.load import load_page, measure
+        from chaosblink.runs import run_folder
+
+        run_folder.check_parent()
+        with holding(target):
+            folder = run_folder.place("load")
+            file = measure.find_knee(target, folder, measure.Plan(step_s or 12.0, mix=mix), progress())
+        click.echo(f"{measure.concluded(file)}\n{file}\nreport: {load_page.render(folder)}")
+        return
+    here = [] if "--headless" in options else ["--web-host", "127.0.0.1"]
+    measure.check_ports([*here, *chosen])
+    command = measure.command(target, *here, *chosen)
+    sys.exit(exit_code_of(command, {**os.environ, **locust.environment(target)}))

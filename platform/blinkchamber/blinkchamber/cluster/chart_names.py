@@ -1,0 +1,61 @@
+"""Names of the release's objects, and of kind clusters."""
+
+from __future__ import annotations
+
+import os
+from itertools import pairwise
+from pathlib import Path
+
+from chaosblink.instances import PlatformError
+
+PLATFORM_NAMESPACES = ("blinkchamber", "database", "identity", "ingress", "mail")
+LATER = ("mail",)
+"""Namespaces that may be missing if an earlier release deployed the platform."""
+STARTS_AS_ROOT = {"postfix": "mail"}
+"""Component -> the only namespace that allows root: Postfix starts its services as different users."""
+RELEASE = "blinkchamber"
+PART_OF = ("app.kubernetes.io/part-of", "blinkchamber-platform")
+"""Label and value of all the platform's objects."""
+IDENTITY, INJECTOR = "zitadel", "vault-agent-injector"
+"""Deployments that a run may scale: identity by one pod, the injector to zero and back."""
+APP_ROLE = "app-role"
+"""The Vault role of identity's service account."""
+CONFORMANCE_ACCOUNT = "chaosblink-conformance"
+STRANGER = "chaosblink-stranger"
+"""A pod in namespace `identity` during conformance runs, to which no NetworkPolicy gives special access."""
+SECRETS, CA, VALUES = "blinkchamber-secrets", "blinkchamber-ca", "chaosblink-values"
+VAULT_INIT = ("blinkchamber", "vault-init")
+"""Namespace and name of the Secret in which the Job vault-setup stores the output of `operator init`."""
+HOST = "CHAOSBLINK_NODE_DRIVER"
+"""Variable in the suite's pods: address of the driver of node faults on the cluster's host; empty without one."""
+PREFIX = "kind-"
+
+
+def is_kind(context: str) -> bool:
+    """Return whether the context is a kind cluster's; such clusters exist only for tests."""
+    return context.startswith(PREFIX)
+
+
+def selects_kind(options: str) -> bool:
+    """Return whether a target's `options` select a kind cluster; in a pod, the suite knows no context."""
+    selected = dict(pairwise(options.split()))
+    return selected.get("--target") == "kind" or is_kind(selected.get("--context", ""))
+
+
+def cluster_of(context: str) -> str:
+    """Return kind's name for a context's cluster; PlatformError for contexts of other clusters."""
+    if not is_kind(context):
+        raise PlatformError(f"{context} is not the context of a kind cluster")
+    return context.removeprefix(PREFIX)
+
+
+def kept() -> Path:
+    """Return the folder where platform/kind keeps its builds, and the engine and image stores of its nodes."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "chaosblink" / "kind"
+    return Path(os.environ.get("CHAOSBLINK_CACHE") or cache)
+
+
+def kept_images(context: str) -> Path | None:
+    """Return the file with the tags of the images built here for kind; None if there is none."""
+    file = kept() / "images.env"
+    return file if is_kind(context) and file.exists() else None

@@ -1,0 +1,151 @@
+"""Lists the release's instances, including missing ones, and its workloads."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from functools import lru_cache
+from typing import Any
+
+from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.watched import Watched
+from blinkchamber.components import ALL
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms.kubernetes import layouts
+from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Away, Json
+from chaosblink.platforms.kubernetes.layouts import Layout
+from chaosblink.platforms.kubernetes.listing import Listing, Member, Workload, ready, why_not_ready
+from chaosblink.platforms.kubernetes.listing import workload as readiness
+
+PORTS = {name: kind.port for name, kind in ALL.items()}
+"""Each component's port, unless its container declares another."""
+NOWHERE = "127.255.255.254"
+"""Address of instances without one: nothing listens there, so connections are refused immediately."""
+PART_OF = "=".join(chart_names.PART_OF)
+WORKLOADS_FRESH_S = 2.0
+
+
+@lru_cache(maxsize=4)
+def namespaces(api: Api) -> tuple[str, ...]:
+    """Return the platform's namespaces; those added by later releases only if the caller can read them."""
+    return tuple(name for name in chart_names.PLATFORM_NAMESPACES if name not in chart_names.LATER or _has(api, name))
+
+
+def _has(api: Api, namespace: str) -> bool:
+    try:
+        api.namespace(namespace)
+    except Away:
+        raise
+    except PlatformError:
+        return False
+    return True
+
+
+class ReleaseListing(Listing):
+    """The pods of the release's workloads. It reads workloads every 2 s, and both only if they have changed."""
+
+    def __init__(self, api: Api) -> None:
+        super().__init__(api)
+        self._lists: dict[str, Watched] = {}
+        self._workloads: tuple[float, dict[str, list[Json]]] = (-WORKLOADS_FRESH_S, {})
+
+    def _read(self) -> list[Member]:
+        return [member for namespace in namespaces(self._api) for member in self._of(namespace)]
+
+    def _of(self, namespace: str) -> Iterator[Member]:
+        listed = self._listed(f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods")
+        pods = {pod["metadata"]["name"]: pod for pod in listed}
+        for workload in self._of_workloads(namespace):
+            layout = layouts.of(workload["spec"]["template"]["metadata"].get("labels", {}))
+            component = layout.component
+            if component not in PORTS:
+                continue
+            name, replicas = workload["metadata"]["name"], _replicas(workload)
+            if workload["kind"] == "StatefulSet":
+                chosen = [(f"{name}-{number}", pods.get(f"{name}-{number}")) for number in range(replicas)]
+            else:
+                chosen = _of_deployment(name, layout, replicas, pods)
+            sets = self._redis_sets(namespace) if component == "redis" else replicas
+            for number, (pod_name, pod) in enumerate(chosen):
+                instance = _instance(pod_name, layout, number % max(1, sets), pod)
+                yield Member(instance, namespace, pod, workload, layout.container)
+
+    def _redis_sets(self, namespace: str) -> int:
+        """Return the number of sets, one per master; further replicas are assigned to the sets in turn."""
+        masters = [w for w in self._of_workloads(namespace) if w["metadata"]["name"] == "redis-master"]
+        return _replicas(masters[0]) if masters else 1
+
+    def _of_workloads(self, namespace: str) -> list[Json]:
+        at, known = self._workloads
+        if time.monotonic() - at >= WORKLOADS_FRESH_S:
+            known = {one: self._read_workloads(one) for one in namespaces(self._api)}
+            self._workloads = (time.monotonic(), known)
+        return known[namespace]
+
+    def _read_workloads(self, namespace: str) -> list[Json]:
+        found: list[Json] = []
+        for kind, path in WORKLOADS.items():
+            what = f"list {kind}s in namespace {namespace}"
+            items = self._listed(what, f"{APPS}/namespaces/{namespace}/{path}")
+            found += [{**item, "kind": kind} for item in items]
+        return found
+
+    def _listed(self, what: str, path: str) -> list[Json]:
+        return self._lists.setdefault(path, Watched(self._api, what, path)).items()
+
+
+def _replicas(workload: Json) -> int:
+    return int(workload["spec"].get("replicas", 1))
+
+
+def _of_deployment(name: str, layout: Layout, replicas: int, pods: dict[str, Json]) -> list[tuple[str, Json | None]]:
+    """Return its pods, except ended or terminating ones, and a placeholder name for each missing one."""
+    present = sorted(
+        pod_name
+        for pod_name, pod in pods.items()
+        if layout.labels.items() <= pod["metadata"].get("labels", {}).items()
+        and any(owner["kind"] == "ReplicaSet" for owner in pod["metadata"].get("ownerReferences", []))
+        and "deletionTimestamp" not in pod["metadata"]
+        and pod["status"].get("phase") in ("Pending", "Running")
+    )
+    missing = [f"{name}-missing-{number}" for number in range(replicas - len(present))]
+    return [(each, pods.get(each)) for each in [*present, *missing]]
+
+
+def _instance(name: str, layout: Layout, ordinal: int, pod: Json | None) -> Instance:
+    status: dict[str, Any] = (pod or {}).get("status") or {}
+    spec: dict[str, Any] = (pod or {}).get("spec") or {}
+    address = status.get("podIP") or NOWHERE
+    return Instance(name, layout.component, ordinal, address, _port(layout, spec), spec.get("nodeName") or "")
+
+
+def _port(layout: Layout, spec: dict[str, Any]) -> int:
+    """Return the usual port if the container declares it or none; otherwise the first one that it declares."""
+    boxes = [box for box in spec.get("containers", []) if box["name"] == layout.container]
+    declared = [int(port["containerPort"]) for box in boxes for port in box.get("ports", [])]
+    usual = PORTS[layout.component]
+    return usual if usual in declared or not declared else declared[0]
+
+
+def workloads(api: Api) -> list[Workload]:
+    """Return all workloads of the release, sorted by namespace and name."""
+    items = [
+        item
+        for kind in WORKLOADS.values()
+        for item in api.ask("list workloads", f"{APPS}/{kind}", labelSelector=PART_OF)["items"]
+    ]
+    return sorted(map(readiness, items), key=lambda each: (each.namespace, each.name))
+
+
+def pods(api: Api) -> list[Json]:
+    """Return all pods of the release in all namespaces."""
+    return list(api.ask("list pods", f"{CORE}/pods", labelSelector=PART_OF)["items"])
+
+
+def unready(api: Api) -> list[str]:
+    """Return a line for each pod that is neither ready nor finished, with namespace and reason."""
+    return [
+        f"{pod['metadata']['namespace']}/{why_not_ready(pod)}"
+        for pod in pods(api)
+        if pod["status"].get("phase") != "Succeeded" and not ready(pod)
+    ]

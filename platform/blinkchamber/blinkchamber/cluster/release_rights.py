@@ -1,0 +1,89 @@
+"""`chaosblink allow` and `disallow` for the release, and the guard that refuses chaos where it is not allowed."""
+
+from __future__ import annotations
+
+import os
+
+from blinkchamber.cluster.release_listing import namespaces
+from blinkchamber.cluster.release_manifests import render
+from blinkchamber.locations import SCRIPTS
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
+from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, names
+from chaosblink.platforms.kubernetes.allowing import Progress
+from chaosblink.platforms.kubernetes.api import Api, Missing
+from chaosblink.platforms.kubernetes.changes import nodes_by_use
+from chaosblink.platforms.kubernetes.granting import all_or_nothing, label
+from chaosblink.platforms.kubernetes.job import pod_variables
+from chaosblink.platforms.kubernetes.manifests import Applier, in_suite
+
+
+def guard(api: Api) -> None:
+    """Raise PlatformError unless all namespaces of the platform exist and have the label that allows chaos."""
+    for namespace in namespaces(api):
+        try:
+            labels = api.namespace(namespace)["metadata"].get("labels", {})
+        except Missing:
+            raise PlatformError(
+                f"cluster {api.cluster} has no namespace {namespace}: the platform is not deployed there; "
+                "for servers of your own, add --platform FILE"
+            ) from None
+        if labels.get(names.LABEL) != names.ALLOWED:
+            raise PlatformError(
+                f"namespace {namespace} of cluster {api.cluster} does not allow chaos; "
+                f"its operator can allow it: {names.allow_command(api.cluster)}"
+            )
+
+
+def command_options(name: str) -> str:
+    """Return the options that select this cluster; in a pod of the suite, those of the user who started it."""
+    if names.in_pod():
+        return os.environ.get("CHAOSBLINK_OPTIONS", "")
+    kind = os.environ.get(TARGET, "local")
+    said = [f"--target {kind}"]
+    if name != DEFAULT_NAME:
+        said.append(f"--name {name}")
+    if context := os.environ.get(CONTEXT):
+        said.append(f"--context {context}")
+    return " ".join(said)
+
+
+def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) -> None:
+    """Label the platform's namespaces, install accounts, roles and agents, and wait until all agents are ready.
+
+    `nightly` is a cron schedule, empty for none. Certificates are replaced each time, so earlier runs cannot continue.
+    """
+    _, nodes = nodes_by_use(api)
+    tls, certificate = agent_certificates.as_secrets()
+    cluster = {"nodes": nodes, "platform_namespaces": namespaces(api), "openshift": api.is_openshift()}
+    made = render("release", image=image, certificate=certificate, **cluster)
+    objects = [*tls, *made[1:]]
+    if nightly:
+        objects += render("nightly", schedule=nightly, **pod_variables(api, image, ["run"], options, folder=""))
+    applier, daemons = Applier(api), agent_placement.daemon_set(objects)
+    with all_or_nothing(api, objects, namespaces(api)):
+        for namespace in namespaces(api):
+            _label(api, namespace)
+        applier.apply(made[:1])  # the namespace must exist first
+        applier.apply([each for each in objects if each is not daemons])
+        agent_placement.drop_refused_priority(api, daemons)
+        applier.apply([daemons])
+        allowing.until_agents_are_ready(api)
+    progress(f"chaos is allowed in cluster {api.cluster}: {', '.join(namespaces(api))}; agents are ready")
+
+
+def disallow(api: Api, progress: Progress) -> None:
+    """Remove agents, accounts, roles and labels, also those left by a conformance run whose terminal was closed."""
+    made = render("release", image="none", certificate="none", nodes=["none"]) + render("conformance", image="none")
+    made.append({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": in_suite("chaosblink-nightly")})
+    allowing.disallow(api, progress, made, namespaces(api))
+
+
+def _label(api: Api, namespace: str) -> None:
+    try:
+        label(api, namespace, names.ALLOWED)
+    except Missing:
+        raise PlatformError(
+            f"cluster {api.cluster} has no namespace {namespace}: deploy the platform there first "
+            f"({SCRIPTS}/deploy-umbrella.sh install --context {api.cluster})"
+        ) from None

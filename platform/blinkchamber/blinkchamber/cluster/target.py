@@ -1,0 +1,179 @@
+"""The `Target` of the release in a cluster."""
+
+from __future__ import annotations
+
+import math
+import os
+import time
+from functools import cached_property
+from pathlib import Path
+from typing import Any, NoReturn
+
+from blinkchamber.chart import capacity
+from blinkchamber.chart.target import ChartTarget
+from blinkchamber.cluster import chart_names, values
+from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
+from blinkchamber.cluster.release_rights import command_options, guard
+from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms.interface import FROM_HOST
+from chaosblink.platforms.kubernetes import allowing, names
+from chaosblink.platforms.kubernetes.agent_client import Agent
+from chaosblink.platforms.kubernetes.api import CORE, Api
+from chaosblink.platforms.kubernetes.listing import Member
+from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.state import state_root, write_private
+
+ENDPOINTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
+
+
+def state_of(cluster: str) -> Path:
+    """Return the folder where the user's machine keeps data of a cluster, including secrets (mode 0600)."""
+    return state_root() / f"cluster-{cluster}"
+
+
+def open_release(name: str) -> KubernetesTarget:
+    """Return the platform in the named cluster; PlatformError if it does not exist or does not allow chaos."""
+
+    def guarded(api: Api) -> ReleaseTarget:
+        guard(api)
+        return ReleaseTarget(api, name, command_options(name))
+
+    return allowing.opened(name, guarded)
+
+
+class ReleaseTarget(ChartTarget, KubernetesTarget):
+    """The pods of the Helm release."""
+
+    def __init__(self, api: Api, name: str, options: str) -> None:
+        state = names.KEPT / "state" if names.in_pod() else state_of(api.cluster)
+        state.mkdir(mode=0o700, parents=True, exist_ok=True)
+        super().__init__(api, name, options, state, ReleaseListing(api))
+        self._keep_shared_files()
+        if names.in_pod():
+            os.environ[BY_ADDRESS] = "yes"
+            os.environ[TRUSTED_CA] = str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
+
+    def facts(self) -> dict[str, Any]:
+        facts = super().facts()
+        return facts | {"versions": {"kubernetes": self.version(), **facts["versions"]}}
+
+    def why_absent(self, component: str) -> str:
+        where = "kind" if chart_names.selects_kind(self.options) else self.kind
+        return capacity.why_absent(component, where, self.settings)
+
+    def too_small(self, cores: int) -> str:
+        fits = (os.cpu_count() or 1) >= cores or not chart_names.selects_kind(self.options)
+        return "" if fits else f"needs {cores} cores on kind"
+
+    @cached_property
+    def settings(self) -> dict[str, Any]:
+        """The release's values."""
+        return values.mounted() if names.in_pod() else values.of_release(self.api)
+
+    @property
+    def ca_file(self) -> Path:
+        """PEM file of the platform's CA."""
+        if names.in_pod():
+            return names.mounted("ca", "ca.crt")
+        path = self.state / "ca.crt"
+        path.write_text(self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"])
+        return path
+
+    @property
+    def namespaces(self) -> tuple[str, ...]:
+        """The namespaces of its servers."""
+        return namespaces(self.api)
+
+    def endpoint(self, name: str) -> tuple[str, int]:
+        if name not in ENDPOINTS:
+            raise PlatformError(f"no endpoint {name!r}; there are {', '.join(ENDPOINTS)}")
+        return self._edge, ENDPOINTS[name]
+
+    def secret(self, name: str) -> str:
+        """Return a secret by its file name; if it is not mounted, query the API and do not store it in a file."""
+        if names.in_pod() and not names.MOUNTED.joinpath("secrets", name).exists():
+            return self.every_secret().get(name, b"").decode().strip() or self._lacks(name)
+        return self.secret_file(name).read_text().strip()
+
+    def secret_file(self, name: str) -> Path:
+        if names.in_pod():
+            return names.mounted("secrets", name)
+        held = self.api.secret(names.NAMESPACE, chart_names.SECRETS)
+        if name not in held:
+            self._lacks(name)
+        path = self.state / "secrets" / name
+        path.parent.mkdir(mode=0o700, exist_ok=True)
+        write_private(path, held[name])
+        return path
+
+    def every_secret(self) -> dict[str, bytes]:
+        """Return all the platform's secrets by file name; PlatformError without read access to every namespace."""
+        found: dict[str, bytes] = {}
+        for namespace in namespaces(self.api):
+            found |= self.api.secret(namespace, chart_names.SECRETS)
+        return found | self.api.secret(names.NAMESPACE, chart_names.SECRETS) | self.api.secret(*chart_names.VAULT_INIT)
+
+    def log(self, instance: Instance, after: float = 0) -> str:
+        """Return the logs of the current and the previous container since `after`."""
+        member = self.member(instance)
+        if member.container is None:
+            return ""
+        since: dict[str, Any] = {"sinceSeconds": max(1, math.ceil(time.time() - after))} if after else {}
+        restarted = member.container.get("restartCount") and "terminated" in member.container["lastState"]
+        earlier = self._log_of(member, since | {"previous": "true"}) if restarted else ""
+        return earlier + self._log_of(member, since)
+
+    def cannot(self, fault: str) -> str:
+        """Return why a fault is impossible here; empty if it is possible."""
+        if fault.startswith(FROM_HOST) and not os.environ.get(chart_names.HOST):
+            return f"{fault} needs a driver on a kind cluster's host: use chaosblink run --target kind there"
+        if fault == "slow-disk":
+            return f"{fault} needs a local platform"
+        if fault == "disk-loss":
+            return "a cluster's disks belong to their storage class: only a local platform can replace them"
+        return "a kubelet restarts what is stopped" if fault == "stop" else ""
+
+    def host(self) -> Agent:
+        """Return the driver of node faults on this kind cluster's host; PlatformError if there is none."""
+        if not os.environ.get(chart_names.HOST):
+            raise PlatformError("this run has no driver on a kind cluster's host")
+        if "" not in self._agents:
+            self._agents[""] = Agent("this cluster's host", os.environ[chart_names.HOST], self.credentials())
+        return self._agents[""]
+
+    def account_token(self, namespace: str, account: str, pod: tuple[str, str] = ("", "")) -> str:
+        """Return a new token of a service account, valid for ten minutes.
+
+        With `pod`, a name and UID, it is bound to that pod, like the tokens that its kubelet requests.
+        """
+        what = f"ask for a token of {namespace}/{account}"
+        body: dict[str, Any] = {"spec": {"expirationSeconds": 600}}
+        if pod[0]:
+            body["spec"]["boundObjectRef"] = {"apiVersion": "v1", "kind": "Pod", "name": pod[0], "uid": pod[1]}
+        path = f"{CORE}/namespaces/{namespace}/serviceaccounts/{account}/token"
+        return str(self.api.ask(what, path, "POST", body)["status"]["token"])
+
+    def _lacks(self, name: str) -> NoReturn:
+        raise PlatformError(f"the platform has no secret {name!r} (Secret {chart_names.SECRETS})")
+
+    @cached_property
+    def _edge(self) -> str:
+        service = self.api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
+        return str(service["spec"]["clusterIP"])
+
+    def _log_of(self, member: Member, options: dict[str, Any]) -> str:
+        where = (member.namespace, member.instance.name, member.box)
+        return "".join(f"{line}\n" for line in self.api.lines(*where, **options))
+
+    def _keep_shared_files(self) -> None:
+        """Store a copy of the edge's configuration where the edge's component reads it."""
+        path = f"{CORE}/namespaces/ingress/configmaps"
+        found = self.api.ask("list configmaps in namespace ingress", path)["items"]
+        texts = [one["data"]["haproxy.cfg"] for one in found if "haproxy.cfg" in (one.get("data") or {})]
+        if len(texts) == 1:  # otherwise the edge's formulas report that it is missing
+            place = self.state / "files" / "edge" / "haproxy.cfg"
+            place.parent.mkdir(parents=True, exist_ok=True)
+            part = place.with_name(f"haproxy.cfg.{os.getpid()}")
+            part.write_text(texts[0])
+            part.replace(place)
