@@ -8,7 +8,7 @@ KIND_OPTIONS := --slow-machine
 # ZITADEL=PATH runs `chaos` and `kind` on ZITADEL itself (docs/guides/zitadel.md).
 WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
 
-.PHONY: help chaos defects track-record check test test-long kind test-kind test-your-platform load packages packages-kind packages-remove browser clean
+.PHONY: help chaos defects track-record check test test-long kind test-kind test-your-platform bitnami load packages packages-kind packages-remove browser helm clean
 .NOTPARALLEL: # tox needs the packages
 
 help: ## List the targets
@@ -23,7 +23,7 @@ defects: packages $(TOX) ## Broken platforms, each of which the suite must notic
 check: $(TOX) ## Lint, types and the tests that start no other program; needs neither root nor Debian's packages
 	$(TOX) run -q -e check -- $(OPTIONS)
 
-test: browser $(TOX) ## Lint, types, unit tests, then one round of the three leaders on a real platform
+test: browser helm $(TOX) ## Lint, types, unit tests, then one round of the three leaders on a real platform
 	$(TOX) run -q -e tests
 
 test-long: packages $(TOX) ## The tests on a real platform that `make test` leaves out
@@ -37,6 +37,9 @@ test-kind: packages-kind $(TOX) ## A kind cluster: conformance, evictions, one r
 
 test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs vault, mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
 	$(TOX) run -q -e your-platform
+
+bitnami: packages-kind $(TOX) ## Bitnami's charts with the owner's values on kind (VALUES=safest for ours); needs a registry
+	$(TOX) run -q -e bitnami -- $(or $(VALUES),owner) $(OPTIONS)
 
 load: packages $(TOX) ## Login load with Locust's web UI on a platform that is up
 	$(TOX) run -q -e load
@@ -55,6 +58,9 @@ packages-remove: ## Remove the packages that were installed here and that nothin
 
 browser: ## What `packages` installs, and the browser, ssh-keygen and PgBouncer that the tests need
 	scripts/install-packages.sh chromium openssh-client pgbouncer
+
+helm: ## Put the pinned Helm into kind's cache, for the chart's tests; needs micromamba or Go
+	platform/kind/helm.sh || echo "the chart's tests are skipped unless Helm 4 is on PATH" >&2
 
 $(TOX):
 	$(PYTHON) -E scripts/install_tox.py $(VENV)

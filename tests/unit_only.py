@@ -14,7 +14,7 @@ import vl_convert
 STARTS = {"subprocess.Popen", "os.exec", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
 """Python's audit events for a new process."""
 ASKED_IN_PASSING = {"git", "ldconfig", "uname"}
-"""Quick programs that libraries and `environment.commit` ask, and can do without."""
+"""Quick programs that libraries and `version.commit` ask, and can do without."""
 LINTERS = "test_lint.py"
 running = []
 

@@ -83,7 +83,7 @@ jobs:
       matrix:
         target: [test, test-long]
     env:
-      CHAOSBLINK_NO_SKIPS: tests/clients,tests/injection,tests/platform,tests/report,tests/chart/test_alerts.py
+      CHAOSBLINK_NO_SKIPS: tests/clients,tests/injection,tests/platform,tests/report,tests/chart/test_alerts.py,tests/chart/test_helm.py
     container:
       image: debian:12
       options: --init --privileged
@@ -91,7 +91,10 @@ jobs:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git make openssh-client procps python3-venv
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2 # it downloads Helm
       - run: make ${{ matrix.target }}
+      - run: .ci/newer-debian.sh
+        if: ${{ !cancelled() && matrix.target == 'test' }}
   track-record:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -174,6 +177,22 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: sudo --preserve-env=CI make test-kind
+  bitnami:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        values: [owner, safest]
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo --preserve-env=CI make bitnami VALUES=${{ matrix.values }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: report-of-bitnami-${{ matrix.values }}
+          path: reports/runs/
+          retention-days: 90
   your-platform:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
