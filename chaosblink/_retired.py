@@ -14,6 +14,17 @@ STAYS_UP_SUCCESSES = STAYS_UP = 50
 STAYS_UP_NS, STAYS_UP_SLOW_NS, LONG_NS = 3_000_000_000, 10_000_000_000, 1_000_000_000
 CALM_S = 4.0
 CLUSTER_PACE = 2
+STORES = ("postgresql", "redis", "vault", "dovecot")
+REDIS_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
+WRONG_DATA = {
+    **dict.fromkeys(("transfers", "reads_in_order"), "wrong reads"),
+    **dict.fromkeys(("single_leader", "storm_leaders"), "two leaders"),
+    **dict.fromkeys(("refused", "no_majority"), "writes that had to be refused"),
+    "events_once": "events twice",
+    "events_in_order": "events out of order",
+    "restored": "a wrong restore",
+    "sessions": "broken sessions",
+}
 
 
 def pace(target: Any) -> int:

@@ -209,12 +209,12 @@ def _remember_sigterm() -> None:
     """
     theirs = signal.getsignal(signal.SIGTERM)
 
-    def ours(number: int, frame: FrameType | None) -> None:
+    def remember(number: int, frame: FrameType | None) -> None:
         _told_to_end.set()
         if callable(theirs):
             theirs(number, frame)
 
-    signal.signal(signal.SIGTERM, ours)
+    signal.signal(signal.SIGTERM, remember)
 
 
 def _ended() -> bool:

@@ -34,7 +34,7 @@ logger = logging.getLogger("chaostoolkit")
 
 STEADY_WITHIN_S, STEADY_IN_CLUSTER_S = 15.0, 45.0
 """Seconds for a steady state to show: longer than two logins' deadline, shorter than a user would wait. In a cluster on
-two cores, a Sentinel in a new pod reports every master as down for over 17 s."""
+two cores, a failure detector in a new pod reports every leader as down for over 17 s."""
 FAILOVER_S, LONGEST_FAILOVER_S = 180.0, 600.0
 """Seconds for which `fails_over` holds a fault at least, and at most because of the servers' own settings."""
 RESTS_FOR, LONGEST_REST_S = 5, 2.0
@@ -155,7 +155,7 @@ def _detects_in_s(component: str) -> float:
     """Return the failure detector's timeout from the settings that the run has recorded; 0 if it is not known."""
     try:
         run = json.loads((Path(os.environ[ROUND]).parents[1] / "run.json").read_text())
-        return float(run["settings"][component]["down-after-milliseconds"]) / 1000
+        return components.KNOWN[component].detects_in_s(run["settings"][component])
     except (LookupError, OSError, TypeError, ValueError):
         return 0.0
 

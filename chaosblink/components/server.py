@@ -16,6 +16,8 @@ from chaosblink.instances import Instance, PlatformError, Service, name_at
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
+    from chaosblink.judgement.checkers.durability import Tally
+    from chaosblink.judgement.checkers.rounds import Round
 
 
 @dataclass(frozen=True, slots=True)
@@ -257,6 +259,16 @@ class Server:
     def advance(cls, ask: Ask) -> bool:  # noqa: ARG003
         """Move the leader's position on without storing anything, and return whether this kind can do that."""
         return False
+
+    @classmethod
+    def detects_in_s(cls, settings: Mapping[str, str]) -> float:  # noqa: ARG003
+        """Return the timeout of its failure detector from the settings that a run has recorded; 0 if they have none."""
+        return 0.0
+
+    @classmethod
+    def kinds_of_writes(cls, recorded: Round) -> tuple[dict[str, Tally], bool]:  # noqa: ARG003
+        """Return a round's `plain` and `confirmed` writes if they differ, and whether only the latter are promised."""
+        return {}, False
 
     def neighbour(self, name: str) -> Any:
         """Another component of the same platform, for two modules that cannot import each other."""

@@ -12,6 +12,7 @@ from chaosblink import text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import rounds
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.earlier_runs import completed
 
 RUN, PLAN = "run.json", "plan.json"
 
@@ -135,7 +136,7 @@ def _facts(folder: Path, problems: dict[str, str]) -> dict[str, Any]:
     """Return run.json; FileError if the folder has a newer format."""
     facts = read_object(folder / RUN, problems)
     text_files.check_format(facts, folder / RUN)
-    return facts
+    return completed(facts)
 
 
 def _plan(folder: Path, problems: dict[str, str]) -> dict[str, Any]:

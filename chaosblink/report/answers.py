@@ -8,13 +8,15 @@ from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import Any
 
+from chaosblink._moved import moved_names
 from chaosblink.history import LOCUST, OWN_PATH
+from chaosblink.judgement.checkers import meaning
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.served import SLOW
 from chaosblink.report.staged import in_rounds
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, amount, word_of
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, amount, counted, word_of
 
 Measured = Sequence[RoundFigures]
 Numbers = dict[str, float | None]
@@ -24,19 +26,9 @@ AFTER = {EACH: " at a time", AFTER_HEAL: " after the fault's end", "storm_logins
 STEADY = ("steady", "bystanders")
 """Checkers that count failures where users should notice nothing."""
 LOGINS = ("logins", "storm_logins")
-LOSSES = ("durability", "bounded_loss", "events_delivered")
+LOSSES = ("durability", "bounded_loss")
 NORMAL = "normal_service"
-WRONG_DATA = {
-    **dict.fromkeys(("transfers", "reads_in_order"), "wrong reads"),
-    **dict.fromkeys(("single_leader", "storm_leaders"), "two leaders"),
-    **dict.fromkeys(("refused", "no_majority"), "writes that had to be refused"),
-    "events_once": "events twice",
-    "events_in_order": "events out of order",
-    "restored": "a wrong restore",
-    "sessions": "broken sessions",
-}
-"""What went wrong with data if a promise of this checker broke, although no write need be lost."""
-REDIS_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
+KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 NOT_MEASURED, NOTHING, NO_FAILURE = "not measured", "nothing", "no write fails"
 STALL_MS = 1000
 """A pause of this length between successful writes is reported, although no write failed."""
@@ -127,8 +119,8 @@ def _writes(judged: Sequence[Judged], rounds: Measured) -> Answer:
         promised = "other stores keep writing" if only_others else NO_FAILURE
     if steady:
         numbers["failed"] = failed = _figure(steady[0][0], "max")
-        where = " to other stores" * bool(first.checker or steady[0][1].checker == "bystanders")
-        details += [f"{failed:,.0f} write{'s' * (failed != 1)}{where} failed"] if failed else []
+        where = " to other stores" if first.checker or steady[0][1].checker == "bystanders" else ""
+        details += [f"{counted(failed, 'write')}{where} failed"] if failed else []
     return Answer(_headline(first), promised, min(words, key=ORDER.index), numbers, details)
 
 
@@ -189,8 +181,8 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
 
 def _with_locust(answer: Answer, rounds: Measured) -> Answer:
     """Add Locust's bad requests. They take the headline if their share is higher than that of the prober's logins."""
-    counted = [one.served.locust for one in rounds if one.served.locust]
-    tried, bad = sum(one.attempted for one in counted), sum(len(one.failed) + len(one.in_flight) for one in counted)
+    loads = [one.served.locust for one in rounds if one.served.locust]
+    tried, bad = sum(one.attempted for one in loads), sum(len(one.failed) + len(one.in_flight) for one in loads)
     if not tried:
         return answer
     answer = replace(answer, figures=answer.figures | {"locust_tried": tried, "locust_failed": bad})
@@ -204,9 +196,9 @@ def _with_locust(answer: Answer, rounds: Measured) -> Answer:
 
 def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     about = [pair for pair in judged if pair[1].checker in LOGINS or LOGIN in pair[1].arguments.get("paths", [])]
-    counted = [one.logins for one in rounds if one.logins]
-    tried, under_way = sum(one.attempted for one in counted), sum(len(one.in_flight) for one in counted)
-    failed = under_way + sum(len(one.failed) for one in counted)
+    probed = [one.logins for one in rounds if one.logins]
+    tried, under_way = sum(one.attempted for one in probed), sum(len(one.in_flight) for one in probed)
+    failed = under_way + sum(len(one.failed) for one in probed)
     numbers: Numbers = {"tried": tried, "failed": failed, "under_way": under_way}
     said = f"{failed:,} of {tried:,}" if failed else "none" if tried else NOT_MEASURED
     if not about:
@@ -224,12 +216,13 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
 
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     """Return how many acknowledged writes (or events) are gone over all rounds, also those that no promise covers."""
-    broken = [promise.checker for verdict, promise in _amiss(judged, *WRONG_DATA) if word_of(verdict) == FAIL]
-    return _but(_data(judged, rounds), list(dict.fromkeys(WRONG_DATA[name] for name in broken)), FAIL)
+    broken = sorted((pair for pair in judged if word_of(pair[0]) == FAIL), key=_importance)
+    wrong = dict.fromkeys(meaning(promise.checker).wrong_data for _, promise in broken)
+    return _but(_data(judged, rounds), list(filter(None, wrong)), FAIL)
 
 
 def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    about = [pair for pair in judged if pair[1].checker in LOSSES]
+    about = [pair for pair in judged if pair[1].checker in LOSSES or meaning(pair[1].checker).counts_losses]
     stores = [store for one in rounds for store in one.stores]
     numbers: Numbers = {
         word: sum(getattr(store, word) or 0 for store in stores) for word in ("lost", "phantom", "duplicate")
@@ -237,24 +230,24 @@ def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     if not about and not any(numbers.values()):
         return Answer(NOT_MEASURED, NOTHING, NOT_RUN)
     verdict, promise = min(about, key=_importance) if about else ({"verdict": NOT_RUN}, None)
-    if promise and promise.checker == "events_delivered":
+    if promise and meaning(promise.checker).counts_losses:
         numbers["lost"] = _figure(verdict, "max")
     named = zip(("lost", "refused but stored", "stored twice"), numbers.values(), strict=True)
     said = ", ".join(f"{count:,.0f} {what}" for what, count in named if count)
-    kinds = {kind for one in rounds for kind in one.redis_writes}
-    with_wait = " with WAIT" * any(one.only_confirmed for one in rounds)
-    nothing = "none" + with_wait * ("plain" not in kinds)
+    kinds = {kind for one in rounds for kind in one.kinds_of_writes}
+    with_wait = " with WAIT" if any(one.only_confirmed for one in rounds) else ""
+    nothing = "none" if "plain" in kinds else f"none{with_wait}"
     return Answer(
         said or (NOT_MEASURED if word_of(verdict) in (UNKNOWN, FAIL, NOT_RUN) else nothing),
         _allowed(verdict) + with_wait if about else NOTHING,
         word_of(verdict),
         numbers,
-        [f"{name}: {_redis_losses(rounds, kind)}" for kind, name in REDIS_WRITES.items() if kinds],
+        [f"{name}: {_losses(rounds, kind)}" for kind, name in KINDS_OF_WRITES.items() if kinds],
     )
 
 
-def _redis_losses(rounds: Measured, kind: str) -> str:
-    tallies = [one.redis_writes[kind] for one in rounds if kind in one.redis_writes]
+def _losses(rounds: Measured, kind: str) -> str:
+    tallies = [one.kinds_of_writes[kind] for one in rounds if kind in one.kinds_of_writes]
     read = [tally for tally in tallies if tally.lost is not None]
     if not read:
         return "not read" if tallies else "not tested"
@@ -283,3 +276,6 @@ def _importance(judged: Judged) -> tuple[int, bool, float]:
 def _figure(verdict: dict[str, Any], name: str) -> float | None:
     value = (verdict.get("measured") or {}).get(name)
     return value if isinstance(value, int | float) and not isinstance(value, bool) else None
+
+
+__getattr__ = moved_names(__name__, WRONG_DATA="_retired", REDIS_WRITES="_retired")

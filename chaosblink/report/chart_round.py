@@ -10,10 +10,12 @@ from itertools import groupby
 from statistics import fmean, median
 from typing import Any, TypeVar
 
+from chaosblink._moved import moved_names
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step, width_of
+from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step
+from chaosblink.report.component_classes import class_of
 
 ALL, SOME, NONE = "every operation succeeded", "some succeeded", "none succeeded"
 BIN_MS = 100.0
@@ -95,8 +97,9 @@ def cpu_by_component(events: Iterable[Event], t0: int, bin_ms: float = 500.0) ->
 
 
 def component_of(instance: str) -> str:
-    """Return `postgresql` for `postgresql-1`, and `redis` for `redis-master-0` and `redis-replica-0`."""
-    return "redis" if instance.startswith("redis-") else instance.rsplit("-", 1)[0]
+    """Return `ledger` for `ledger-1`; with sets also for `ledger-master-0`, where names include the first role."""
+    first = instance.partition("-")[0]
+    return first if class_of(first).has_sets else instance.rsplit("-", 1)[0]
 
 
 def _latency(operation: Operation) -> float:
@@ -109,7 +112,7 @@ _STATES = {ALL: (5, "ok"), SOME: (9, "unknown"), NONE: (13, "fail")}
 _LOGINS = {"prober": Look("ok"), "Locust requests": Look("line2", "4 3")}
 _MISSES = {"fail": Look("fail", shape="cross"), "unknown": Look("unknown", shape="diamond")}
 _DASHES = ["none", "5 2", "2 2", "8 3", "1 2", "6 2 1 2", "3 3"]
-_LANE, _PLOT = 34, 130
+_LANE, PLOT = 34, 130
 """Pixels of height for a lane, and for a chart with a second axis."""
 _GUTTER = 44
 """Pixels left of every time axis, so that the charts of a round are aligned."""
@@ -183,7 +186,7 @@ def latency(recorded: Round, view: Window, path: str) -> Figure:
 
     def draw(canvas: Canvas) -> None:
         canvas.legend(_MISSES)
-        x, top, bottom = view.frame(canvas, _PLOT)
+        x, top, bottom = view.frame(canvas, PLOT)
         y = Scale(10**lowest, 10**highest, bottom, top, logarithmic=True)
         canvas.y_axis(y, x.start)
         canvas.marks([(x(row["at"]), y(row["slowest"])) for each in unbroken for row in each], Look("ok", shape="dot"))
@@ -216,7 +219,7 @@ def logins(recorded: Round, view: Window) -> Figure | None:
         if outcomes or not recorded.described
     )
     note = f"Percent of each second that succeeded within the limit. {summary}."
-    return chart("Logins that succeed", summary, lambda canvas: _lines(canvas, view, rows, "rate", _LOGINS), note)
+    return chart("Logins that succeed", summary, lambda canvas: lines(canvas, view, rows, "rate", _LOGINS), note)
 
 
 def _is_good(request: Row) -> bool:
@@ -235,40 +238,12 @@ def cpu(recorded: Round, view: Window) -> Figure | None:
     return chart(
         "CPU of each component",
         f"Highest use of one core: {said}",
-        lambda canvas: _lines(canvas, view, rows, "percent", _looks(names)),
+        lambda canvas: lines(canvas, view, rows, "percent", looks_of(names)),
         "Percent of one core, all instances of a component together.",
     )
 
 
-def metrics(recorded: Round, view: Window) -> Figure | None:
-    """Draw the data of the platform's own monitoring, with its alerts; None if there is none."""
-    told = recorded.metrics
-    rows = [
-        {"at": seconds(event.at, view.t0), "value": event.data["value"], "name": event.data["expression"]}
-        for event in told
-        if event.kind == "sample"
-    ]
-    alerts: list[Row] = [
-        {"at": seconds(event.at, view.t0), "alert": f"{event.data['alert']} {event.data['status']}"}
-        for event in told
-        if event.kind == "alert"
-    ]
-    if not rows and not alerts:
-        return None
-    looks = _looks(sorted({str(row["name"]) for row in rows}))
-    said = ", ".join(f"{alert['alert']} after {alert['at']:.1f} s" for alert in alerts) or "no alert"
-
-    def draw(canvas: Canvas) -> None:
-        x, top, bottom = _lines(canvas, view, rows, "value", looks)
-        for number, alert in enumerate(alerts):
-            at, y = x(alert["at"]), top + 11 + number * 13 % (_PLOT - 13)
-            canvas.line([(at, top), (at, bottom)], Look("fail", "4 3"))
-            canvas.text(min(at + 4, max(canvas.right - width_of(alert["alert"]), 0)), y, alert["alert"])
-
-    return chart("Metrics and alerts of the platform", said, draw, f"As Prometheus has them: {said}.")
-
-
-def _lines(
+def lines(
     canvas: Canvas, view: Window, rows: list[Row], field: str, looks: dict[str, Look]
 ) -> tuple[Scale, float, float]:
     """Draw one line for each name over the time of the round, and return what `Window.frame` does."""
@@ -276,7 +251,7 @@ def _lines(
     low, high = (extreme([0, *(row[field] for row in shown)]) for extreme in (min, max))
     step = round_step(high - low, 4)
     canvas.legend(looks)
-    x, top, bottom = view.frame(canvas, _PLOT)
+    x, top, bottom = view.frame(canvas, PLOT)
     y = Scale(step * math.floor(low / step), step * max(math.ceil(high / step), 1), bottom, top)
     canvas.y_axis(y, x.start)
     for name, look in looks.items():
@@ -285,11 +260,11 @@ def _lines(
 
 
 def _is_number(value: Any) -> bool:
-    """Return whether a value can be drawn; Prometheus answers NaN to a division by zero."""
+    """Return whether a value can be drawn; a metric may be NaN after a division by zero."""
     return isinstance(value, int | float) and math.isfinite(value)
 
 
-def _looks(names: list[str]) -> dict[str, Look]:
+def looks_of(names: list[str]) -> dict[str, Look]:
     """Give each name a colour and dashes, so that lines differ without colours too."""
     return {name: Look(f"line{at % 7 + 1}", _DASHES[(at + at // 7) % 7]) for at, name in enumerate(names)}
 
@@ -298,3 +273,6 @@ def _bin_ms(recorded: Round, path: str) -> float:
     """Return 100 ms, or two intervals of a slower path, so that jitter leaves no bin empty."""
     settings = recorded.settings.get("paths", {}).get(path, {})
     return max(BIN_MS, 2 * float(settings.get("interval_ms") or 0))
+
+
+__getattr__ = moved_names(__name__, metrics="blinkchamber.metrics_chart")

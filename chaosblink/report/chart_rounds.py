@@ -42,7 +42,8 @@ def blame_bars(rounds: dict[str, Blame], hits: dict[str, list[Hit]] | None = Non
 
     meanings = ". ".join(f"{stage.capitalize()}: {MEANINGS[stage]}" for stage in STAGES)
     note = f"{meanings}. A step that finished before the previous one has no segment."
-    note += f" Triangle: {moments}." * bool(marks)
+    if marks:
+        note += f" Triangle: {moments}."
     return chart("Where the time went", "; ".join(long.values()), draw, note)
 
 

@@ -113,9 +113,9 @@ def _verdicts(file: Path) -> list[dict[str, Any]]:
 
 def _check_alike(one: Run, other: Run) -> None:
     step = "combine only runs of one commit, target and configuration"
-    ours, theirs = _tested(one), _tested(other)
-    for name in ours | theirs:
-        both = [each.get(name, NO_VERSION if name.startswith("versions.") else "nothing") for each in (ours, theirs)]
+    first, second = _tested(one), _tested(other)
+    for name in first | second:
+        both = [each.get(name, NO_VERSION if name.startswith("versions.") else "nothing") for each in (first, second)]
         if both[0] != both[1] and NO_VERSION not in both:
             told = f"{both[0][:60]!r} and {both[1][:60]!r}"
             raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({told}): {step}")

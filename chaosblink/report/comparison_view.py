@@ -7,7 +7,7 @@ from itertools import pairwise
 from statistics import median
 
 from chaosblink.report.conditions import moment
-from chaosblink.report.verdict_view import FAIL, NO_FIGURE, PASS, Row, amount
+from chaosblink.report.verdict_view import FAIL, NO_FIGURE, PASS, Row, amount, counted
 from chaosblink.signoff.comparison import (
     BETTER,
     BROKEN,
@@ -43,19 +43,19 @@ def sentence(compared: Comparison) -> str:
     parts: list[str] = []
     for word in (WORSE, BROKEN, UNCLEAR, BETTER, NEW, NOT_RUN):
         if found := compared.of(word):
-            noun = "" if parts else f" promise{'s' * (len(found) > 1)}"
+            how_many = len(found) if parts else counted(len(found), "promise")
             example = "" if parts else _example(found)
             if word == NEW and (broken := sum(bool(each.new and each.new.verdict == FAIL) for each in found)):
                 example = f"{broken} broken"
-            parts.append(f"{len(found)}{noun} {word}" + f" ({example})" * bool(example))
+            parts.append(f"{how_many} {word} ({example})" if example else f"{how_many} {word}")
     if few := len(compared.of(TOO_FEW)):
         higher = [change for change in compared.of(TOO_FEW) if change.suspect]
         example = f", {_example(higher)}" if higher and not compared.of(WORSE, BROKEN, UNCLEAR, BETTER) else ""
-        hint = f" ({len(higher)} {HIGHER}{example})" * bool(higher)
-        parts.append(f"too few rounds to compare {few} figure{'s' * (few > 1)}{hint}")
+        hint = f" ({len(higher)} {HIGHER}{example})" if higher else ""
+        parts.append(f"too few rounds to compare {counted(few, 'figure')}{hint}")
     elif not compared.of(WORSE, BROKEN, UNCLEAR):
         parts.append("nothing found worse" if parts else SAME)
-    power = f"; finding a slowdown takes at least {compared.needed} rounds in each run" * bool(compared.tested)
+    power = f"; finding a slowdown takes at least {compared.needed} rounds in each run" if compared.tested else ""
     rates = f"; {compared.other_rates}" if compared.other_rates else ""
     return f"{'Compared with' if later else 'Since'} {old}: {', '.join(parts)}{power}{rates}."
 
@@ -73,7 +73,8 @@ def _example(changes: list[Change]) -> str:
         return most.why
     name, figure = ("worst round", _worst) if _by_verdict(most) else ("median", _median)
     figures = f": {name} {figure(most.old)}, now {figure(most.new)}" if most.old.known or most.new.known else ""
-    return f"{'such as ' * (len(changes) > 1)}“{most.new.sentence}”{figures}"
+    example = f"“{most.new.sentence}”{figures}"
+    return f"such as {example}" if len(changes) > 1 else example
 
 
 def _by_verdict(change: Change) -> bool:
@@ -124,19 +125,20 @@ def rows(compared: Comparison) -> Iterator[Row]:
         row = dict.fromkeys(("old", "new", "old_worst", "new_worst", "rounds", "shift", "delta", "p"), NO_FIGURE)
         row |= {
             "word": change.word,
-            "why": change.why or HIGHER * (change.word == TOO_FEW and change.suspect),
+            "why": change.why or (HIGHER if change.word == TOO_FEW and change.suspect else ""),
             "fault": experiments[name].title if name in experiments else name,
         }
         if name not in old & new:
             seen.add(name)
             broken = sum(each.experiment == name and each.verdict == FAIL for each in compared.new.figures.values())
-            yield row | {"key": name, "sentence": "All promises", "why": f"{broken} broken" * bool(broken)}
+            yield row | {"key": name, "sentence": "All promises", "why": f"{broken} broken" if broken else ""}
             continue
         row |= {"key": change.key, "sentence": figure.sentence, "old": _median(change.old), "new": _median(change.new)}
         row |= {"old_worst": _worst(change.old), "new_worst": _worst(change.new)}
         if test and change.old and change.new and change.p is not None:
             row["rounds"] = f"{len(change.old.known)} and {len(change.new.known)}"
-            row["shift"] = "+" * (test.shift > 0) + amount(test.shift, _unit(figure))
+            shift = amount(test.shift, _unit(figure))
+            row["shift"] = f"+{shift}" if test.shift > 0 else shift
             row |= {"delta": f"{test.delta:+.2f}", "p": "< 0.001" if change.p < 0.001 else f"{change.p:.3f}"}
         yield row
 
@@ -150,7 +152,7 @@ def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
             word = row["word"]
             yield from ("", f"{word}:")
         worst, middle = (row["old_worst"], row["new_worst"]), (row["old"], row["new"])
-        yield f"  {row['key']}" + f": worst round {' -> '.join(worst)}" * ({*worst} != {NO_FIGURE})
+        yield f"  {row['key']}" if {*worst} == {NO_FIGURE} else f"  {row['key']}: worst round {' -> '.join(worst)}"
         if middle != worst:
             yield f"    median {' -> '.join(middle)}"
         if row["p"] != NO_FIGURE:

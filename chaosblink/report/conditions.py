@@ -7,7 +7,9 @@ from datetime import datetime
 from typing import Any
 
 from chaosblink import text_files
+from chaosblink._moved import moved_names
 from chaosblink.judgement import promises
+from chaosblink.judgement.earlier_runs import WORDS
 from chaosblink.judgement.recorded_run import Run
 
 Pairs = list[tuple[str, str]]
@@ -21,15 +23,17 @@ _TITLES = {
 """Titles of the tables by their keys in run.json."""
 _IF_RECORDED = {"settings": "Settings, read from the servers", "rates": "Rates"}
 LEFT_BEHIND = "left_behind.json"
-FAILOVER_SCRIPTS = "Failover scripts"
-_OUR_SCRIPTS = "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"
 
 
 def stand_ins(run: Run) -> Pairs:
-    """Return each replaced part with its stand-in. Every platform that BlinkChaos deploys runs its failover scripts."""
-    recorded = pairs(run.facts.get("stand_ins"))
-    ours = recorded and not run.facts.get("described") and FAILOVER_SCRIPTS not in dict(recorded)
-    return [*recorded, (FAILOVER_SCRIPTS, _OUR_SCRIPTS)] if ours else recorded
+    """Return each replaced part with its stand-in."""
+    return pairs(run.facts.get("stand_ins"))
+
+
+def words(run: Run) -> dict[str, Any]:
+    """Return the words that the platform has given the report, with general ones where it has none."""
+    general = {"platform": str(run.facts.get("platform") or "the platform"), "load": "clients used the platform"}
+    return general | run.facts[WORDS] if isinstance(run.facts.get(WORDS), dict) else general
 
 
 def left_behind(run: Run) -> list[str]:
@@ -62,7 +66,7 @@ def tables(run: Run) -> dict[str, Pairs]:
     rest = {
         name: value
         for name, value in run.facts.items()
-        if name not in (*_TITLES, "stand_ins", "warnings", *_IF_RECORDED)
+        if name not in (*_TITLES, "stand_ins", "warnings", WORDS, *_IF_RECORDED)
     }
     judges = ("promises", promises.judged_by(run.folder, run.target))
     logins = [("logins through", way)] if (way := logins_through(run)) else []
@@ -137,3 +141,6 @@ def text(value: Any) -> str:
     if isinstance(value, list) and not any(isinstance(inner, dict | list) for inner in value):
         return ", ".join(map(str, value)) or _NOT_RECORDED
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+
+
+__getattr__ = moved_names(__name__, FAILOVER_SCRIPTS="judgement.earlier_runs")

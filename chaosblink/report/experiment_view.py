@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from chaosblink import plugins
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load
@@ -116,7 +117,7 @@ def _round(one: RoundFigures, paths: list[str]) -> list[Any]:
     """Return a row: outage of each path, stages of the recovery, full redundancy, leadership, and the machine."""
     outages = {_label(one, path.path): path for path in one.paths}
     stages = [one.blame.text(stage) for stage in one.blame.stages] if one.blame else [None] * len(STAGES)
-    name = one.name + ", late clients" * bool(one.disturbed)
+    name = f"{one.name}, late clients" if one.disturbed else one.name
     kind = one.blame.kind if one.blame else None
     whole = None if one.redundant_ms is None else round(one.redundant_ms)
     machine = one.machine
@@ -130,7 +131,7 @@ def _stages(rounds: list[RoundFigures]) -> list[list[Any]]:
     rows: list[list[Any]] = []
     for one in rounds:
         for hit in one.hits:
-            then = hit.action + f" ({', '.join(hit.victims)})" * bool(hit.victims)
+            then = f"{hit.action} ({', '.join(hit.victims)})" if hit.victims else hit.action
             rows.append([one.name, hit.moment, hit.ms, then, hit.reaction_ms, hit.instance, hit.evidence[:EVIDENCE]])
         if not one.hits:
             rows.append([one.name, "no stage was reached", *[None] * 5])
@@ -154,7 +155,7 @@ def _stores(rounds: list[RoundFigures]) -> list[list[Any]]:
     for name in dict.fromkeys(store.store for one in rounds for store in one.stores):
         mine = [(one.name, store) for one in rounds for store in one.stores if store.store == name]
         whole = [store for _, store in mine if store.lost is not None]
-        more = " or more" * (len(whole) < len(mine))
+        more = " or more" if len(whole) < len(mine) else ""
         sums = [sum(getattr(store, word) for store in whole) for word in ("lost", "phantom", "duplicate")]
         unread = "; ".join(f"{which}: {store.why}" for which, store in mine if store.why)
         read = [amount(count) + more if whole else "not read" for count in sums]
@@ -170,7 +171,7 @@ def _in_full(one: RoundFigures) -> View:
         chart_round.lanes(recorded, view, [path.path for path in one.paths]),
         *(chart_round.latency(recorded, view, path.path) for path in one.paths if path.focus or path.path == LOGIN),
         chart_round.logins(recorded, view),
-        chart_round.metrics(recorded, view),
+        *(draw(recorded, view) for draw in plugins.every("charts").values()),
         chart_round.cpu(recorded, view),
     ]
     return {
@@ -183,7 +184,7 @@ def _in_full(one: RoundFigures) -> View:
 
 
 def _label(one: RoundFigures, path: str) -> str:
-    """Return a path without the number of the Redis set, which differs from round to round: `redis/fresh`."""
+    """Return a path without the number of its store's set, which differs from round to round."""
     store, _, kind = path.partition("/")
     return f"{one.recorded.led}/{kind}" if kind and store == one.recorded.store else path
 

@@ -11,7 +11,7 @@ from typing import Any
 from chaosblink.history import LOCUST, Operation
 from chaosblink.judgement.checkers.clients import gathered
 from chaosblink.judgement.checkers.coverage import disturbance
-from chaosblink.judgement.checkers.durability import LEADERS, durability
+from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability
 from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.leaders import two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
@@ -19,7 +19,7 @@ from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
-from chaosblink.products.redis.redis_writes import Tally, only_confirmed_count, redis_writes
+from chaosblink.report.component_classes import class_of
 from chaosblink.report.recovery import MEANINGS, NO_LEADER, STAGES, Blame, Stage, blame, has_leader, victims_of
 from chaosblink.report.served import Served, served
 from chaosblink.report.staged import Hit, hits
@@ -86,9 +86,9 @@ class RoundFigures:
     machine: Machine | None = None
     only_restarted: bool = False
     hits: list[Hit] = field(default_factory=list)
-    redis_writes: dict[str, Tally] = field(default_factory=dict)
+    kinds_of_writes: dict[str, Tally] = field(default_factory=dict)
     only_confirmed: bool = False
-    """Whether the promises cover only the Redis writes that WAIT confirmed."""
+    """Whether the promises cover only the writes that a replica confirmed."""
     served: Served = field(default_factory=Served)
     overlaps: list[Overlap] = field(default_factory=list)
 
@@ -150,15 +150,15 @@ def measure_run(run: Run) -> tuple[Run, list[ExperimentFigures]]:
 
 
 def measure(experiment: RunExperiment) -> ExperimentFigures:
-    """Return the figures of every round without its recordings, and how the experiment was described when it ran."""
+    """Return the figures of every round without its recordings, and the title and description that it ran with."""
     stored = experiment.rounds
     known = stored.found if isinstance(stored, _MeasuredRounds) else {}
     rounds = [known.get(at) or _without_recordings(figures(stored[at])) for at in range(len(stored))]
     ran = [one.journal.get("experiment") or {} for one in rounds]
     titles = [str(each["title"]) for each in ran if each.get("title")]
     named = titles[0] if titles else title(experiment.name)
-    described = [text for each in ran if (text := str(each.get("description") or "").strip()) not in ("", named)]
-    return ExperimentFigures(experiment.name, named, described[0] if described else "", rounds)
+    texts = [text for each in ran if (text := str(each.get("description") or "").strip()) not in ("", named)]
+    return ExperimentFigures(experiment.name, named, texts[0] if texts else "", rounds)
 
 
 def _without_recordings(one: RoundFigures) -> RoundFigures:
@@ -206,8 +206,7 @@ def figures(recorded: Round) -> RoundFigures:
         measured(recorded),
         t0 is not None and has_leader(recorded) and only_restarted(recorded),
         hits(recorded),
-        redis_writes(recorded),
-        recorded.led == "redis" and only_confirmed_count(recorded),
+        *class_of(recorded.led).kinds_of_writes(recorded),
         served(recorded),
         [Overlap(each.ms, str(each), each.only_claimed) for each in two_leaders(recorded)],
     )

@@ -7,7 +7,7 @@ import textwrap
 from collections import Counter
 from itertools import accumulate
 
-from chaosblink.report.summary import Fault, Summary, reasons
+from chaosblink.report.summary import Broken, Fault, Summary, reasons
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, Row
 from chaosblink.signoff.comparison import WORSE, Comparison
 from chaosblink.signoff.signature import Decision, Waiver
@@ -26,9 +26,9 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
     worse = Counter(change.new.experiment for change in (compared.of(WORSE) if compared else []) if change.new)
     waivers = [(waiver, _waived(waiver, own)) for waiver in (decision.waivers if decision else [])]
     more = len(summary.timed_again) - REASONS
-    timed_again = "; ".join(summary.timed_again[:REASONS]) + f"; and {more} more, listed with their promises" * (
-        more > 0
-    )
+    timed_again = "; ".join(summary.timed_again[:REASONS])
+    if more > 0:
+        timed_again += f"; and {more} more, listed with their promises"
     below = [
         *(f"{waiver.promise} {sentence} {waiver.reason}" for waiver, sentence in waivers),
         *(broken.sentence for broken, _ in reasons(summary.broken)),
@@ -79,8 +79,10 @@ def _about(others: list[Fault]) -> str:
     }
     said = ", ".join(f"{count} {what}" for what, count in counts.items() if count)
     closest = max(map(_share, others), default=0)
-    used = f" The closest used {math.ceil(100 * closest)} % of its allowed time without writes." * (0 < closest <= 1)
-    return (f"Of these, {said}." if said else "None of them broke a promise or lost data.") + used
+    about = f"Of these, {said}." if said else "None of them broke a promise or lost data."
+    if 0 < closest <= 1:
+        about += f" The closest used {math.ceil(100 * closest)} % of its allowed time without writes."
+    return about
 
 
 def _waived(waiver: Waiver, own: Snapshot) -> str:
@@ -93,15 +95,19 @@ def _height(fault: Fault, compared: bool) -> int:
     """Estimate a fault's printed lines: its highest cell, then its notes and reasons."""
     cells = [
         sum(_wrapped(line, width) for line in (one.measured, *one.details, f"promised: {one.promised}"))
-        + compared * _wrapped(f"before: {one.measured}", width)
+        + (_wrapped(f"before: {one.measured}", width) if compared else 0)
         for one, width in zip((fault.writes, fault.logins, fault.data), CELLS, strict=True)
     ]
     found = [broken for broken, _ in reasons(fault.broken)]
-    shown = [f"{each.sentence} {each.measured} {each.why[:300] * (each.verdict != FAIL)}" for each in found[:REASONS]]
-    below = sum(map(_lines, [" ".join(fault.stages), fault.caveat, fault.two_leaders, fault.claimed, *shown])) + (
-        len(found) > REASONS
-    )
+    shown = [f"{each.sentence} {each.measured} {_shown_reason(each)}" for each in found[:REASONS]]
+    below = sum(map(_lines, [" ".join(fault.stages), fault.caveat, fault.two_leaders, fault.claimed, *shown]))
+    if len(found) > REASONS:
+        below += 1
     return 1 + max(STRIP, _wrapped(fault.title, TITLE), *cells) + below
+
+
+def _shown_reason(broken: Broken) -> str:
+    return "" if broken.verdict == FAIL else broken.why[:300]
 
 
 def _wrapped(text: str, width: int) -> int:

@@ -127,8 +127,8 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         headline=headline(summary),
         folder=run.folder.resolve().name,
         missing=missing,
-        platform=str(run.facts.get("platform") or "BlinkChamber"),
-        described=bool(run.facts.get("described")),
+        platform=str(run.facts.get("platform") or "the platform"),
+        own_words=conditions.words(run),
         stand_ins=conditions.stand_ins(run),
         service=served.rows((fault.title, fault.service) for fault in summary.faults),
         warnings=conditions.warnings(run),
@@ -151,7 +151,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     )
 
 
-def write_page(run: Path, template: str, /, **values: Any) -> Path:
+def write_page(run: Path, template: str | Path, /, **values: Any) -> Path:
     """Write a self-contained index.html, and the same styles beside it; return the page."""
     page = run / "index.html"
     text_files.write_text(page, rendered(template, **values))
@@ -159,10 +159,10 @@ def write_page(run: Path, template: str, /, **values: Any) -> Path:
     return page
 
 
-def rendered(template: str, **values: Any) -> str:
-    """Fill a template with these values; jinja2.UndefinedError if one is missing."""
+def rendered(template: str | Path, **values: Any) -> str:
+    """Fill a template of the report, or one at an absolute path; jinja2.UndefinedError if one is missing."""
     environment = jinja2.Environment(
-        loader=jinja2.FileSystemLoader(TEMPLATES),
+        loader=jinja2.FileSystemLoader([TEMPLATES, (TEMPLATES / template).parent]),
         autoescape=True,
         trim_blocks=True,
         lstrip_blocks=True,
@@ -171,7 +171,7 @@ def rendered(template: str, **values: Any) -> str:
     environment.filters |= {"amount": amount, "moment": conditions.moment, "unbroken": unbroken}
     environment.globals |= {"symbols": SYMBOLS, "words": WORDS, "whole": WHOLE, "anchor": anchor}
     environment.globals |= {"reasons": reasons, "alike": alike, "service_columns": served.COLUMNS.values()}
-    return environment.get_template(template).render(css=Markup(_styles()), **values)
+    return environment.get_template(Path(template).name).render(css=Markup(_styles()), **values)
 
 
 def _styles() -> str:

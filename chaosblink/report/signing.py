@@ -10,6 +10,7 @@ from pathlib import Path
 
 from chaosblink import schemas, text_files
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import check_folder
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report.junit import junit
@@ -68,10 +69,10 @@ def _scope(rows: list[Row]) -> Scope:
     return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED])
 
 
-def _install(draft: Path, run: Path, names: list[str]) -> None:
+def _install(draft: Path, run: Path, files: list[str]) -> None:
     """Copy all files before replacing any, so that a full disk leaves the run as it was."""
     with tempfile.TemporaryDirectory(dir=run) as near:
-        for copy in [shutil.copyfile(draft / name, Path(near, name)) for name in names]:
+        for copy in [shutil.copyfile(draft / name, Path(near, name)) for name in files]:
             copy.replace(run / copy.name)
 
 
@@ -112,7 +113,7 @@ def _check_waivers(decision: Decision, rows: list[Row]) -> None:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
     amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED)]
     if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
-        named = ", ".join(left[:5]) + f" and {len(left) - 5} more" * (len(left) > 5)
+        named = names(left)
         if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):
             named += f" (could not be judged: {why.partition('; ')[0]})"
         elif all(words[key] == NOT_TIMED for key in left):

@@ -54,7 +54,8 @@ def strip(downtime: Downtime) -> Strip | None:
         end_ms = None if t0 is None or reverted is None else (reverted - t0) / 1e6
         bound_ms = None if end_ms is None or bound_ms is None else end_ms + bound_ms
     first = worst.outage.ms or 0
-    spans = [(0.0, first)] * bool(first) + [span for span in worst.outage.spans if span[1] > first]
+    later = [span for span in worst.outage.spans if span[1] > first]
+    spans = [(0.0, first), *later] if first else later
     if bound_ms and spans and end_ms is None:  # time in which writes succeed does not count against the bound
         bound_ms += max(spans[-1][1] - worst.ms, 0)
     led = one.blame.stage("new leader").ms if one.blame else None
@@ -80,7 +81,7 @@ def _laid_out(
     def place(ms: float) -> float:
         return round(max(ms, 0) / per_percent, 1)
 
-    limit = f"limit {'+' * (end_ms is not None)}{seconds(bound)}"
+    limit = f"limit {seconds(bound)}" if end_ms is None else f"limit +{seconds(bound)}"
     led = leader and f"{leader[1]} {seconds(leader[0])}"
     told = [f"{seconds(worst.ms)} without writes", *([limit] if bound_ms else []), *([led] if led else [])]
     return Strip(

@@ -26,6 +26,7 @@ from chaosblink.report.verdict_view import (
     UNKNOWN,
     Row,
     amount,
+    counted,
     sentence,
     title,
     whole,
@@ -106,6 +107,8 @@ class Summary:
     """Which pages or API the measured logins used."""
     left_behind: list[str] = field(default_factory=list)
     """What the run could not remove from the user's systems."""
+    about_stand_ins: dict[str, str] = field(default_factory=dict)
+    """For some stand-ins, the sentence that the summary shows instead of the name."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -144,6 +147,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         rates=rates.sentence(run),
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
+        about_stand_ins=conditions.words(run).get("stand_ins") or {},
     )
 
 
@@ -159,7 +163,7 @@ def with_promises(run: Run, verdicts: list[Row]) -> dict[str, list[Judged]]:
 
 def headline(summary: Summary) -> list[str]:
     """Return the facts beside the verdict, in the order in which they matter."""
-    rounds = f"{summary.rounds} round{'s' * (summary.rounds != 1)} in " * bool(summary.rounds)
+    rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
     return [f"{rounds}{summary.duration}", f"target {summary.target}", f"commit {summary.commit}"]
 
 

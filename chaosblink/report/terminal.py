@@ -13,9 +13,9 @@ from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
 from rich.table import Column, Table
 from rich.text import Text
 
+from chaosblink._moved import moved_names
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.report.answers import Answer, seconds
-from chaosblink.report.conditions import FAILOVER_SCRIPTS
 from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
 
@@ -28,7 +28,6 @@ UNCUT = 10_000
 """Columns of a pipe, so that no line is wrapped."""
 AGAIN = "Rounds that were repeated, because the clients ran late or the round did not start"
 LEFT = "Left on your systems"
-OUR_SCRIPTS = "The failover scripts are our own: the owner's charts do not have them."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
@@ -40,7 +39,7 @@ class Terminal:
     """Shows a run's progress; in a pipe every line stays."""
 
     def __init__(self, titles: Mapping[str, str] | None = None) -> None:
-        """`titles` by experiment: a described platform's experiments share names with ours, but differ."""
+        """`titles` by experiment: a user's own files are not among the shipped ones."""
         self._titles = titles or {}
         self._console = Console(highlight=False, width=None if sys.stdout.isatty() else UNCUT)
         self._live = is_live(self._console)
@@ -160,13 +159,13 @@ def _notes(fault: Fault) -> list[str]:
 
 
 def _promise(broken: Broken, more: int) -> str:
-    return broken.sentence + f" (measured: {broken.measured})" * bool(broken.measured) + alike(more)
+    measured = f" (measured: {broken.measured})" if broken.measured else ""
+    return f"{broken.sentence}{measured}{alike(more)}"
 
 
 def _stand_ins(summary: Summary) -> str:
-    ours = f" {OUR_SCRIPTS}" * (FAILOVER_SCRIPTS in summary.stand_ins)
-    products = [each for each in summary.stand_ins if each != FAILOVER_SCRIPTS]
-    return f"Tested with stand-ins for {', '.join(products)}.{ours}"
+    named = [each for each in summary.stand_ins if each not in summary.about_stand_ins]
+    return " ".join([f"Tested with stand-ins for {', '.join(named)}.", *summary.about_stand_ins.values()])
 
 
 def markdown(summary: Summary) -> Iterator[str]:
@@ -180,7 +179,7 @@ def markdown(summary: Summary) -> Iterator[str]:
     for fault in summary.faults:
         cells = [plain(fault.title) + "".join(f"<br><sub>{plain(note)}</sub>" for note in _notes(fault))]
         for one in (fault.writes, fault.logins, fault.data):
-            strong = "**" * (one.verdict == FAIL)
+            strong = "**" if one.verdict == FAIL else ""
             below = "<br>".join([*map(plain, one.details), f"promised: {plain(one.promised)}"])
             cells.append(f"{strong}{plain(one.measured)}{strong}<br><sub>{below}</sub>")
         yield f"| {SYMBOLS[fault.verdict]} | {' | '.join(cells)} |"
@@ -205,3 +204,6 @@ def markdown(summary: Summary) -> Iterator[str]:
 def plain(text: str) -> str:
     """Put text on one line and escape it for Markdown and HTML."""
     return _PUNCTUATION.sub(r"\\\g<0>", " ".join(text.split()))
+
+
+__getattr__ = moved_names(__name__, OUR_SCRIPTS="judgement.earlier_runs")

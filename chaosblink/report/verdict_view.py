@@ -14,6 +14,7 @@ from chaosblink import yaml_files
 from chaosblink.judgement.checkers.durability import WEAKER
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.locations import EXPERIMENTS
+from chaosblink.report.component_classes import class_of
 
 Row = dict[str, Any]
 
@@ -29,15 +30,8 @@ COMPONENTS = {
     "": "The run itself",
     "bystanders": "Stores that were not attacked",
     "clients": "The measurement itself",
-    "eventrelay": "Event relay",
-    "fileservice": "File service",
-    "videoapp": "Video application",
-    "pgpool": "PgPool",
-    "postgresql": "PostgreSQL",
-    "replica": "Replica (Longhorn stand-in)",
-    "volume": "Volume (Longhorn stand-in)",
 }
-"""Titles of the components for which a capital letter is not enough."""
+"""Titles of the groups of promises that belong to no component."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,9 +76,10 @@ def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left
         return Whole("UNKNOWN", "nothing was judged", tally)
     others = [f"{found[word]} {WORDS[word]}" for word in (FAIL, UNKNOWN, NOT_TIMED) if found[word]]
     untested = sum(word_of(each) == NOT_RUN and each.get("experiment") not in left_out for each in verdicts)
-    parts = [_counted(len(left_out), "fault"), _counted(untested, "promise")] if left_out else [f"{untested}"]
+    tallies = {"fault": len(left_out), "promise": untested}
+    parts = [counted(count, noun) for noun, count in tallies.items() if count] if left_out else [f"{untested}"]
     if found[NOT_RUN]:
-        others.append(f"{' and '.join(filter(None, parts))} not run")
+        others.append(f"{' and '.join(parts)} not run")
     said = ", ".join([f"{found[PASS]} of {len(verdicts) - found[NOT_RUN]} promises kept", *others])
     if found[FAIL]:
         return Whole("BROKEN", said, tally)
@@ -97,8 +92,9 @@ def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left
     return Whole("INCONCLUSIVE" if found[NOT_TIMED] else "KEPT", said, tally, succeeded=True)
 
 
-def _counted(count: int, noun: str) -> str:
-    return f"{count} {noun}{'s' * (count > 1)}" if count else ""
+def counted(count: float, noun: str) -> str:
+    """Return `1 round` or `3 rounds`."""
+    return f"1 {noun}" if count == 1 else f"{count:,.0f} {noun}s"
 
 
 def word_of(verdict: Row) -> str:
@@ -160,7 +156,7 @@ def folds(rows: list[Row], titles: Mapping[str, str]) -> list[Row]:
         members.setdefault(component, []).append(verdict)
     found = [
         {
-            "name": COMPONENTS.get(component, component[:1].upper() + component[1:]),
+            "name": _heading(component),
             "counts": counts(verdicts),
             "verdict": min(map(word_of, verdicts), key=ORDER.index),
             "rows": [_row(verdict, titles) for verdict in sorted(verdicts, key=lambda one: ORDER.index(word_of(one)))],
@@ -168,6 +164,11 @@ def folds(rows: list[Row], titles: Mapping[str, str]) -> list[Row]:
         for component, verdicts in members.items()
     ]
     return sorted(found, key=lambda fold: (ORDER.index(fold["verdict"]), fold["name"]))
+
+
+def _heading(component: str) -> str:
+    name = COMPONENTS.get(component) or class_of(component).title or component
+    return name[:1].upper() + name[1:]
 
 
 def _row(verdict: Row, titles: Mapping[str, str]) -> Row:

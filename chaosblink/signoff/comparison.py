@@ -155,7 +155,7 @@ def _refusal(old: Snapshot, new: Snapshot) -> str:
         return f"the targets differ ({old.target}, now {new.target})"
     shape = [name for name in old.values if name.rpartition(".")[2] in SHAPE and name in new.values]
     if other := [name for name in shape if old.values[name] != new.values[name]]:
-        first, more = other[0], f", and {len(other) - 1} more" * (len(other) > 1)
+        first, more = other[0], f", and {len(other) - 1} more" if len(other) > 1 else ""
         return f"the platforms have different servers ({first} was {old.values[first]}, now {new.values[first]}{more})"
     return "" if old.figures.keys() & new.figures.keys() else "the runs have no experiment in common"
 
@@ -171,7 +171,7 @@ def _by_verdicts(key: str, old: Figure | None, new: Figure | None) -> Change:
     if not new:
         return Change(key, NOT_RUN, old, new)
     if not old:
-        return Change(key, NEW, old, new, "the promise is broken" * (new.verdict == "fail"))
+        return Change(key, NEW, old, new, "the promise is broken" if new.verdict == "fail" else "")
     if new.verdict == "fail" and old.verdict != "fail":
         return Change(key, BROKEN, old, new, "the promise is now broken")
     for which, figure in (("new", new), ("old", old)):

@@ -93,7 +93,9 @@ class Decision:
     @property
     def word(self) -> str:
         """The decision as the box on the page words it."""
-        return "release" + " with the exceptions noted" * bool(self.waivers) if self.accepted else "do not release"
+        if not self.accepted:
+            return "do not release"
+        return "release with the exceptions noted" if self.waivers else "release"
 
 
 @dataclass(frozen=True, slots=True)

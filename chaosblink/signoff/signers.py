@@ -90,7 +90,7 @@ class Signers:
             step = next((step for words, step in STEPS.items() if words in said), "")
             if said == "invalid key":
                 step = "keep the key on one line, and join options with commas"
-            return f"line {number}: {said}" + f"; {step}" * bool(step)
+            return f"line {number}: {said}; {step}" if step else f"line {number}: {said}"
         if signed.certificate:
             return "a certificate signed, and no line names its cert-authority for this signer"
         if authorities:

@@ -57,14 +57,17 @@ class Entry:
     def changed_since(self, before: Entry) -> list[str]:
         """Name the versions, values, hardware and rates that differ from an earlier run's."""
         names = other_versions(before.versions, self.versions)
-        versions = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
+        found = [f"{name} {self.versions.get(name, 'removed')}" for name in names]
         values = [
             name for name in sorted(before.values | self.values) if before.values.get(name) != self.values.get(name)
         ]
-        moved = bool(self.machine and before.machine) and self.machine != before.machine
-        machine = f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})"
-        rates = ["other rates"] if other_rates(before.rates, self.rates) else []
-        return versions + [f"values of {', '.join(values)}"] * bool(values) + [machine] * moved + rates
+        if values:
+            found.append(f"values of {', '.join(values)}")
+        if self.machine and before.machine and self.machine != before.machine:
+            found.append(f"another machine ({', '.join(f'{name} {value}' for name, value in self.machine.items())})")
+        if other_rates(before.rates, self.rates):
+            found.append("other rates")
+        return found
 
 
 def entry(run: Snapshot) -> Entry:

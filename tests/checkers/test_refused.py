@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.checkers.injector import refused
 from chaosblink.history import Event
-from chaosblink.judgement.checkers import refused
 from tests.synthetic_history import T0, a_round
 
 

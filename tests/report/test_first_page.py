@@ -13,7 +13,7 @@ from rich.console import Console
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import load
-from chaosblink.judgement.recorded_run import Run
+from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.report import conditions, first_page, summary
 from chaosblink.report.answers import writes
 from chaosblink.report.downtime import downtimes
@@ -202,3 +202,25 @@ def test_a_summary_of_an_earlier_release_still_opens(run, tmp_path):
     assert [fault.writes.measured for fault in summary.read(tmp_path).faults] == [
         fault.writes.measured for fault in summary.read(run).faults
     ]
+
+
+def test_a_platform_names_itself_and_its_stand_ins_in_its_own_words(tmp_path):
+    facts = {"platform": "shop", "stand_ins": {"Payments": "a mock"}, "words": {"load": "customers ordered"}}
+    (tmp_path / "run.json").write_text(json.dumps(facts))
+    run = read_run(tmp_path)
+    assert conditions.stand_ins(run) == [("Payments", "a mock")]
+    assert conditions.words(run) == {"platform": "shop", "load": "customers ordered"}
+
+
+def test_an_earlier_run_with_stand_ins_gets_the_words_that_its_report_had(tmp_path):
+    (tmp_path / "run.json").write_text(json.dumps({"platform": "second", "stand_ins": {"KMS": "a key"}}))
+    run = read_run(tmp_path)
+    assert [real for real, _ in conditions.stand_ins(run)] == ["KMS", "Failover scripts"]
+    assert conditions.words(run)["platform"] == "BlinkChamber"
+
+
+def test_a_round_of_a_store_that_is_not_installed_has_figures_and_a_heading():
+    events = [Event(T0, "fault", {"event": "bitten"})]
+    assert figures(Round("x", 1, Path("round-01"), {"component": "abacus"}, [], events)).kinds_of_writes == {}
+    broken = {"component": "abacus", "experiment": "x", "verdict": "fail"}
+    assert folds([broken], {"x": "It dies"})[0]["name"] == "Abacus"

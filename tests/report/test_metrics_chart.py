@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.metrics_chart import metrics
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report import chart_round
@@ -17,14 +18,14 @@ SAMPLE = Event(5 * SECOND, "sample", {"expression": "max(lag)", "value": 3.0})
 
 @pytest.mark.parametrize("told", [[ALERT], [SAMPLE], [ALERT, SAMPLE]], ids=["alert", "metric", "both"])
 def test_it_is_drawn(told: list[Event]) -> None:
-    drawn = chart_round.metrics(Round("x", 1, Path(), metrics=told), chart_round.Window(0, -20.0, 90.0, 75.0))
+    drawn = metrics(Round("x", 1, Path(), metrics=told), chart_round.Window(0, -20.0, 90.0, 75.0))
     assert drawn is not None
     assert ("RedisDown firing after 70.0 s" in str(drawn)) == (ALERT in told)
 
 
 def test_silence_is_not_drawn() -> None:
     silent = Round("x", 1, Path(), metrics=[Event(0, "monitoring", {"deployed": True, "why": ""})])
-    assert chart_round.metrics(silent, chart_round.Window(0, -20.0, 90.0, 75.0)) is None
+    assert metrics(silent, chart_round.Window(0, -20.0, 90.0, 75.0)) is None
 
 
 def test_components_with_equal_cpu_use_are_named_in_order() -> None:

@@ -1,6 +1,6 @@
 """The judgement of one round: pure functions from a recorded round to findings; nothing here talks to a server.
 
-A checker is a function in one of these modules with the decorator `checks`; `platform/promises.yaml` refers to it by
+A checker is a function in one of these modules with the decorator `checks`; a promise refers to it by
 its name, or by its module's name if it is called `check`. A module may also be a checker itself, with `check`, `NEEDS`
 (files of the round) and `TIMING`.
 """
@@ -12,7 +12,7 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from chaosblink import plugins
-from chaosblink.judgement.checkers.finding import Checker
+from chaosblink.judgement.checkers.finding import Checker, Meaning
 
 
 class UnknownChecker(LookupError):
@@ -35,6 +35,11 @@ def checker(name: str) -> Checker:
     if name not in _known():
         raise UnknownChecker(f"there is no {name}; there are {', '.join(sorted(_known()))}")
     return _known()[name]
+
+
+def meaning(name: str) -> Meaning:
+    """Return what a checker's findings mean; nothing special if it is not installed."""
+    return _known()[name].meaning if name in _known() else Meaning()
 
 
 def __getattr__(name: str) -> Checker:

@@ -62,6 +62,14 @@ class Copy:
         return f"{self.instance} ({self.role or 'role unknown'}): " + ", ".join(told)
 
 
+@dataclass(frozen=True, slots=True)
+class Tally:
+    """Acknowledged writes of one kind, and how many of them some server lacks; None if no leader was read."""
+
+    acknowledged: int
+    lost: int | None
+
+
 @checks(HISTORY, PATIENT, FINAL_READS)
 def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int]) -> Finding:
     """No acknowledged operation is lost, no refused or unwritten one is there and none twice, on any server.
@@ -115,16 +123,16 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
     acknowledged = [op.id for op in mine if op.outcome == "ok" and not is_plain(op)]
     plain = [op.id for op in mine if op.outcome == "ok" and is_plain(op)]
     refused = [op.id for op in mine if op.outcome == "fail"]
-    ours = {op.id for op in mine}
+    written = {op.id for op in mine}
     copies = []
     for read in _last_reads(reads, store):
         if read.complete:
             held = Counter(read.ids)
             explained = held.keys() | set(read.removed)
-            twice = [operation for operation, count in held.items() if count > 1 and operation in ours]
+            twice = [operation for operation, count in held.items() if count > 1 and operation in written]
             lost = [operation for operation in acknowledged if operation not in explained]
             phantoms = [operation for operation in refused if operation in held]
-            unwritten = [operation for operation in held if operation not in ours]
+            unwritten = [operation for operation in held if operation not in written]
             lost_plain = [operation for operation in plain if operation not in explained]
             found = (lost, phantoms, unwritten, twice, lost_plain)
             copies.append(Copy(store, read.instance, read.role, len(acknowledged), *found))

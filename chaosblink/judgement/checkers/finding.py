@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -35,9 +36,24 @@ def names(offenders: Sequence[str]) -> str:
     return f"{shown} and {len(offenders) - NAMED} more" if len(offenders) > NAMED else shown
 
 
+def commonest(reasons: Iterable[str], most: int = NAMED) -> str:
+    """Return `12 x refused, 3 x timeout`."""
+    return ", ".join(f"{count} x {reason}" for reason, count in Counter(reasons).most_common(most))
+
+
 def milliseconds(nanoseconds: int | float) -> float:
     """Convert to milliseconds, rounded to 0.1 ms: no prober is more precise."""
     return round(nanoseconds / 1e6, 1)
+
+
+@dataclass(frozen=True, slots=True)
+class Meaning:
+    """What a checker's findings mean for the report's answer about data."""
+
+    wrong_data: str = ""
+    """What went wrong if it fails, although no write need be lost: `wrong reads`."""
+    counts_losses: bool = False
+    """Whether its figure is the number of lost items, in place of the writes that the final reads lack."""
 
 
 @dataclass(eq=False)
@@ -50,6 +66,7 @@ class Checker:
     judge: Callable[..., Finding]
     NEEDS: tuple[str, ...]
     TIMING: bool
+    meaning: Meaning = Meaning()
 
     def check(self, recorded: Round, bound: float | None, *more: Any, **arguments: Any) -> Finding:
         """Return what the checker finds; unknown where something is missing."""
@@ -59,6 +76,8 @@ class Checker:
     __call__ = check
 
 
-def checks(*needs: str, timing: bool = False) -> Callable[[Callable[..., Finding]], Checker]:
-    """Turn a function `(recorded, bound, **arguments) -> Finding` into a checker."""
-    return lambda judge: Checker(judge, needs, timing)
+def checks(
+    *needs: str, timing: bool = False, wrong_data: str = "", counts_losses: bool = False
+) -> Callable[[Callable[..., Finding]], Checker]:
+    """Turn a function `(recorded, bound, **arguments) -> Finding` into a checker; see `Checker` and `Meaning`."""
+    return lambda judge: Checker(judge, needs, timing, Meaning(wrong_data, counts_losses))

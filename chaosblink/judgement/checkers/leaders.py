@@ -169,8 +169,8 @@ class Peers:
     def says_it_leads(self, server: str, moment: int) -> bool:
         """Return whether the server's latest answer at a moment (ns) was that it leads."""
         answers = self.answers[server]
-        given = bisect_right(answers, moment, key=lambda event: event.at)
-        return given > 0 and says_it_leads(answers[given - 1])
+        heard = bisect_right(answers, moment, key=lambda event: event.at)
+        return heard > 0 and says_it_leads(answers[heard - 1])
 
     def lasts(self, term: Term) -> bool:
         """Return whether a term was still going on when the recording ended."""

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from chaosblink.history import LOCUST, Operation
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, checks, unknown
+from chaosblink.judgement.checkers.finding import Finding, checks, commonest, unknown
 from chaosblink.judgement.checkers.outage import outage_of, worst
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
@@ -41,8 +40,7 @@ def check(recorded: Round, bound: float) -> Finding:
 def _served(recorded: Round, client: Client, bound: float) -> Finding:
     found, what = logins(recorded, client.path), "requests of Locust" if client.path == LOCUST else "logins"
     if len(found.failed) > bound:
-        reasons = Counter(op.reason or op.outcome for op in found.failed).most_common(5)
-        told = ", ".join(f"{count} x {reason}" for reason, count in reasons)
+        told = commonest(op.reason or op.outcome for op in found.failed)
         why = f"{len(found.failed)} of {found.attempted} {what} failed, not counting those in flight: {told}"
         return Finding("fail", len(found.failed), why)
     if thin := too_thin(recorded, client.path, recorded.hit_at):
@@ -97,18 +95,14 @@ def _steady(recorded: Round, paths: Sequence[str], bound: float) -> Finding:
     failed = sum(each.failed for each in found)
     if failed > bound:
         told = ", ".join(f"{each.failed} of {each.operations} on {each.path}" for each in found if each.failed)
-        return Finding("fail", failed, f"operations failed: {told}: {_reasons(recorded, paths, t0)}")
+        operations = (op for path in paths for op in recorded.users_of(path)[0].operations if op.start > t0)
+        reasons = commonest(op.reason for op in operations if op.outcome != "ok")
+        return Finding("fail", failed, f"operations failed: {told}: {reasons}")
     thin = [reason for path in paths if (reason := too_thin(recorded, path, t0))]
     if thin:
         return unknown("; ".join(thin))
     gap = max(each.longest_gap_ms for each in found)
     return Finding("pass", failed, f"{len(paths)} paths, longest time without a success {gap:g} ms")
-
-
-def _reasons(recorded: Round, paths: Sequence[str], t0: int) -> str:
-    operations = [op for path in paths for op in recorded.users_of(path)[0].operations]
-    failures = [op for op in operations if op.start > t0 and op.outcome != "ok"]
-    return ", ".join(f"{count} x {why}" for why, count in Counter(op.reason for op in failures).most_common(5))
 
 
 @checks(HISTORY, TIMELINE, T0, timing=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import groupby, pairwise
@@ -11,7 +10,7 @@ from chaosblink._moved import moved_names
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, Judgement, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, Judgement, checks, commonest, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, fills_a_window, joined
 
@@ -198,8 +197,7 @@ def within(client: Client, ms: float, bound: float, told: str) -> Finding:
 
 def commonest_errors(operations: Iterable[Operation]) -> str:
     """Return the commonest reasons of bad operations, as the end of a sentence."""
-    reasons = Counter(_reason(op) for op in operations if op.outcome != "ok" and op.reason)
-    told = ", ".join(f"{count} x {reason}" for reason, count in reasons.most_common(3))
+    told = commonest((_reason(op) for op in operations if op.outcome != "ok" and op.reason), most=3)
     return told and f": {told}"
 
 

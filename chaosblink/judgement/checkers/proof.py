@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Literal
 
+from chaosblink._moved import moved_names
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
 from chaosblink.judgement.checkers.durability import LEADERS
@@ -64,21 +65,6 @@ def steady_state(recorded: Round, bound: float) -> Finding:
     if states.get("before") and not (states.get("after") or states.get("during")):
         return unknown("the steady state was not probed again after the fault")
     return Finding("pass", len(missed), f"the experiment ran to its end; probes of its steady state: {len(probes)}")
-
-
-@checks(TIMELINE)
-def refused(recorded: Round, bound: float) -> Finding:
-    """At most `bound` pods were made in place of those deleted, and the webhook's refusal was seen."""
-    proofs = [event.data.get("proof") or {} for event in recorded.faults("bitten")]
-    told = [proof for proof in proofs if "made" in proof and "refused" in proof]
-    if not told:
-        return unknown("it was not recorded whether new pods replaced the victims")
-    made = [str(name) for proof in told for name in proof["made"]]
-    if len(made) > bound:
-        return Finding("fail", len(made), f"created without the injector: {names(made)}")
-    if not all(proof["refused"] for proof in told):
-        return unknown("the webhook was not tested: no attempt to create a pod was refused")
-    return Finding("pass", len(made), f"refused: {told[0]['refused']}")
 
 
 @checks(TIMELINE)
@@ -182,3 +168,6 @@ def recording(recorded: Round, bound: float) -> Finding:
     if thin or missing > bound:
         return Finding("unknown", missing, "; ".join(thin) or f"{missing:g} % of due operations were not issued")
     return Finding("pass", missing, f"{len(paths)} paths checked, at most {missing:g} % of due operations not issued")
+
+
+__getattr__ = moved_names(__name__, refused="blinkchamber.checkers.injector")

@@ -9,6 +9,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+from chaosblink._moved import moved_names
 from chaosblink.history import (
     APPLICATIONS,
     BEHIND,
@@ -39,7 +40,6 @@ from chaosblink.judgement.checkers.clients import Client, gathered
 
 __all__ = ["Round", "load", "store_of"]
 
-STORES = ("postgresql", "redis", "vault", "dovecot")  # only for callers written for earlier releases
 HISTORY, TIMELINE = "history.jsonl", "timeline.jsonl"
 FINAL_READS, EVENT_READS, LOAD = "final_reads.jsonl", "event_reads.jsonl", "logins.jsonl"
 JOURNAL = "journal.json"
@@ -128,18 +128,18 @@ class Round:
 
     @property
     def redis_set(self) -> str:
-        """`redis/master@2` -> `2`; without @ the round's own set, which its writers watched, else the first."""
+        """`cache/master@2` -> `2`; without @ the round's own set, which its writers watched, else the first."""
         named = str(self.settings.get("selector", "")).partition("@")[2].partition(":")[0]
         return named or str(self.settings.get("set", "1"))
 
     @property
     def led(self) -> str:
-        """The component whose leaders the fault may change: for PgPool PostgreSQL, for Sentinel Redis."""
+        """The component whose leaders the fault may change: for a pooler or an elector, the store behind it."""
         return BEHIND.get(self.component, self.component)
 
     @property
     def store(self) -> str:
-        """The store under fault as paths and final reads call it: `redis-2`, `vault`; `identity` stores nothing."""
+        """The store under fault as paths and final reads call it, with the number of its set if it has sets."""
         return f"{self.led}-{self.redis_set}" if self.led == IN_SETS else self.led
 
     @property
@@ -211,12 +211,11 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     recorded.applications = _added(recorded, APPLICATIONS, read_operations)
     recorded.sessions = _added(recorded, SESSIONS, read_operations)
     recorded.metrics = _added(recorded, METRICS, read_events)
+    recorded.event_reads = _added(recorded, EVENT_READS, read_event_reads)
     recorded.restored = _added(recorded, RESTORED, read_final_reads)
     recorded.transfers = _added(recorded, TRANSFERS, read_transfers)
     if recorded.settings.get("patient_paths") or (folder / PATIENT).exists():
         recorded.patient = _read(recorded, PATIENT, read_operations, [])
-    if recorded.component == "eventrelay":
-        recorded.event_reads = _read(recorded, "event_reads.jsonl", read_event_reads, [])
     return recorded
 
 
@@ -239,7 +238,7 @@ def _read(recorded: Round, name: str, reader: Callable[[Path], Any], nothing: An
 
 
 def _added(recorded: Round, name: str, reader: Callable[[Path], list[Any]]) -> list[Any]:
-    """Return what a file of `ADDED` holds; nothing, and no problem, where it does not exist."""
+    """Return what an optional file holds; nothing, and no problem, where it does not exist."""
     return _read(recorded, name, reader, []) if (recorded.folder / name).exists() else []
 
 
@@ -248,3 +247,6 @@ def _object(file: Path) -> dict[str, Any]:
     if not isinstance(content, dict):
         raise HistoryError(f"{file.name} is not a JSON object")
     return content
+
+
+__getattr__ = moved_names(__name__, STORES="_retired")

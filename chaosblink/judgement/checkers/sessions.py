@@ -10,7 +10,7 @@ OWN_RULE = "the provider's own rule: "
 """Begins the reason of a session that would have ended without the fault too."""
 
 
-@checks(SESSIONS)
+@checks(SESSIONS, wrong_data="broken sessions")
 def check(recorded: Round, bound: float) -> Finding:
     """At most `bound` sessions and tokens from before the fault are valid or refused by mistake."""
     if not recorded.sessions:

@@ -32,7 +32,7 @@ class Overlap:
         return f"{told}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
 
-@checks(HISTORY, PATIENT, TIMELINE)
+@checks(HISTORY, PATIENT, TIMELINE, wrong_data="two leaders")
 def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
     """At most `bound` writes to the store under fault were acknowledged by a leader that was already replaced.
 
@@ -115,7 +115,7 @@ ASKED = 10
 """Writes that must have been tried meanwhile; with fewer nothing is proven."""
 
 
-@checks(HISTORY, PATIENT, TIMELINE, T0)
+@checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="writes that had to be refused")
 def no_majority(recorded: Round, bound: float) -> Finding:
     """At most `bound` writes were acknowledged that began after the last victim's death and ended before any answered.
 

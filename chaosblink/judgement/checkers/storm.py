@@ -53,7 +53,7 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
     return _each_wave(recorded, judge)
 
 
-@checks(HISTORY, TIMELINE)
+@checks(HISTORY, TIMELINE, wrong_data="two leaders")
 def storm_leaders(recorded: Round, bound: float) -> Finding:
     """In no wave does a replaced leader of any store acknowledge more than `bound` writes beside its successor."""
 

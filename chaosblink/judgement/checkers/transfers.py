@@ -12,13 +12,13 @@ from chaosblink.judgement.checkers.register import MOST, Access, Undecided, cont
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
 
-@checks(HISTORY, TIMELINE, TRANSFERS, T0)
+@checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")
 def check(recorded: Round, bound: float) -> Finding:
     """At most `bound` acknowledged transfers violate atomicity or serializability.
 
-    Once a second, a write to PostgreSQL also moves 1 between two accounts and records the balances. An unacknowledged
-    one may take effect later, or never. Reads without a write are not judged: a replaced primary may answer them until
-    it is fenced.
+    Once a second, a write to a store with transactions also moves 1 between two accounts and records the balances. An
+    unacknowledged one may take effect later, or never. Reads without a write are not judged: a replaced primary may
+    answer them until it is fenced.
     """
     done = acknowledged(recorded)
     if len(done) > MOST:
@@ -30,7 +30,7 @@ def check(recorded: Round, bound: float) -> Finding:
     return _proven(recorded, done, "each read what the previous one wrote, and the balances added up")
 
 
-@checks(HISTORY, TIMELINE, TRANSFERS, T0)
+@checks(HISTORY, TIMELINE, TRANSFERS, T0, wrong_data="wrong reads")
 def reads_in_order(recorded: Round, bound: float) -> Finding:
     """At most `bound` reads and writes of an account show that a read missed an earlier write."""
     done = acknowledged(recorded)
@@ -47,9 +47,9 @@ def reads_in_order(recorded: Round, bound: float) -> Finding:
 
 
 def _unsure(recorded: Round, done: list[tuple[Operation, Transfer]]) -> dict[str, int]:
-    """Return when each write to PostgreSQL began (ns) that may have been a transfer, but recorded no balances."""
-    sure = {op.id for op, _ in done}
-    return {op.id: op.start for op in recorded.operations if op.id not in sure and store_of(op.path) == "postgresql"}
+    """Return when each write to their store began (ns) that may have been a transfer, but recorded no balances."""
+    sure, stores = {op.id for op, _ in done}, {store_of(op.path) for op, _ in done}
+    return {op.id: op.start for op in recorded.operations if op.id not in sure and store_of(op.path) in stores}
 
 
 def acknowledged(recorded: Round) -> list[tuple[Operation, Transfer]]:
@@ -149,7 +149,7 @@ def _proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -
     after = sum(op.start > recorded.hit_at for op, _ in done)
     if not before or not after:
         return unknown(f"{before} transfers were acknowledged before the fault and {after} after it: nothing is proven")
-    group = peers(recorded, "postgresql")
+    group = peers(recorded, store_of(done[0][0].path))
     named = not group.nameless and group.terms == group.watched
     for term in filter(group.lasts, group.watched):
         if named and {op.id for op in term.writes}.isdisjoint(op.id for op, _ in done):

@@ -3,19 +3,10 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
 
 from chaosblink.history import PATIENT_KINDS, kind_of, store_of
-from chaosblink.judgement.checkers.durability import LEADERS, durability, is_plain
+from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, is_plain
 from chaosblink.judgement.checkers.rounds import Round
-
-
-@dataclass(frozen=True, slots=True)
-class Tally:
-    """Acknowledged writes of one kind, and how many of them some server lacks; None if no leader was read."""
-
-    acknowledged: int
-    lost: int | None
 
 
 def redis_writes(recorded: Round) -> dict[str, Tally]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import Advice
@@ -29,6 +30,9 @@ from chaosblink.products.redis.signs import REDIS
 
 if TYPE_CHECKING:
     import redis
+
+    from chaosblink.judgement.checkers.durability import Tally
+    from chaosblink.judgement.checkers.rounds import Round
 
 else:
     redis = Library("redis")
@@ -67,6 +71,16 @@ class Redis(Server):
     @classmethod
     def advice(cls) -> Advice:
         return ADVICE
+
+    @classmethod
+    def detects_in_s(cls, settings: Mapping[str, str]) -> float:
+        return float(settings["down-after-milliseconds"]) / 1000
+
+    @classmethod
+    def kinds_of_writes(cls, recorded: Round) -> tuple[dict[str, Tally], bool]:
+        from chaosblink.products.redis import redis_writes  # imports the checkers, which only a report needs
+
+        return redis_writes.redis_writes(recorded), redis_writes.only_confirmed_count(recorded)
 
     @classmethod
     def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:

@@ -25,6 +25,8 @@ class BothSides(NamedTuple):
 
 def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
     """Return every list's two sides, and why they cannot be judged (empty if they can)."""
+    if not recorded.event_reads and not (recorded.folder / EVENT_READS).exists():
+        return [], f"{EVENT_READS} is missing"
     reads = {(read.source, read.queue): read for read in recorded.event_reads}
     gaps = [
         f"{source} {queue}: {reads[source, queue].why or 'incomplete' if (source, queue) in reads else 'not read'}"
@@ -46,7 +48,7 @@ def _whole(read: EventRead | None) -> bool:
     return read is not None and read.complete
 
 
-@checks(EVENT_READS)
+@checks(EVENT_READS, counts_losses=True)
 def events_delivered(recorded: Round, bound: float) -> Finding:
     """At most `bound` events are lost (written, not delivered from their list) or phantoms (delivered, not written)."""
     sides, why = both_sides(recorded)
@@ -68,7 +70,7 @@ def _wrong(side: BothSides) -> dict[str, list[str]]:
     return {"lost": lost, "never written": phantoms}
 
 
-@checks(EVENT_READS)
+@checks(EVENT_READS, wrong_data="events twice")
 def events_once(recorded: Round, bound: float) -> Finding:
     """At most `bound` events were delivered more than once, over all lists."""
     sides, why = both_sides(recorded)
@@ -85,7 +87,7 @@ def events_once(recorded: Round, bound: float) -> Finding:
     return Finding("pass", len(twice), told)
 
 
-@checks(EVENT_READS)
+@checks(EVENT_READS, wrong_data="events out of order")
 def events_in_order(recorded: Round, bound: float) -> Finding:
     """At most `bound` events were delivered after one that was written later in the same list.
 

@@ -10,7 +10,7 @@ from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds,
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 
 
-@checks(HISTORY, TIMELINE, T0)
+@checks(HISTORY, TIMELINE, T0, wrong_data="a wrong restore")
 def restored(recorded: Round, bound: float) -> Finding:
     """Every store came back with all that was acknowledged before its backup, without refused or doubled writes.
 

@@ -20,6 +20,7 @@ class Eventrelay(Server):
     """Asked for its status over HTTP."""
 
     name = "eventrelay"
+    title = "event relay"
     port = 9464
     groups = (
         Group(

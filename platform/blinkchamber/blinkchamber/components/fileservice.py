@@ -14,6 +14,7 @@ class Fileservice(Server):
     """Queried without its key, which it must reject."""
 
     name = "fileservice"
+    title = "file service"
     port = 8081
     groups = (Group("fileservice"),)  # only root can mount
     question = Http("/")

@@ -22,6 +22,7 @@ class Pgpool(Server):
     """Queried over SQL for the state of its backends."""
 
     name = "pgpool"
+    title = "PgPool"
     port = 5432
     groups = (
         Group(

@@ -9,6 +9,7 @@ class Replica(Server):
     """Queried for NBD's greeting."""
 
     name = "replica"
+    title = "replica (Longhorn stand-in)"
     port = 10809
     question = Line(end=b"NBDMAGICIHAVEOPT")
 

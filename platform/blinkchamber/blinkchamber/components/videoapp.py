@@ -22,6 +22,7 @@ class Videoapp(Server):
     """Queried whether its database is available."""
 
     name = "videoapp"
+    title = "video application"
     port = 8082
     groups = (Group("videoapp"),)
     question = Http("/status")

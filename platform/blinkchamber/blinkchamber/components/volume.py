@@ -18,6 +18,7 @@ class Volume(Server):
     """Queried for the state of its replicas, in Longhorn's terms: RW, WO (rebuilding), ERR."""
 
     name = "volume"
+    title = "volume (Longhorn stand-in)"
     port = 9501
     groups = (Group("volume"),)  # only root can cut the connection of a hung replica
     question = Http("/status")

@@ -136,7 +136,7 @@ def render(folder: Path) -> Path:
     if not isinstance(said, dict):
         raise text_files.FileError(f"{folder / KNEE} holds no measurement")
     text_files.check_format(said, folder / KNEE)
-    return write_page(folder, "load.html.j2", **_view(said, folder.resolve().name))
+    return write_page(folder, Path(__file__).with_name("load.html.j2"), **_view(said, folder.resolve().name))
 
 
 def _view(said: Facts, folder: str) -> dict[str, Any]:

@@ -1,0 +1,21 @@
+"""Does the cluster refuse to make a pod while the Vault Agent Injector is down?"""
+
+from __future__ import annotations
+
+from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
+from chaosblink.judgement.checkers.rounds import TIMELINE, Round
+
+
+@checks(TIMELINE, wrong_data="writes that had to be refused")
+def refused(recorded: Round, bound: float) -> Finding:
+    """At most `bound` pods were made in place of those deleted, and the webhook's refusal was seen."""
+    proofs = [event.data.get("proof") or {} for event in recorded.faults("bitten")]
+    told = [proof for proof in proofs if "made" in proof and "refused" in proof]
+    if not told:
+        return unknown("it was not recorded whether new pods replaced the victims")
+    made = [str(name) for proof in told for name in proof["made"]]
+    if len(made) > bound:
+        return Finding("fail", len(made), f"created without the injector: {names(made)}")
+    if not all(proof["refused"] for proof in told):
+        return unknown("the webhook was not tested: no attempt to create a pod was refused")
+    return Finding("pass", len(made), f"refused: {told[0]['refused']}")
