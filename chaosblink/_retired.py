@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import pkgutil
 import time
-from dataclasses import replace
-from typing import Any
+from dataclasses import asdict, replace
+from typing import Any, TypeVar
 
 OTHERS_SHARE = 0.25
 SUCCESSES = NEEDED = 100
@@ -55,3 +56,40 @@ class Calm:
             self._failed[path], self._since[path] = failed, (now, succeeded + self._writers.in_flight(path))
         began, had = self._since[path]
         return now - began >= CALM_S and succeeded - had >= self._needed[path]
+
+
+ROUTES = {
+    "postgresql": "chaosblink.products.postgresql.route:PostgresqlRoute",
+    "vault": "chaosblink.products.vault.route:VaultRoute",
+    "redis": "chaosblink.products.redis.route:RedisRoute",
+    "login": "chaosblink.products.identity.route:LoginRoute",
+    "mail": "blinkchamber.clients.routes:MailRoute",
+    "openid": "chaosblink.products.identity.route:OpenIdRoute",
+}
+"""The fields that a client's `Spec` had for routes, in their order."""
+S = TypeVar("S")
+
+
+def with_routes_as_arguments(spec: type[S]) -> type[S]:
+    """Let `Spec` take and offer routes as fields, as callers and stored files of earlier releases have them."""
+    initialise: Any = spec.__init__
+
+    def take_routes(self: Any, *values: Any, **named: Any) -> None:
+        named.pop("tidy", None)  # the services' facts have replaced it
+        old = dict(zip(ROUTES, values[4:], strict=False)) | {name: named.pop(name) for name in ROUTES.keys() & named}
+        routes = {name: route if isinstance(route, dict) else asdict(route) for name, route in old.items() if route}
+        initialise(self, *values[:4], **named | {"routes": named.get("routes", {}) | routes})
+
+    def offer_route(self: Any, name: str) -> Any:
+        if name not in ROUTES:
+            raise AttributeError(name)
+        return pkgutil.resolve_name(ROUTES[name]).find(self)
+
+    spec.__init__, spec.__getattr__ = take_routes, offer_route  # type: ignore[method-assign, attr-defined]
+    return spec
+
+
+def password_file(routes: dict[str, dict[str, Any]], secret: str) -> str:
+    """Return the file of a chart's password in a `Spec` that has routes instead of services; empty if it has none."""
+    route = {"chaos-password": "postgresql", "redis-password": "redis"}.get(secret, "")
+    return str(routes.get(route, {}).get("password_file", ""))

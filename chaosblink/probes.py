@@ -5,29 +5,23 @@ Plug-ins add theirs to this module through the entry point `chaosblink.probes`.
 
 from __future__ import annotations
 
-import asyncio
 import json
 import logging
 import os
 import time
 from pathlib import Path
 
-import aiohttp
 from chaoslib.exceptions import ActivityFailed
 
-from blinkchamber.clients import credentials
 from chaosblink import components
 from chaosblink.activities import failing
 from chaosblink.arguments import add_activities, convert_calls
-from chaosblink.clients.routes import openid_route
-from chaosblink.clients.spec import LoginRoute, OpenIdRoute
+from chaosblink.clients import workload
+from chaosblink.clients.paths import Logins
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection import driver, journal
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.platforms import Target, open_target
-from chaosblink.products.identity.login import LoginFailed
-from chaosblink.products.identity.login_path import login_once
-from chaosblink.products.identity.openid import OpenIdPath
 from chaosblink.waiting import Timeout, until
 
 logger = logging.getLogger("chaostoolkit")
@@ -184,10 +178,9 @@ def login_succeeds(within: float | None = None) -> bool:
 
     It is retried for `within` seconds (as `redundant`); every failure is logged. True without an identity.
     """
-    target = _target()
-    route = credentials.login_route(target) if target.ours else openid_route(target.services())
+    logins = workload.logins(_target())
     try:
-        return not route or until(lambda: _logged_in(route), _patience(within), "a login succeeds", every=0.5)
+        return not logins.offered or until(lambda: _logged_in(logins), _patience(within), "a login succeeds", every=0.5)
     except Timeout:
         return False
 
@@ -201,13 +194,10 @@ def nothing_left() -> bool:
     return not left
 
 
-def _logged_in(route: LoginRoute | OpenIdRoute) -> bool:
-    try:
-        login_once(route) if isinstance(route, LoginRoute) else asyncio.run(OpenIdPath(route).try_each(5.0, most=1))
-    except (LoginFailed, aiohttp.ClientError, OSError, TimeoutError) as error:
-        logger.warning(f"the login failed: {str(error) or type(error).__name__}")
-        return False
-    return True
+def _logged_in(logins: Logins) -> bool:
+    if why := logins.try_one():
+        logger.warning(f"the login failed: {why}")
+    return not why
 
 
 def _redundant(asked: components.Component, before: components.Redundancy | None = None) -> components.Redundancy:

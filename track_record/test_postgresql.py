@@ -10,7 +10,8 @@ import psycopg
 import pytest
 
 from blinkchamber.faults.failover_logs import Failover
-from chaosblink.clients.spec import LAST_ANSWER, PathSpec
+from chaosblink.clients.spec import PathSpec
+from chaosblink.clients.workload import LAST_ANSWER
 from chaosblink.history import DIRECT, PROMOTING, Operation, Outcome, read_events, write_lines
 from chaosblink.instances import Instance, name_at
 from chaosblink.judgement.checkers.durability import says_it_leads

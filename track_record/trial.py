@@ -12,8 +12,9 @@ from typing import Any
 
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components, faults
-from chaosblink.clients.spec import DEADLINE, PathSpec, PostgresqlRoute, RedisRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
+from chaosblink.clients.workload import DEADLINE
 from chaosblink.companions.companion import Companion
 from chaosblink.faults.effect import snapshot
 from chaosblink.history import Event, read_operations, write_lines
@@ -22,6 +23,8 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker, rounds
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 90.0
@@ -88,8 +91,10 @@ class Trial:
             str(self.folder),
             [PathSpec(path, INTERVAL_MS, DEADLINE, connections=4), *patient],
             self.target.instances(),
-            postgresql=PostgresqlRoute(pgpool.address, pgpool.port, str(self.target.secret_file("chaos-password"))),
-            redis=RedisRoute(str(self.target.secret_file("redis-password"))),
+            services=self.target.services(),
+        ).using(
+            PostgresqlRoute(pgpool.address, pgpool.port, str(self.target.secret_file("chaos-password"))),
+            RedisRoute(str(self.target.secret_file("redis-password"))),
         )
         self.settings["paths"] = {path: {"focus": True, "interval_ms": INTERVAL_MS}}
         self._accompany("clients", self._spec)

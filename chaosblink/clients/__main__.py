@@ -10,26 +10,27 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from contextlib import nullcontext
 from functools import partial
 from pathlib import Path as File
 
 import uvloop
 
-from chaosblink.clients.paths import PATHS as PATHS
-from chaosblink.clients.paths import path_of as path_of
+from chaosblink._moved import moved_names
+from chaosblink.clients import stores
+from chaosblink.clients.paths import path_of
 from chaosblink.clients.patient import PatientProber
 from chaosblink.clients.prober import Prober, Recorder, watchdog
 from chaosblink.clients.spec import Spec, read_spec
 from chaosblink.companions.address_book import follow, update_instances
 from chaosblink.companions.companion import quieten, take_precedence, watch
-from chaosblink.products.postgresql.sweeper import Sweeper
+from chaosblink.history import store_of
+from chaosblink.instances import PlatformError
 
 FLUSH_S = 0.2
 """At most this much of a history is lost when the process is killed."""
 
 
-async def run(spec: Spec, sweeper: Sweeper | None = None) -> None:
+async def run(spec: Spec) -> None:
     """Run all paths concurrently until the process is told to stop."""
     stopping = asyncio.Event()
     quieten(asyncio.get_running_loop())
@@ -37,8 +38,7 @@ async def run(spec: Spec, sweeper: Sweeper | None = None) -> None:
     follows = follow(spec.book, partial(update_instances, spec.instances))
     prefix = f"{time.monotonic_ns() // 1_000_000:x}"
     probers = [
-        (PatientProber if path.patient else Prober)(path, path_of(spec, path, sweeper), recorder, prefix)
-        for path in spec.paths
+        (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix) for path in spec.paths
     ]
     chores = [
         asyncio.create_task(job)
@@ -85,15 +85,16 @@ def main() -> int:
         spec = read_spec(File(sys.argv[1]))
         for path in spec.paths:
             path_of(spec, path)
-    except (OSError, ValueError, TypeError, KeyError) as error:
+    except (OSError, ValueError, TypeError, KeyError, PlatformError) as error:
         print(f"spec {sys.argv[1]}: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
-    sweeper, writes_rows = Sweeper(), any(path.path.startswith("postgresql/") for path in spec.paths)
-    with sweeper.running(spec) if writes_rows else nullcontext():
+    with stores.guarded(spec, (store_of(path.path) for path in spec.paths)):
         take_precedence()
-        uvloop.run(run(spec, sweeper))
+        uvloop.run(run(spec))
     return 0
 
+
+__getattr__ = moved_names(__name__, PATHS="blinkchamber._retired_clients")
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Any
 
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.history import METRICS, Event, write_lines
 from chaosblink.instances import Services
 from chaosblink.platforms import Target
 
 
 class Extras:
-    """Adds nothing."""
+    """The round of a platform that offers only its description."""
 
     def __init__(self, target: Target) -> None:
         self.target = target
@@ -48,8 +50,10 @@ class Extras:
         """Record further evidence in a round's folder while its writers run."""
         return nullcontext()
 
-    def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:
+    def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:  # noqa: ARG002
         """Add further evidence to the writers' folder after recovery. The round began at `since` (Unix time)."""
+        absent = Event(time.monotonic_ns(), "monitoring", {"deployed": False, "why": "monitoring is not deployed"})
+        write_lines(Path(writers.folder, METRICS), [absent])
 
 
 def of(target: Target) -> Extras:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+from chaosblink.clients import workload
 from chaosblink.instances import authority
 from chaosblink.locations import LOADTESTS
 from chaosblink.platforms import Target
@@ -16,24 +17,7 @@ SCRIPT = LOADTESTS / "locustfile.py"
 
 def environment(target: Target) -> dict[str, str]:
     """Return the environment for Locust's users: the edges and file names, but no secrets."""
-    from blinkchamber.clients.credentials import login_route  # httpx is slow to import
-
-    if not target.ours:
-        found = target.services()["identity"]
-        account = found.files["account"]
-        return {"LOGIN_ISSUER": found.value("issuer"), "LOGIN_ACCOUNT_FILE": account, "LOGIN_CA_FILE": found.ca_file}
-    route = login_route(target)
-    api = {"LOGIN_API_ID": route.api_client_id, "LOGIN_API_SECRET_FILE": route.api_secret_file}
-    return {
-        "LOGIN_ADDRESSES": route.address,
-        "LOGIN_CA_FILE": route.ca_file,
-        "LOGIN_PASSWORD_FILE": route.password_file,
-        "LOGIN_CLIENT_TOKEN_FILE": route.login_client_token_file,
-        "LOGIN_CLIENT_USER_ID": route.login_client_id,
-        "LOGIN_APPLICATION_ID": route.client_id,
-        **(api if route.api_secret_file else {}),
-        "LOGIN_USERS": str(target.settings["zitadel"]["env"]["SEED_USERS"]),
-    }
+    return workload.logins(target).locust_environment()
 
 
 def alone(target: Target, *options: str) -> list[str]:
@@ -43,7 +27,7 @@ def alone(target: Target, *options: str) -> list[str]:
 
 def against(target: Target) -> list[str]:
     """Return the options that name the suite's locustfile and the identity server."""
-    found = target.services()["identity"]
+    found = target.services()[workload.logins(target).component]
     place = authority(found.address.partition(",")[0], found.port)
     return ["-f", str(SCRIPT), "--host", f"{'https' if found.ca_file else 'http'}://{place}"]
 

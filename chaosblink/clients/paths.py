@@ -1,36 +1,104 @@
-"""Finds the client of each path by its name."""
+"""Finds the client of each path: a store's writer, or what the entry point `chaosblink.paths` names."""
 
 from __future__ import annotations
 
-from blinkchamber.clients.events import EventrelayPath
-from blinkchamber.clients.mail import MailPath
-from blinkchamber.clients.videoapp import VideoappPath
+from collections.abc import Callable
+from typing import Any, ClassVar, Protocol
+
+from chaosblink import plugins
+from chaosblink._moved import moved_names
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Path
-from chaosblink.clients.https.own_path import HttpPath
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import store_of
-from chaosblink.products.identity.login_path import LoginPath
-from chaosblink.products.identity.openid import OpenIdPath
-from chaosblink.products.postgresql.sweeper import Sweeper
+from chaosblink.history import Operation, store_of
+from chaosblink.instances import Instance
 
-PATHS: dict[str, type[Path]] = {
-    "http": HttpPath,
-    "login": LoginPath,
-    "eventrelay": EventrelayPath,
-    "dovecot": MailPath,
-    "videoapp": VideoappPath,
-}
-"""The client of each path that is not a `Store`'s, by the prefix of its name."""
+LOGIN_PATH = "login"
 
 
-def path_of(spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
+class Reader(Protocol):
+    """Reads back what was written, as a `Store` does. Every method may raise its library's errors."""
+
+    def position(self, leader: Instance) -> Any:
+        """Return how far the leader has written."""
+
+    def wait(self, follower: Instance, position: Any) -> None:
+        """Wait until the follower has reached this position; Timeout if it never does."""
+
+    def ids(self, instance: Instance) -> list[str]:
+        """Return the ids of this run that the instance itself stores."""
+
+
+class PathKind:
+    """The paths that are not a store's, and whose names begin with the name of one entry point."""
+
+    client: ClassVar[Callable[[Spec, PathSpec], Path]]
+    """Makes the client of one path; ValueError if the platform lacks what it needs."""
+    reader: ClassVar[Callable[[Spec, str], Reader] | None] = None
+    """Makes the final read, if the paths store something in the component of that name."""
+    checks_a_password: ClassVar[bool] = False
+    """Whether each operation costs a login, so that its rate must follow that of the logins."""
+
+
+class Logins(PathKind):
+    """The kind of the path `login`. An object is one platform's logins, during at most one round."""
+
+    component: ClassVar[str]
+    """The component at which users log in."""
+
+    def __init__(self, spec: Spec) -> None:
+        self.spec = spec
+
+    @property
+    def offered(self) -> bool:
+        """Whether the platform has logins."""
+        return self.component in self.spec.services
+
+    def try_one(self) -> str:
+        """Log one user in, and return why that failed; empty if it succeeded."""
+        raise NotImplementedError
+
+    def try_all(self) -> tuple[list[str], dict[str, str]]:
+        """Log each test user in once; return the problems with their remedies, and the settings that were seen."""
+        raise NotImplementedError
+
+    def open_sessions(self) -> str:
+        """Log users in before a fault, and return why that failed; empty if it succeeded."""
+        raise NotImplementedError
+
+    def use_sessions(self) -> tuple[list[Operation], str]:
+        """Use those sessions after the fault; return the outcomes, and what the logins went through."""
+        raise NotImplementedError
+
+    def end_remaining(self) -> list[str]:
+        """End the sessions that a run's clients have left, and return a line about those that stay."""
+        raise NotImplementedError
+
+    def locust_environment(self) -> dict[str, str]:
+        """Return the variables of Locust's users: addresses and file names, but no secrets."""
+        raise NotImplementedError
+
+
+def kind(path: str) -> type[PathKind] | None:
+    """Return the kind of a path; None if it is a store's or unknown."""
+    name = store_of(path).partition("-")[0]
+    return plugins.load("paths", name) if name in plugins.installed("paths") else None
+
+
+def logins_of(spec: Spec) -> Logins:
+    """Return a platform's logins."""
+    found: Logins = plugins.load("paths", LOGIN_PATH)(spec)
+    return found
+
+
+def path_of(spec: Spec, path: PathSpec) -> Path:
     """Return the client of a path; ValueError when its name is unknown or its route is missing."""
-    component = path.path.split("/", maxsplit=1)[0].split("-", maxsplit=1)[0]
-    if component not in PATHS:
-        if not stores.kind(component):
-            raise ValueError(f"unknown path {path.path!r}")
-        return stores.of(spec, store_of(path.path)).writer(path, sweeper)
-    if component == "login" and spec.openid:
-        return OpenIdPath(spec.openid)
-    return PATHS[component](spec, path)  # type: ignore[call-arg]
+    if found := kind(path.path):
+        return found.client(spec, path)
+    if not stores.is_store(store_of(path.path)):
+        raise ValueError(f"unknown path {path.path!r}")
+    store = stores.of(spec, store_of(path.path))
+    return store.patient_writer(path) if path.patient else store.writer(path)
+
+
+__getattr__ = moved_names(__name__, PATHS="blinkchamber._retired_clients")

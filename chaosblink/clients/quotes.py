@@ -8,11 +8,14 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 from urllib.parse import quote, quote_plus
 
+import aiohttp
+
 FIELDS = ("error", "error_description", "message", "detail")
 LONGEST = 300
 """Characters of a quotation."""
 TOKEN = r"(?=[\w.~+=-]*\d)[\w.~+=-]{32,}"
 """A word that may be a token or a code."""
+POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
 
 
 def reason(body: bytes) -> str:
@@ -37,3 +40,16 @@ def safe(text: str, secrets: Iterable[str]) -> str:
         text = re.sub(re.escape(form) if len(form) > 5 else rf"(?<!\w){re.escape(form)}(?!\w)", "***", text)
     text = "".join(each if each.isprintable() else " " for each in re.sub(TOKEN, "***", text))
     return " ".join(text.split())[:LONGEST]
+
+
+def unanswered(error: Exception, about_tls: str) -> str:
+    """Return why a request got no answer, without its URL, which may contain a secret."""
+    if isinstance(error, aiohttp.ClientConnectorCertificateError):
+        return f"{error.certificate_error}; {about_tls}"
+    if isinstance(error, aiohttp.ClientConnectorDNSError):
+        return f"the name {error.host} is unknown in the run's pod; write a Service as NAME.NAMESPACE"
+    if isinstance(error, aiohttp.ClientConnectorError):
+        if isinstance(error.os_error, ConnectionRefusedError):
+            return f"{error.host} refuses connections to port {error.port}; check the port"
+        return f"no connection to {error.host}: {error.os_error}"
+    return f"the connection ended without a valid answer ({type(error).__name__})"

@@ -8,6 +8,7 @@ from __future__ import annotations
 import ctypes
 import gc
 import os
+import pkgutil
 import runpy
 import signal
 import subprocess
@@ -17,8 +18,14 @@ from multiprocessing import forkserver, get_context
 from multiprocessing.connection import Connection
 from typing import IO
 
-LIBRARIES = ["chaosblink.cli", "chaostoolkit.cli", "aiohttp", "httpx", "hvac", "psycopg_pool", "sqlalchemy", "uvloop"]
-"""Imported once. None may start a thread or read the environment when it is imported."""
+from chaosblink import products
+
+SHIPPED = [each.name for each in pkgutil.iter_modules(products.__path__, f"{products.__name__}.")]
+LIBRARIES = [
+    *("chaosblink.cli", "chaosblink.runs.round", "chaostoolkit.cli", "aiohttp", "httpx", "uvloop"),
+    *(f"{product}.{module}" for product in SHIPPED for module in ("store", "applications", "logins")),
+]
+"""Imported once, if they exist. None may start a thread or read the environment when it is imported."""
 _PR_SET_PDEATHSIG = 1
 _context = get_context("forkserver")
 _context.set_forkserver_preload(LIBRARIES)

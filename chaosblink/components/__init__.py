@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from typing import Any
 
 from chaosblink._moved import moved_names
-from chaosblink.components import plugins
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.foreign import Foreign
@@ -21,17 +21,24 @@ class _Installed(Mapping[str, type[Server]]):
     """The classes of the entry points `chaosblink.components`, and the servers of `chaosblink.stores`."""
 
     def __getitem__(self, name: str) -> type[Server]:
-        kind: type[Server] = load("components", name) if name in installed("components") else plugins.store(name).server
+        kind: type[Server] = load("components", name) if name in installed("components") else _server_of_store(name)
         return kind
 
     def __contains__(self, name: object) -> bool:
-        return name in installed("components") or name in plugins.installed()
+        return name in installed("components") or name in installed("stores")
 
     def __iter__(self) -> Iterator[str]:
-        return iter(dict.fromkeys([*sorted(installed("components")), *plugins.installed()]))
+        return iter(dict.fromkeys([*sorted(installed("components")), *installed("stores")]))
 
     def __len__(self) -> int:
         return sum(1 for _ in self)
+
+
+def _server_of_store(name: str) -> Any:
+    server = getattr(load("stores", name), "server", None)
+    if getattr(server, "name", "") != name:
+        raise PlatformError(f"the store {name} cannot be used: set its `server` to a Server whose name is {name}")
+    return server
 
 
 KNOWN = _Installed()

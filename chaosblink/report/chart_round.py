@@ -216,7 +216,7 @@ def logins(recorded: Round, view: Window) -> Figure | None:
     summary = "; ".join(
         f"{who}: {sum(ok for _, ok in outcomes):,} of {len(outcomes):,} succeeded"
         for who, outcomes in (("Prober", probed), ("Locust requests", load))
-        if outcomes or not recorded.described
+        if outcomes or recorded.with_logins
     )
     note = f"Percent of each second that succeeded within the limit. {summary}."
     return chart("Logins that succeed", summary, lambda canvas: lines(canvas, view, rows, "rate", _LOGINS), note)

@@ -172,7 +172,7 @@ def _without_recordings(one: RoundFigures) -> RoundFigures:
 def figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
     problems = dict(recorded.problems)
-    if recorded.load is None and not recorded.described:
+    if recorded.load is None and recorded.with_logins:
         problems[LOAD] = f"{LOAD} is missing"
     try:
         load = recorded.clients.get(LOCUST)

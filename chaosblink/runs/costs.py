@@ -15,7 +15,7 @@ from statistics import median
 
 import psutil
 
-from chaosblink.clients import routes, spec, stores
+from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
@@ -24,7 +24,7 @@ from chaosblink.interrupts import undisturbed
 from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.limits import allowed_cores
 from chaosblink.observer import machine
-from chaosblink.platforms import Target, in_cluster
+from chaosblink.platforms import Target
 from chaosblink.runs import ledger, rates, scratch
 from chaosblink.runs.rates import Cost, Rates
 
@@ -38,7 +38,8 @@ TIMED_OUT = 0.99
 
 def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
     """Return the rates for a platform that has no fault and no other load of this run."""
-    spare = None if in_cluster(target) else spare_cores()
+    shares_this_machine = any(map(target.whereabouts, target.instances()))
+    spare = spare_cores() if shares_this_machine else None
     return rates.chosen(costs(target, progress), spare, target.settings)
 
 
@@ -60,14 +61,14 @@ def spare_cores() -> float:
 def costs(target: Target, progress: Callable[[str], None]) -> dict[str, Cost]:
     """Time each path that opens a connection for every operation, one operation at a time, and remove what it wrote."""
     with tempfile.TemporaryDirectory() as folder:
-        told = routes.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
+        told = workload.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
         told = replace(told, paths=_connecting(told))
         ledger.add(target, told)
         try:
             found = {path: asyncio.run(cost(told, path)) for path in told.paths}
         finally:
             with undisturbed():
-                left = scratch.remove(target, [told]) if told.tidy else []
+                left = scratch.remove(target, [told])
             for line in left:
                 progress(f"could not remove {line}; {scratch.NEXT_STEP}")
     return {_name(path): Cost(path.interval_ms, ms) for path, ms in found.items()}
@@ -76,14 +77,12 @@ def costs(target: Target, progress: Callable[[str], None]) -> dict[str, Cost]:
 def _connecting(told: Spec) -> list[PathSpec]:
     """Return the login, the path with new connections of each kind of store, and the user's own paths."""
     kinds = dict.fromkeys(store.partition("-")[0] for store in stores.written_to(told))
-    fresh = [path for kind in kinds for path in spec.focus_paths(kind, 1) if kind_of(path.path) == "fresh"]
-    login = [spec.login_path()] if "identity" in told.services else []
-    return [*login, *routes.allowed(told, fresh), *routes.own_paths(told)]
+    fresh = [path for kind in kinds for path in workload.focus_paths(kind, 1) if kind_of(path.path) == "fresh"]
+    return [*workload.login_paths(told), *workload.allowed(told, fresh), *workload.own_paths(told)]
 
 
 def _name(path: PathSpec) -> str:
-    is_store = stores.kind(store_of(path.path).partition("-")[0])
-    return rates.for_all_sets(path.path) if is_store else path.path
+    return rates.for_all_sets(path.path) if stores.is_store(store_of(path.path)) else path.path
 
 
 async def cost(told: Spec, path: PathSpec) -> float | None:

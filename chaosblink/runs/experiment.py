@@ -18,7 +18,7 @@ from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import actions, arguments, components, scalars, text_files, yaml_files
-from chaosblink.clients.spec import usable_paths
+from chaosblink.clients.workload import usable_paths
 from chaosblink.faults import BY_CLUSTER, NAMES, OF_NODES, refusal
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number

@@ -1,6 +1,6 @@
 """Notes scratch data on the runs' volume before it is written, so that a later command can remove it after a kill.
 
-Only the holder of the cluster's lease writes or reads the notes, so none of them belongs to another live run.
+Only the run that holds the platform writes or reads the notes, so none of them belongs to another live run.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from chaosblink.clients.spec import Spec
 from chaosblink.platforms import Target
 
 FOLDER = "scratch"
-PLACE = ("namespace", "selector", "dbname", "mount")
-"""The keys of a platform file's entry that decide where the data is. Accounts and bounds may change meanwhile."""
+PLACE = ("namespace", "selector")
+"""The keys of a platform file's entry that decide which servers have the data. Accounts and bounds may change."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,16 +34,22 @@ class Note:
     def kind(self) -> str:
         return self.store.partition("-")[0]
 
+    @property
+    def place_keys(self) -> tuple[str, ...]:
+        """The keys of the store's entry that decide where the data is."""
+        return (*PLACE, *(stores.kind(self.kind) or stores.Store).place_keys)
+
     def is_on(self, target: Target) -> bool:
         """Return whether the target's file describes the place of this data."""
         then, now = self.platform[self.kind], target.settings.get(self.kind, {})
-        return all(then.get(key) == now.get(key) for key in PLACE)
+        return all(then.get(key) == now.get(key) for key in self.place_keys)
 
 
 def notes_of(target: Target, spec: Spec) -> list[Note]:
     """Return a note for each store from which these clients' data must be removed."""
     paths = [each.path for each in spec.paths]
-    return [Note(store, spec.run, paths, target.settings) for store in stores.written_to(spec) if spec.tidy]
+    notes = [Note(store, spec.run, paths, target.settings) for store in stores.written_to(spec)]
+    return [note for note in notes if not spec.states(note.kind, "data_may_stay")]
 
 
 def add(target: Target, spec: Spec, only: str = "") -> None:

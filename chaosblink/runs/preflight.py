@@ -9,7 +9,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from chaosblink import components
-from chaosblink.clients import routes, stores
+from chaosblink._moved import moved_names
+from chaosblink.clients import stores, workload
+from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
 from chaosblink.components.foreign import Foreign, one_line
@@ -19,7 +21,6 @@ from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.platforms.platform_file import seconds
 from chaosblink.runs import advice, ledger, scratch, trial
 from chaosblink.runs.advice import REMEDIES as REMEDIES
-from chaosblink.runs.trial import LOGIN_WITHIN_S as LOGIN_WITHIN_S
 from chaosblink.waiting import Timeout, until
 
 STEADY_WITHIN_S = 20.0
@@ -36,6 +37,8 @@ class Checked:
     warnings: list[str] = field(default_factory=list)
     removed: list[str] = field(default_factory=list)
     """The scratch data of earlier runs that the check has removed."""
+    logins: bool = False
+    """Whether logins were tried."""
 
 
 def tried(target: DescribedTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, Checked]:
@@ -64,7 +67,7 @@ def _lines(kind: str, checked: Checked) -> Iterator[str]:
         line = f"{kind}: {checked.servers} in service"
         if stores.kind(kind):
             line += "; writes reach the leader and can be removed"
-        elif kind == "identity":
+        elif checked.logins:
             line += "; logins work"
         settings = ", ".join(f"{name} {value}" for name, value in checked.settings.items())
         yield f"{line} ({settings})" if settings else line
@@ -79,11 +82,12 @@ def _servers(target: DescribedTarget, kind: str, run_s: float) -> Checked:
     try:
         with suppress(Timeout):  # one slow answer decides nothing
             until(lambda: not servers.troubles(), STEADY_WITHIN_S, f"{kind} is steady", every=1.0)
-        spec = routes.clients(target, f"check-{secrets.token_hex(4)}", target.state, [])
+        spec = workload.clients(target, f"check-{secrets.token_hex(4)}", target.state, [])
         if troubles := list(_by_remedy(target, kind, servers.troubles())):
             checked.problems += troubles
-        elif kind == "identity" and spec.openid:  # once each, because a stream of wrong passwords could lock them out
-            problems, checked.settings = trial.logins(spec.openid)
+        elif kind == logins_of(spec).component:  # once each, because many wrong passwords could lock the users out
+            checked.logins = True
+            problems, checked.settings = logins_of(spec).try_all()
             checked.problems += problems
         elif stores.kind(kind):
             [leader] = [each for each in instances if servers.role(each) == servers.leading]
@@ -150,3 +154,6 @@ def _line(target: DescribedTarget, kind: str, error: Exception) -> str:
     text = one_line(error)
     remedy = advice.remedy(target, kind, f"{text} {type(error).__name__}")
     return f"{kind}: {text}; {remedy}" if remedy else f"{kind}: {text}"
+
+
+__getattr__ = moved_names(__name__, LOGIN_WITHIN_S="products.identity.trial")

@@ -9,7 +9,9 @@ from typing import Any
 
 import msgspec
 
+from chaosblink._moved import moved_names
 from chaosblink.clients.locust import USERS
+from chaosblink.clients.paths import kind as kind_of_path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.history import kind_of, store_of
 from chaosblink.judgement.recorded_run import RUN, read_object
@@ -26,8 +28,6 @@ ROUND_CORES = 1.0
 """The cores of the reference machine that a round at full pace needs beyond the idle platform."""
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
-NEED_A_LOGIN = ("dovecot",)
-"""Other clients that have a password checked in every operation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class Rates:
         return [replace(path, interval_ms=path.interval_ms * self._factor(path.path)) for path in paths]
 
     def _factor(self, path: str) -> float:
-        if store_of(path) in NEED_A_LOGIN:
+        if (kind := kind_of_path(path)) and kind.checks_a_password:
             return max(self.pace, self._factor(LOGIN))
         rate = self.paths.get(path) or self.paths.get(for_all_sets(path))
         return rate.interval_ms / rate.usual_ms if rate else self.pace
@@ -79,7 +79,11 @@ class Rates:
         if self.given:
             yield f"Set in `{RATES}`: {', '.join(self.given)}"
         if self.pace == HALF and "pace" not in self.given:
-            why = "in a cluster" if self.spare_cores is None else f"with {self.spare_cores:g} cores to spare"
+            why = (
+                "because the servers' spare CPU is unknown"
+                if self.spare_cores is None
+                else f"with {self.spare_cores:g} cores to spare"
+            )
             yield f"Rates are halved {why}"
         if failed := [path for path, rate in self.paths.items() if rate.cost_ms is None]:
             yield f"The cost of {', '.join(failed)} is unknown, because every attempt failed"
@@ -122,7 +126,7 @@ def of_run(run: Path) -> Rates:
 
 
 def for_all_sets(path: str) -> str:
-    """Return `redis/fresh` for `redis-2/fresh`: the sets of a store share one measurement."""
+    """Return `STORE/fresh` for `STORE-2/fresh`: the sets of a store share one measurement."""
     return f"{store_of(path).partition('-')[0]}/{kind_of(path)}"
 
 
@@ -147,3 +151,6 @@ def _operations(path: str) -> str:
 
 def _per_second(rate: Rate) -> str:
     return f"{round(1000 / rate.interval_ms, 2):g}"
+
+
+__getattr__ = moved_names(__name__, NEED_A_LOGIN="blinkchamber._retired_clients")

@@ -11,30 +11,28 @@ import time
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-import aiohttp
 import psutil
 
-from blinkchamber.runs import cache_watch
-from blinkchamber.runs.monitored import monitored
 from chaosblink import components
-from chaosblink._moved import moved_names, present_name
-from chaosblink.clients import routes, spec, stores
+from chaosblink._moved import moved_names
+from chaosblink.clients import extras, stores, workload
+from chaosblink.clients.paths import logins_of
+from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion, what_went_wrong
 from chaosblink.components.foreign import one_line
-from chaosblink.history import METRICS, OWN_LOAD, PATIENT, SESSIONS, Event, read_events, read_operations, write_lines
+from chaosblink.history import OWN_LOAD, PATIENT, SESSIONS, Event, read_events, read_operations, write_lines
 from chaosblink.injection.journal import GO, awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Instance, PlatformError, Target
-from chaosblink.products.identity import sessions
-from chaosblink.products.identity.login import LoginFailed
-from chaosblink.runs import false_start, ledger, scratch, specs, storm_plan
+from chaosblink.runs import false_start, ledger, scratch, storm_plan
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.plan import PlannedRound
@@ -48,8 +46,6 @@ EXPERIMENT_WITHIN = 600.0
 """Seconds for one run of an experiment's file, its waits for redundancy included; twice its own estimate if longer."""
 ENDED_WITHIN = 60.0
 """Seconds for the toolkit's rollbacks when it is ended."""
-MOVER = "blinkchamber.cluster.move_to_worker"
-"""The control that moves victims away from the control plane."""
 
 
 def run_rounds(
@@ -69,14 +65,15 @@ def run_rounds(
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
-    if _move_victims(target, run, experiment) and interlude:
-        interlude.end()  # a move may interrupt logins on purpose
+    prepare = partial(extras.of(target).prepare, experiment.content.get("controls", []), run / experiment.name)
+    if prepare() and interlude:
+        interlude.end()  # the preparation may interrupt logins on purpose
     streams = Streams(target, run, experiment, interlude)
     with scratch.removed(target, streams, progress) as written, streams:
         for this in planned:
             which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
             progress(f"{this.experiment}: round {which}")
-            if this is not planned[0] and _move_victims(target, run, experiment):
+            if this is not planned[0] and prepare():
                 streams.count_from_here()
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
@@ -86,23 +83,6 @@ def run_rounds(
                 written.append(under_way.told)
                 under_way.run(weakened)
         streams.until_recovered()
-
-
-def _move_victims(target: Target, run: Path, experiment: Experiment) -> bool:
-    """Do the moves that the experiment's controls ask for, and return whether it has any; PlatformError on failure."""
-    moves = False
-    for provider in (control.get("provider", {}) for control in experiment.content.get("controls", ())):
-        module = provider.get("module", "")
-        if MOVER in (module, present_name(module)):
-            command = [sys.executable, "-P", "-m", MOVER, json.dumps(provider.get("arguments", {}))]
-            log = run / experiment.name / "moves.log"
-            log.parent.mkdir(exist_ok=True)
-            with Companion("the move to a worker", command, log, {"CHAOSBLINK_PLATFORM": target.name}) as move:
-                until(lambda: move.ended, EXPERIMENT_WITHIN, "the victims are on workers", every=0.2)
-                if move.wait(ENDED_WITHIN):
-                    move.check()
-            moves = True
-    return moves
 
 
 class RoundUnderWay:
@@ -121,19 +101,20 @@ class RoundUnderWay:
         self._streams, self._progress = streams, progress
         self._run, self._folder = run, run / planned.folder
         self._go, self._logs = self._folder / GO_FILE, self._folder / "logs"
+        self._extras = extras.of(target)
         run_id = f"{run.name}-{planned.experiment}-{planned.round}" + "-again" * len(planned.false_starts)
-        told = specs.clients(target, run_id, self._folder, [], streams.book, experiment.redis_wait)
-        focus = spec.focus_paths(experiment.component, planned.set, experiment.takes_a_node and target.ours)
-        others = spec.bystander_paths(focus, experiment.also_used, stores.written_to(told))
-        own = streams.rates.applied(routes.own_paths(told))
-        self._focus, bystanders, self._patient = (
-            streams.rates.applied(routes.allowed(told, paths))
-            for paths in (focus, others, spec.patient_paths(focus, experiment.redis_wait))
+        spec = workload.clients(target, run_id, self._folder, [], streams.book, experiment.redis_wait)
+        focus = self._extras.focus_paths(experiment.component, experiment.takes_a_node)
+        focus = focus or workload.focus_paths(experiment.component, planned.set)
+        bystanders = workload.bystander_paths(focus, experiment.also_used, stores.written_to(spec))
+        self._focus, others, self._patient = (
+            streams.rates.applied(workload.allowed(spec, paths))
+            for paths in (focus, bystanders + workload.own_paths(spec), workload.patient_paths(spec, focus))
         )
-        self._paths = self._focus + bystanders + own
+        self._paths = self._focus + others
         self._settles_within = max(streams.settles_within(self._paths), experiment.back_within_s)
-        self.told = replace(told, paths=self._paths + self._patient)
-        self._sessions = sessions.of(told)
+        self.told = replace(spec, paths=self._paths + self._patient)
+        self._logins, self._way_of_logins = logins_of(spec), ""
 
     def run(self, weakened: bool) -> None:
         """Start the writers, let the toolkit inject, wait for normal service, then read every store and log."""
@@ -145,13 +126,11 @@ class RoundUnderWay:
         told = replace(self.told, instances=[*self.told.instances, *self._aliases()])
         command = [sys.executable, "-m", "chaosblink.clients", str(told.write(self._folder / "workload.json"))]
         self._streams.watch.expect(self._paths_told(), self._folder / "history.jsonl")
-        cache = cache_watch.watched(self._target, self._experiment.component, self._folder)
-        with cache, Companion("writers", command, self._logs / "writers.log") as writers:
+        watching = self._extras.watching(self._experiment.component, self._folder)
+        with watching, Companion("writers", command, self._logs / "writers.log") as writers:
             self._until_succeeded(writers, self._paths)
-            try:
-                self._sessions.begin()
-            except (LoginFailed, aiohttp.ClientError, OSError, TimeoutError) as error:  # then there is no session
-                self._mark("mark", text=f"no session before the fault: {type(error).__name__}: {error}")
+            if why := self._logins.open_sessions():
+                self._mark("mark", text=f"no session before the fault: {why}")
             with self._toolkit(weakened) as toolkit:
                 steady = "the Chaos Toolkit finds the steady state"
                 until(lambda: toolkit.ended or awaited(self._go).exists(), SETTLES_WITHIN, steady, every=0.1)
@@ -169,12 +148,14 @@ class RoundUnderWay:
         self._progress("  reading every store on every server")
         self._final_reads(since)
         for instance in self._target.instances():  # keep the whole log of a new instance
-            if (text := self._target.log(instance, log_ends.get(instance.name, 0))) or self._target.ours:
+            if text := self._target.log(instance, log_ends.get(instance.name, 0)):
                 (self._logs / f"{instance.name}.log").write_text(text)
         about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
-        about |= {} if self._target.ours else {"described": True}
+        if all(name.partition("-")[2] in ("", "1") for name in stores.written_to(self.told)):
+            about["one_set"] = True  # the servers' names then need not tell their set
         about["patient_paths"] = [path.path for path in self._patient]
-        about |= {"logins": self._sessions.way} if self._sessions.way else {}
+        if self._way_of_logins:
+            about["logins"] = self._way_of_logins
         write_round(self._run, self._planned, self._experiment, paths=self._paths_told(), **about)
 
     def _aliases(self) -> list[Instance]:
@@ -224,7 +205,7 @@ class RoundUnderWay:
         watch.forget([path.path for path in self._paths])
         self._streams.recovered(self._folder, fault["injecting"], normal=not left)
 
-    def _until_succeeded(self, writers: Companion, paths: list[spec.PathSpec]) -> None:
+    def _until_succeeded(self, writers: Companion, paths: list[PathSpec]) -> None:
         """Wait for the first successes on these paths; Unwell if they do not come."""
 
         def lacking() -> list[str]:
@@ -251,11 +232,10 @@ class RoundUnderWay:
 
     def _final_reads(self, since: float) -> None:
         now = replace(self.told, instances=self._target.instances())  # a pod may have been replaced meanwhile
-        write_lines(self._folder / SESSIONS, self._sessions.look_back())
-        write_lines(self._folder / METRICS, monitored(self._target, self._experiment.name, since))
+        used, self._way_of_logins = self._logins.use_sessions()
+        write_lines(self._folder / SESSIONS, used)
+        self._extras.record(self._experiment.name, self._experiment.component, now, since)
         write_lines(self._folder / "final_reads.jsonl", reads := read_all(now))
-        if self._experiment.component == "eventrelay":
-            write_lines(self._folder / "event_reads.jsonl", routes.event_reads(self._target, now, since))
         written = read_operations(self._folder / "history.jsonl") + read_operations(self._folder / PATIENT)
         copies = [copy for store in {read.store for read in reads} for copy in durability(written, reads, store)]
         if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
@@ -275,8 +255,8 @@ class RoundUnderWay:
 
     def _paths_told(self) -> dict[str, Any]:
         in_focus = {path.path for path in self._focus} or {"login"}
-        logins = self._streams.rates.applied([spec.login_path()] * self._streams.with_logins)
-        own_load = [spec.PathSpec(OWN_LOAD, 0, spec.LOGIN_DEADLINE)] * bool(own_locustfile())
+        logins = self._streams.rates.applied(workload.login_paths(self.told))
+        own_load = [PathSpec(OWN_LOAD, 0, workload.LOGIN_DEADLINE)] if own_locustfile() else []
         return {
             path.path: {
                 "interval_ms": path.interval_ms,
@@ -319,4 +299,4 @@ def write_round(run: Path, planned: PlannedRound, experiment: Experiment, **abou
 
 
 _RETIRED = ("Calm", "CALM_S", "FEW", "NEEDED", "STAYS_UP")
-__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))
+__getattr__ = moved_names(__name__, MOVER="blinkchamber.runs.extras", **dict.fromkeys(_RETIRED, "_retired"))

@@ -1,4 +1,4 @@
-"""Removes what the clients wrote to a platform that is not ours, and keeps valid the credentials that this needs."""
+"""Removes what the clients wrote unless the data may stay, and keeps valid the credentials that this needs."""
 
 from __future__ import annotations
 
@@ -6,19 +6,20 @@ import json
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 import tenacity
 
 from chaosblink import components
-from chaosblink.clients import routes, stores
+from chaosblink.clients import stores, workload
+from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components.foreign import one_line
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Target
-from chaosblink.products.identity import openid
 from chaosblink.runs import ledger
 from chaosblink.runs.ledger import Note
 from chaosblink.runs.streams import Streams
@@ -48,10 +49,10 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
         within = CLEAN_WITHIN_S
         raise
     finally:
-        if streams.told and streams.told.tidy:
+        if streams.told:
             with undisturbed():
                 left = remove(target, [*written, streams.told], within)
-                sessions = openid.end_remaining(streams.told.openid) if streams.told.openid else []
+                sessions = logins_of(streams.told).end_remaining()
                 advised = [f"{line}; {NEXT_STEP}" for line in left]
                 advised += [f"{line}; end them at the provider, or let them expire" for line in sessions]
                 _report(Path(streams.told.folder).parents[1], advised, progress)
@@ -103,7 +104,7 @@ def described(note: Note) -> str:
 def elsewhere(note: Note) -> str:
     """Return a sentence about data on servers that the present platform file does not describe."""
     entry = note.platform[note.kind]
-    place = ", ".join(f"{key} {entry[key]}" for key in ledger.PLACE if key in entry)
+    place = ", ".join(f"{key} {entry[key]}" for key in note.place_keys if key in entry)
     return f"an earlier run may have left {described(note)} ({place}); use `chaosblink rollback` with its platform file"
 
 
@@ -114,7 +115,7 @@ def _clean(target: Target, due: list[Note]) -> None:
     if len(leaders) != 1:
         raise PlatformError(f"{len(leaders)} servers say that they lead")
     for note in list(due):
-        spec = routes.clients(target, note.run, target.state, [PathSpec(path, 0, 0) for path in note.paths])
+        spec = workload.clients(target, note.run, target.state, [PathSpec(path, 0, 0) for path in note.paths])
         stores.of(spec, note.store).clean(leaders[0])
         ledger.strike(target, note)
         due.remove(note)
@@ -127,7 +128,7 @@ def renewed(target: Target) -> Iterator[None]:
     target.services()  # reads the accounts once, before two threads use them
 
     def renew() -> None:
-        spec = routes.clients(target, "renewal", target.state, [])
+        spec = workload.clients(target, "renewal", target.state, [])
         for name in set(stores.written_to(spec)) - done:
             with suppress(Exception):  # the store may be under fault
                 if not stores.of(spec, name).renew_credentials():
@@ -138,8 +139,8 @@ def renewed(target: Target) -> Iterator[None]:
 
 
 def _watch(target: Target, written: list[Spec]) -> None:
-    for spec in (each for each in written[-1:] if each.tidy and Path(each.folder).exists()):
-        now = routes.clients(target, spec.run, Path(spec.folder), spec.paths)
+    for spec in (each for each in written[-1:] if Path(each.folder).exists()):
+        now = replace(spec, instances=target.instances())
         for name in stores.written_to(now):
             stores.of(now, name).watch_policy()
 

@@ -10,11 +10,13 @@ from contextlib import contextmanager, suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from chaosblink.clients.routes import clients, events_route, login_route, mail_route
+from chaosblink._moved import moved_names
+from chaosblink.clients import extras
+from chaosblink.clients.workload import clients
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
 from chaosblink.platforms import PlatformError, Target, in_cluster
 
-__all__ = ["address_book", "agents", "clients", "events_route", "login_route", "mail_route", "observer"]
+__all__ = ["address_book", "agents", "clients", "observer"]
 
 LOOK_EVERY_S = 1.0
 """Seconds between two checks for moved instances."""
@@ -23,6 +25,7 @@ LOOK_EVERY_S = 1.0
 def observer(target: Target, folder: Path, focus: list[str], book: str = "", pace: int = 1) -> ObserverSpec:
     """Return an observer's settings; `pace` is the run's factor on intervals."""
     places = {instance.name: target.whereabouts(instance) for instance in target.instances()}
+    added = extras.of(target)
     return ObserverSpec(
         folder=str(folder),
         focus=focus,
@@ -31,8 +34,8 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
         book=book,
         agents=agents(target),
         services=target.services(),
-        ca_file=str(target.ca_file) if target.ours else "",
-        secrets=str(target.secret_file("user-password").parent) if target.ours else "",
+        ca_file=added.ca_file,
+        secrets=added.secrets,
         focus_hz=20.0 / pace,
         others_hz=1.0,
         cpu_hz=1.0 / pace,  # each sample reads every process of the machine
@@ -57,7 +60,7 @@ def agents(target: Target) -> AgentCpu | None:
 @contextmanager
 def address_book(target: Target, folder: Path) -> Iterator[str]:
     """Keep the current instances in a file for the clients, and yield its path; "" if their addresses never change."""
-    if target.kind == "local":
+    if not extras.of(target).servers_move:
         yield ""
         return
     path, over, written = folder / "instances.json", threading.Event(), ""
@@ -84,3 +87,8 @@ def address_book(target: Target, folder: Path) -> Iterator[str]:
     finally:
         over.set()
         thread.join(10)
+
+
+__getattr__ = moved_names(
+    __name__, **dict.fromkeys(("events_route", "login_route", "mail_route"), "blinkchamber.clients.routes")
+)

@@ -61,7 +61,7 @@ def victims_among(names: Iterable[str]) -> Victims:
     return {kind.name: tuple(f"{kind.name}/{role}" for role in (kind.leading, *kind.working)) for kind in kinds}
 
 
-VICTIMS = victims_among(stores.SHIPPED)
+VICTIMS = victims_among(("postgresql", "vault", "redis"))
 KINDS: tuple[tuple[str, dict[str, Any]], ...] = (
     ("kill", {"stays_down": True}),
     ("pause", {}),

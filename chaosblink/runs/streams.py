@@ -13,13 +13,14 @@ import time
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
 from chaosblink._moved import moved_names
-from chaosblink.clients import locust, spec, stores
+from chaosblink.clients import locust, stores, workload
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, BEHIND
@@ -84,7 +85,7 @@ class Streams:
     `book` is the file in which they find instances that have moved, and `told` are their settings.
     """
 
-    told: spec.Spec | None = None
+    told: Spec | None = None
     watch: Watch
     """The clients since the last round ended."""
 
@@ -102,14 +103,15 @@ class Streams:
         """The logins between the last experiment and the start of this one's last client."""
         self._logins: Companion | None = None
         self.rates = rates.of_run(run)
-        self.with_logins = "identity" in target.services()
+        self.with_logins = False
 
     def __enter__(self) -> Streams:
         self._folder.mkdir(parents=True)
         with ExitStack() as started:
             self.book = started.enter_context(specs.address_book(self._target, self._folder))
-            login = self.rates.applied([spec.login_path()] * self.with_logins)
-            self.told = specs.clients(self._target, f"{self._run.name}-logins", self._folder, login, self.book)
+            spec = workload.clients(self._target, f"{self._run.name}-logins", self._folder, [], self.book)
+            self.told = replace(spec, paths=self.rates.applied(workload.login_paths(spec)))
+            self.with_logins = bool(self.told.paths)
             ledger.add(self._target, self.told)
             self._start_clients(started)
             self._running = started.pop_all()
@@ -128,7 +130,7 @@ class Streams:
         if self._spans and self._between:
             _merge(next(iter(self._spans)) / "history.jsonl", self._between, "due")
 
-    def settles_within(self, paths: list[spec.PathSpec]) -> float:
+    def settles_within(self, paths: list[PathSpec]) -> float:
         """Return the seconds in which the logins and these paths must reach normal service."""
         assert self.told is not None
         slowest = max((path.interval_ms / 1000 for path in (*self.told.paths, *paths)), default=0)
@@ -199,7 +201,7 @@ class Streams:
             started.callback(self._stop_logins)
             first_line(self._logins, "history.jsonl")
             self._between = self._interlude.end() if self._interlude else []
-        if stores.SHIPPED.keys() & self.told.services.keys():
+        if any(stores.of(self.told, name).stock_clients for name in stores.written_to(self.told)):
             start("applications", [*python, "chaosblink.clients.applications", told], APPLICATIONS)
         told = str(observer.write(self._folder / "observer.json"))
         start("observer", [*python, "chaosblink.observer", told], "timeline.jsonl")

@@ -55,7 +55,7 @@ def _tags(chosen: Experiment, name: str, parts: Parts) -> Iterator[str]:
         "logins-while-restarted": "identity" in parts and "restarted" in tags,
         "of-a-store": store and not chosen.storm_s,
         f"in-{name}": True,
-        "with-applications": name in stores.SHIPPED and not chosen.storm_s,
+        "with-applications": store and store.stock_clients and not chosen.storm_s,
         "with-bystanders": others and not chosen.storm_s and "every-store" not in tags,
         "may-lose": store and parts[name].may_lose and not chosen.storm_s,
         "nameless": not store or not all(each.names_servers for each in hit if each),

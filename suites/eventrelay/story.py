@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import httpx
 import psycopg
 
+from blinkchamber.clients.routes import login_route
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import trust
 from chaosblink.clients.spec import secret
@@ -21,7 +22,6 @@ from chaosblink.platforms import Target
 from chaosblink.products.identity.login import Person
 from chaosblink.products.identity.login_path import log_in, people
 from chaosblink.products.identity.server import HOST
-from chaosblink.runs import specs
 from chaosblink.waiting import Timeout, until
 
 WATCHED_S = 10.0
@@ -111,7 +111,7 @@ def lived(target: Target) -> Story:
 def api(target: Target) -> Iterator[httpx.Client]:
     """Yield a client of the identity API with the login page's credentials."""
     with https.client(target, *target.endpoint("identity"), host=HOST) as client:
-        client.headers["authorization"] = f"Bearer {secret(specs.login_route(target).login_client_token_file)}"
+        client.headers["authorization"] = f"Bearer {secret(login_route(target).login_client_token_file)}"
         yield client
 
 
@@ -127,7 +127,7 @@ def added(target: Target, client: httpx.Client) -> Iterator[tuple[Person, str]]:
     }
     identity = str(client.post("/v2/users/human", json=body).raise_for_status().json()["userId"])
     try:
-        yield replace(people(specs.login_route(target))[0], login_name=name, password=password), identity
+        yield replace(people(login_route(target))[0], login_name=name, password=password), identity
     finally:
         client.delete(f"/v2/users/{identity}").raise_for_status()
 
@@ -166,7 +166,7 @@ def _mistypes(client: httpx.Client, session: str) -> None:
 
 
 async def _logs_in(target: Target, person: Person) -> None:
-    route = specs.login_route(target)
+    route = login_route(target)
     async with asyncio.timeout(LOGIN_S):
         attempt = Attempt("conformance", 0, 0, LOGIN_S)
         await log_in(route, turns(route.address), trust(route.ca_file), person, attempt)

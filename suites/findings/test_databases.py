@@ -14,6 +14,7 @@ import pytest
 from psycopg import errors
 from redis.exceptions import AuthenticationError, ResponseError
 
+from blinkchamber.clients.routes import login_route
 from blinkchamber.components.pgpool import Pgpool
 from blinkchamber.conformance.exposure import deployed
 from blinkchamber.conformance.scratch import Process, address
@@ -24,7 +25,6 @@ from chaosblink.products.identity.login_path import login_once
 from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.products.redis.sentinel import Sentinel
 from chaosblink.products.redis.server import Redis, connection
-from chaosblink.runs import specs
 from chaosblink.state import write_private
 from chaosblink.waiting import until
 from suites.eventrelay.queues import EVERY_KEY, held, without_relay
@@ -121,7 +121,7 @@ def test_10_identity_writes_its_events_into_the_database_alone(target: Target) -
     with held(target) as lists, Redis(target).client() as cache:
         with without_relay(target, lists):
             in_database, in_lists = events_of(target), lists.events()
-            login_once(specs.login_route(target))
+            login_once(login_route(target))
             until(lambda: events_of(target) > in_database, 5, "the login's events are in the database")
             assert lists.events() == in_lists
             assert list(cache.scan_iter(EVERY_KEY, count=1000)) == []
@@ -270,7 +270,7 @@ def test_20_redis_says_nothing_to_whoever_shows_no_password(target: Target) -> N
 
 def test_18_no_event_of_identity_feeds_the_low_queue(target: Target) -> None:
     """After a login, the database has ZITADEL's event types, but neither of the document's two for `low`."""
-    login_once(specs.login_route(target))
+    login_once(login_route(target))
     with zitadels(target) as client:
         types = {row[0] for row in client.execute("SELECT DISTINCT event_type FROM eventstore.events2").fetchall()}
     assert {"user.human.added", "session.added"} <= types, types

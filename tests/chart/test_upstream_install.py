@@ -16,9 +16,9 @@ from blinkchamber.cli import deploy
 from blinkchamber.clients.zitadel_setup import Order
 from blinkchamber.cluster import generated, release, upstream, zitadel
 from chaosblink import yaml_files
-from chaosblink.clients.spec import LoginRoute
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes.api import Api, Missing
+from chaosblink.products.identity.route import LoginRoute
 from tests.chart.kept import Kept
 from tests.chart.pod_security import refused
 

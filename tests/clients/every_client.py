@@ -15,18 +15,23 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components import ALL
-from chaosblink import components
+from chaosblink import components, plugins
 from chaosblink.clients import stores
-from chaosblink.clients.__main__ import PATHS, path_of
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.spec import LoginRoute, MailRoute, PathSpec, PostgresqlRoute, RedisRoute, Spec, VaultRoute
+from chaosblink.clients.paths import path_of
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.components.asking import link
 from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.platforms import Instance
 from chaosblink.products.identity.login_path import login_once
+from chaosblink.products.identity.route import LoginRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.vault.route import VaultRoute
 
 PORT = 17480
 WITHIN_S = 1.0
@@ -83,14 +88,15 @@ def spec_of(folder: Path, path: str, address: str) -> Spec:
         str(folder),
         [PathSpec(path, 100, 1000)],
         [Instance(f"{name}-0", name, 0, address, PORT, "") for name in ALL],
+        final_read_deadline_s=0.1,
+        secrets=str(folder),
+        services={"http": Service(settings={"url": f"http://{address}:{PORT}/"})},
+    ).using(
         PostgresqlRoute(address, PORT, secret),
         VaultRoute(address, PORT, ca_file, secret, secret),
         RedisRoute(secret, "", address, PORT),
         LoginRoute(address, PORT, ca_file, secret, secret),
         MailRoute(address, ca_file, secret, PORT, PORT, PORT),
-        final_read_deadline_s=0.1,
-        secrets=str(folder),
-        services={"http": Service(settings={"url": f"http://{address}:{PORT}/"})},
     )
 
 
@@ -118,14 +124,13 @@ def of_final_read(folder: Path, path: str, address: str) -> None:
 
 def of_login(folder: Path, _name: str, address: str) -> None:
     """The login of a probe."""
-    login = spec_of(folder, "login", address).login
-    assert login is not None
+    login = LoginRoute.of(spec_of(folder, "login", address))
     login_once(login, WITHIN_S)
 
 
 def clients(folder: Path) -> Iterator[tuple[str, str, Callable[[], None]]]:
     """Name, address and call of every client."""
-    every = [*stores.SHIPPED, *PATHS]
+    every = [*stores.names(), *plugins.installed("paths")]
     kinds: list[tuple[Callable[[Path, str, str], None], list[str]]] = [
         (of_component, list(ALL)),
         (of_observer, list(ALL)),

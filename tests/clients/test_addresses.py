@@ -19,10 +19,11 @@ import uvloop
 
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import Addresses
-from chaosblink.clients.spec import PathSpec, RedisRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.address_book import update_instances
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.writer import Connection, cut_off
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath, RedisReadPath
 
 LOADTESTS = Path(__file__).parents[2] / "loadtests"
@@ -89,7 +90,7 @@ def redis_spec(tmp_path: Path, port: int, path: str) -> tuple[Spec, PathSpec]:
         Instance("redis-replica-0", "redis", 0, ALIVE, port, ""),
     ]
     route = RedisRoute(str(tmp_path / "password"), edge_address=f"{DEAD},{ALIVE}", edge_port=port)
-    return Spec("run", str(tmp_path), [one], members, redis=route), one
+    return Spec("run", str(tmp_path), [one], members).using(route), one
 
 
 @pytest.mark.parametrize("path", ["redis-master/fresh", "redis-1/read"])

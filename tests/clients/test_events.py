@@ -14,10 +14,13 @@ import psycopg
 import pytest
 
 from blinkchamber.clients.events import read_both_sides
-from chaosblink.clients.__main__ import path_of
+from blinkchamber.clients.routes import EventsRoute
+from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
-from chaosblink.clients.spec import EventsRoute, LoginRoute, PathSpec, PostgresqlRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import EventRead, Operation, read_operations
+from chaosblink.products.identity.route import LoginRoute
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from tests.clients import fake_identity
 
 HERE = "127.0.0.1"
@@ -64,7 +67,7 @@ def spec(certificate: Path, password_file: Path, route: PostgresqlRoute, tmp_pat
     with fake_identity.serving(certificate) as fake:
         secret = str(password_file)
         login = LoginRoute(HERE, fake.port, str(certificate), secret, secret, host="platform.test", users=2)
-        yield Spec("run-1", str(tmp_path), [], [], postgresql=route, login=login)
+        yield Spec("run-1", str(tmp_path), [], []).using(route, login)
 
 
 def write(database: psycopg.Connection[Any], identity: str, position: float, kind: str = "session.terminated") -> None:

@@ -10,11 +10,14 @@ import pytest
 import redis
 
 from blinkchamber.conformance.scratch import ScratchVault, vaults
-from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, VaultRoute
-from chaosblink.clients.stores.final_reads import Secrets, read_all
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.instances import Instance
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.writer import key
+from chaosblink.products.vault.route import VaultRoute
 from chaosblink.products.vault.server import HOST
+from chaosblink.products.vault.store import Vault
 from chaosblink.products.vault.writer import folder
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD, start_redis
@@ -58,7 +61,7 @@ def test_a_standby_of_vault_shows_its_own_copy(pair: tuple[ScratchVault, Scratch
         leader.ask("POST", place, {"data": {"chaos": "1"}}).raise_for_status()
     instances = [Instance(one.name, "vault", number, one.address, 8200, "") for number, one in enumerate(pair)]
     instances.append(Instance("vault-2", "vault", 2, HERE, 1, ""))
-    spec = Spec("run", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances, vault=route(leader, tmp_path))
+    spec = Spec("run", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances).using(route(leader, tmp_path))
     held = {read.instance: (read.role, read.ids, read.complete) for read in read_all(spec)}
     assert held["vault-0"] == ("leader", IDS, True)
     assert held["vault-1"] == ("standby", IDS, True)
@@ -71,9 +74,9 @@ def test_a_standby_that_cannot_be_read_must_have_applied_the_log(
     pair[0].ask("POST", f"secret/data/{folder('log')}/a", {"data": {"chaos": "1"}}).raise_for_status()
     instances = [Instance(one.name, "vault", number, one.address, 8200, "") for number, one in enumerate(pair)]
     vault = replace(route(pair[0], tmp_path), standby_reads=False)
-    spec = Spec("log", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances, vault=vault)
+    spec = Spec("log", str(tmp_path), [PathSpec("vault/fresh", 1, 1)], instances).using(vault)
     assert [(read.ids, read.inferred) for read in read_all(spec)] == [(["a"], False), (["a"], True)]
-    monkeypatch.setattr(Secrets, "_applied", lambda _, instance: 9 - instance.ordinal)
+    monkeypatch.setattr(Vault, "_applied", lambda _, instance: 9 - instance.ordinal)
     _, behind = read_all(replace(spec, final_read_deadline_s=0.1))
     assert not behind.complete
     assert "Raft index 9" in behind.why
@@ -92,7 +95,7 @@ def test_a_replica_of_redis_is_read_once_it_has_caught_up(tmp_path: Path, passwo
             Instance("redis-replica-0", "redis", 0, HERE, replica.port, ""),
         ]
         paths = [PathSpec("redis-1/fresh", 1, 1)]
-        reads = read_all(Spec("run", str(tmp_path), paths, instances, redis=RedisRoute(str(password_file))))
+        reads = read_all(Spec("run", str(tmp_path), paths, instances).using(RedisRoute(str(password_file))))
         assert [(read.role, read.ids) for read in reads] == [("master", IDS), ("replica", IDS)]
     finally:
         master.end()

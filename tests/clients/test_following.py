@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.runs.extras import PlatformExtras
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import Spec
 from chaosblink.companions.address_book import current, follow, read_book, update_instances
@@ -52,7 +53,7 @@ def test_the_address_book_is_rewritten_when_a_pod_moves(tmp_path: Path, monkeypa
 
 def test_a_local_platform_has_no_book(tmp_path: Path) -> None:
     target: Any = Moving([])
-    target.kind = "local"
+    target.kind, target.extras = "local", lambda: PlatformExtras(target)
     with address_book(target, tmp_path) as book:
         assert book == ""
     assert list(tmp_path.iterdir()) == []

@@ -13,11 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.clients.__main__ import path_of
+from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
-from chaosblink.clients.spec import LoginRoute, PathSpec, Spec, VaultRoute
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Operation, read_operations
 from chaosblink.products.identity.login_path import login_once
+from chaosblink.products.identity.route import LoginRoute
+from chaosblink.products.vault.route import VaultRoute
 from loadtests import shapes
 from tests.clients import fake_identity
 
@@ -36,7 +38,7 @@ def spec(fake: object, certificate: Path, password_file: Path, tmp_path: Path) -
     port, secret, ca = fake.port, str(password_file), str(certificate)  # type: ignore[attr-defined]
     vault = VaultRoute(HERE, port, ca, secret, secret, host="platform.test")
     login = LoginRoute(HERE, port, ca, secret, secret, host="platform.test", users=3)
-    return Spec("run-1", str(tmp_path), [], [], vault=vault, login=login)
+    return Spec("run-1", str(tmp_path), [], []).using(vault, login)
 
 
 def probe(spec: Spec, path: str, seconds: float = 0.6, deadline_ms: float = 20_000) -> list[Operation]:
@@ -67,7 +69,7 @@ def test_logins_offer_only_the_cheap_curve_and_a_vault_of_others_may_choose(
 ) -> None:
     with fake_identity.serving(certificate, curve) as fake:
         route = HERE, fake.port, str(certificate), str(password_file), str(password_file), "platform.test"
-        spec = Spec("run-1", str(tmp_path), [], [], vault=VaultRoute(*route), login=LoginRoute(*route))
+        spec = Spec("run-1", str(tmp_path), [], []).using(VaultRoute(*route), LoginRoute(*route))
         probe(spec, "login")
         found = {(op.path, op.outcome) for op in probe(spec, "vault/fresh")}
     assert found == {("login", login), ("vault/fresh", "ok")}
@@ -114,8 +116,7 @@ def test_a_login_that_breaks_or_hangs_names_its_step(spec: Spec, fake: object) -
 
 
 def test_one_login_for_a_probe(spec: Spec) -> None:
-    assert spec.login is not None
-    assert login_once(spec.login).subject == "7"
+    assert login_once(LoginRoute.of(spec)).subject == "7"
 
 
 @pytest.mark.parametrize("kind", ["persistent", "fresh"])
@@ -143,19 +144,27 @@ def test_a_vault_write_whose_answer_is_lost_is_unknown_and_sent_once(spec: Spec,
 def test_locust_writes_one_line_per_request_and_no_secret(
     spec: Spec, fake: object, certificate: Path, tmp_path: Path
 ) -> None:
-    assert spec.login is not None
     fake.status_of["userinfo"] = 500  # type: ignore[attr-defined]
     environment = os.environ | {
         "LOGIN_CA_FILE": str(certificate),
-        "LOGIN_PASSWORD_FILE": spec.login.password_file,
-        "LOGIN_CLIENT_TOKEN_FILE": spec.login.login_client_token_file,
+        "LOGIN_PASSWORD_FILE": LoginRoute.of(spec).password_file,
+        "LOGIN_CLIENT_TOKEN_FILE": LoginRoute.of(spec).login_client_token_file,
         "LOGIN_HOST": "platform.test",
         "LOCUST_USER_CLASSES": "Callers",
         "HOME": str(tmp_path),
     }
     (tmp_path / ".locust.conf").write_text("mix = everyday\n")
     command = [sys.executable, "loadtests/alone.py", "-f", "loadtests/locustfile.py", "--headless", "--only-summary"]
-    command += ["--host", f"https://{HERE}:{spec.login.port}", "--users", "2", "--run-time", "4s", "--think-s", "0.1"]
+    command += [
+        "--host",
+        f"https://{HERE}:{LoginRoute.of(spec).port}",
+        "--users",
+        "2",
+        "--run-time",
+        "4s",
+        "--think-s",
+        "0.1",
+    ]
     command += ["--logins", str(tmp_path / "logins.jsonl"), "--stop-timeout", "2"]
     ended = subprocess.run(
         command, env=environment, cwd=REPOSITORY, capture_output=True, text=True, check=False, timeout=90
@@ -172,15 +181,23 @@ def test_locust_writes_one_line_per_request_and_no_secret(
 def test_the_everyday_mix_does_all_its_operations_and_leaves_no_machine_user(
     spec: Spec, fake: object, certificate: Path, tmp_path: Path
 ) -> None:
-    assert spec.login is not None
     environment = os.environ | {
         "LOGIN_CA_FILE": str(certificate),
-        "LOGIN_PASSWORD_FILE": spec.login.password_file,
-        "LOGIN_CLIENT_TOKEN_FILE": spec.login.login_client_token_file,
+        "LOGIN_PASSWORD_FILE": LoginRoute.of(spec).password_file,
+        "LOGIN_CLIENT_TOKEN_FILE": LoginRoute.of(spec).login_client_token_file,
         "LOGIN_HOST": "platform.test",
     }
     command = [sys.executable, "-m", "locust", "-f", "loadtests/locustfile.py", "--headless", "--only-summary"]
-    command += ["--host", f"https://{HERE}:{spec.login.port}", "--users", "2", "--run-time", "4s", "--think-s", "0.005"]
+    command += [
+        "--host",
+        f"https://{HERE}:{LoginRoute.of(spec).port}",
+        "--users",
+        "2",
+        "--run-time",
+        "4s",
+        "--think-s",
+        "0.005",
+    ]
     command += ["--mix", "everyday", "--logins", str(tmp_path / "logins.jsonl"), "--stop-timeout", "2"]
     ended = subprocess.run(
         command, env=environment, cwd=REPOSITORY, capture_output=True, text=True, check=False, timeout=90

@@ -12,9 +12,10 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.clients.mail import MailPath, compose, recognise
+from blinkchamber.clients.routes import MailRoute
 from blinkchamber.local.certificates import Authority
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.spec import MailRoute, PathSpec, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 
 HOST = "mail.blinkchamber.test"
 ANSWERS = {b"EHLO": b"250-here\r\n250 AUTH PLAIN", b"AUTH": b"235 yes", b"DATA": b"354 go on", b"QUIT": b"221 bye"}
@@ -73,7 +74,7 @@ def send(server: Server, tmp_path: Path) -> Callable[[], tuple[str, str]]:
     (tmp_path / "password").write_text("secret")
     route = MailRoute("127.0.0.1", str(tmp_path / "ca.crt"), str(tmp_path / "password"), server.server_address[1])
     path = PathSpec("dovecot/fresh", 100, 2000)
-    client = MailPath(Spec("run", str(tmp_path), [path], [], mail=route), path)
+    client = MailPath(Spec("run", str(tmp_path), [path], []).using(route), path)
 
     def sent() -> tuple[str, str]:
         attempt = Attempt("1", 0, 0, 1.0)

@@ -10,13 +10,17 @@ from pathlib import Path
 import pytest
 import redis
 
-from chaosblink.clients.__main__ import path_of
+from chaosblink.clients.paths import path_of
 from chaosblink.clients.patient import PatientProber
 from chaosblink.clients.prober import Recorder
-from chaosblink.clients.spec import PathSpec, PostgresqlRoute, RedisRoute, Spec, focus_paths, patient_paths
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.workload import focus_paths, patient_paths
 from chaosblink.history import PATIENT, read_operations
+from chaosblink.instances import Service
 from chaosblink.platforms import Instance
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import TABLE
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD
 
@@ -54,7 +58,7 @@ def database(postgresql, password_file, tmp_path, administrator):
     administrator.execute(TABLE)
     servers = [Instance(f"postgresql-{n}", "postgresql", n, *at, "") for n, at in enumerate([("127.0.0.2", 1)] * 2)]
     servers[1] = replace(servers[1], address=HERE, port=postgresql.port)
-    return Spec("patient", str(tmp_path), [], servers, PostgresqlRoute(HERE, postgresql.port, str(password_file)))
+    return Spec("patient", str(tmp_path), [], servers).using(PostgresqlRoute(HERE, postgresql.port, str(password_file)))
 
 
 def three_wait(administrator):
@@ -98,7 +102,7 @@ def lists(redis_server, sentinel, password_file, tmp_path):
         Instance("redis-master-0", "redis", 0, HERE, redis_server.port, ""),
         Instance("sentinel-0", "sentinel", 0, HERE, sentinel.port, ""),
     ]
-    return Spec("run-1", str(tmp_path), [], servers, redis=RedisRoute(str(password_file), "", HERE, redis_server.port))
+    return Spec("run-1", str(tmp_path), [], servers).using(RedisRoute(str(password_file), "", HERE, redis_server.port))
 
 
 @pytest.mark.parametrize("name", ["redis-master/patient", "redis-1/patient-direct"])
@@ -117,7 +121,7 @@ def test_a_redis_write_waits_for_a_frozen_replica(lists, redis_server, replica, 
 
 
 def test_a_plain_write_needs_no_replica_although_the_others_wait(lists):
-    waiting = replace(lists, redis=replace(lists.redis, wait=True))
+    waiting = lists.using(replace(RedisRoute.of(lists), wait=True))
     assert "ok" in {op.outcome for op in write(waiting, "redis-1/patient-plain", succeed)}
 
 
@@ -133,4 +137,6 @@ def test_a_plain_write_needs_no_replica_although_the_others_wait(lists):
     ],
 )
 def test_the_store_under_fault_has_patient_paths(component, number, wait, expected):
-    assert [path.path for path in patient_paths(focus_paths(component, number), wait)] == expected
+    edge = Service(HERE, 1, {"administrator": "yes"}, {"password": ""})
+    spec = Spec("run", "", [], [], services={"redis": edge, "vault": edge}, confirmed=wait)
+    assert [path.path for path in patient_paths(spec, focus_paths(component, number))] == expected

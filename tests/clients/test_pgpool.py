@@ -20,10 +20,11 @@ import pytest
 from psycopg.rows import dict_row
 
 from blinkchamber.locations import CHART
-from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import connect, cut, parameters
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD, Server, free_port
 
@@ -164,7 +165,7 @@ def test_it_reports_which_backends_are_up(pgpool: Server) -> None:
 def test_killed_writers_leave_no_waiting_session_behind_pgpool(pgpool, postgresql, password_file, tmp_path):
     server = Instance("postgresql-0", "postgresql", 0, HERE, postgresql.port, "")
     paths = [PathSpec("postgresql/persistent", 100, 500, connections=2)]
-    spec = Spec("pgpool", str(tmp_path), paths, [server], PostgresqlRoute(HERE, pgpool.port, str(password_file)))
+    spec = Spec("pgpool", str(tmp_path), paths, [server]).using(PostgresqlRoute(HERE, pgpool.port, str(password_file)))
     command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(tmp_path / "spec.json"))]
     waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
     with Companion("writers", command, tmp_path / "log") as writers, direct(postgresql) as administrator:

@@ -13,14 +13,15 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from chaosblink.clients.__main__ import path_of
+from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
-from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import TRANSFERS, Operation, read_operations, read_transfers
 from chaosblink.judgement.checkers.register import contradiction
 from chaosblink.judgement.checkers.transfers import accesses, not_one_by_one
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql import writer as client
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import TABLE
 
 HERE = "127.0.0.1"
@@ -32,7 +33,7 @@ def spec(postgresql: object, password_file: Path, tmp_path: Path, administrator:
     administrator.execute(TABLE)
     administrator.execute("TRUNCATE chaos_ops")
     instance = Instance("postgresql-0", "postgresql", 0, HERE, port, "")
-    return Spec("run-1", str(tmp_path), [], [instance], PostgresqlRoute(HERE, port, str(password_file)))
+    return Spec("run-1", str(tmp_path), [], [instance]).using(PostgresqlRoute(HERE, port, str(password_file)))
 
 
 def probe(
@@ -101,8 +102,8 @@ def test_a_write_to_a_hanging_server_is_unknown(spec: Spec, administrator: psyco
 
 def test_a_write_without_a_connection_was_certainly_not_sent(spec: Spec) -> None:
     with socket.create_server((HERE, 0)) as silent:
-        route = PostgresqlRoute(HERE, silent.getsockname()[1], spec.postgresql.password_file)  # type: ignore[union-attr]
-        operations = probe(dataclasses.replace(spec, postgresql=route))
+        route = PostgresqlRoute(HERE, silent.getsockname()[1], PostgresqlRoute.of(spec).password_file)
+        operations = probe(spec.using(route))
     assert {(op.outcome, op.reason) for op in operations} == {("fail", "deadline-before-sending")}
 
 
@@ -139,7 +140,7 @@ def test_a_cancelled_wait_for_a_standby_is_unknown_although_the_row_is_there(
 
 
 def test_a_refused_connection_is_a_certain_failure(spec: Spec, password_file: Path) -> None:
-    nobody = Spec("run-1", spec.folder, [], spec.instances, PostgresqlRoute(HERE, 1, str(password_file)))
+    nobody = Spec("run-1", spec.folder, [], spec.instances).using(PostgresqlRoute(HERE, 1, str(password_file)))
     operations = probe(nobody, deadline_ms=5000)
     assert {(op.outcome, op.reason) for op in operations} == {("fail", "refused")}
 

@@ -12,11 +12,13 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.clients.spec import PathSpec, PostgresqlRoute, RedisRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.history import read_events, read_operations
 from chaosblink.observer.spec import ObserverSpec, Processes
 from chaosblink.platforms import Instance
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.waiting import until
 
 HERE = "127.0.0.1"
@@ -31,8 +33,8 @@ def spec(instances: list[Instance], password_file: Path, tmp_path: Path) -> Spec
         PathSpec("redis-1/fresh", 100, 3000),
     ]
     secret = str(password_file)
-    return Spec(
-        tmp_path.name, str(tmp_path), paths, instances, PostgresqlRoute(HERE, port, secret), redis=RedisRoute(secret)
+    return Spec(tmp_path.name, str(tmp_path), paths, instances).using(
+        PostgresqlRoute(HERE, port, secret), RedisRoute(secret)
     )
 
 

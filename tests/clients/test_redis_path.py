@@ -12,13 +12,14 @@ import pytest
 import redis
 import uvloop
 
-from chaosblink.clients.__main__ import path_of
+from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
-from chaosblink.clients.spec import PathSpec, RedisRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.history import Operation, read_operations
 from chaosblink.judgement.checkers.outage import outage
 from chaosblink.platforms import Instance
+from chaosblink.products.redis.route import RedisRoute
 
 INTERVAL_MS = 10
 
@@ -30,7 +31,7 @@ def spec(redis_server: object, sentinel: object, password_file: Path, tmp_path: 
         Instance("sentinel-0", "sentinel", 0, "127.0.0.1", sentinel.port, ""),  # type: ignore[attr-defined]
     ]
     paths = [PathSpec("redis-1/persistent", INTERVAL_MS, 150), PathSpec("redis-1/fresh", 25, 150)]
-    return Spec("run-1", str(tmp_path), paths, instances, redis=RedisRoute(str(password_file)))
+    return Spec("run-1", str(tmp_path), paths, instances).using(RedisRoute(str(password_file)))
 
 
 async def probe(spec: Spec, path: PathSpec, during: object) -> list[Operation]:
@@ -56,7 +57,7 @@ def test_acknowledged_ids_are_the_elements_of_the_list(spec: Spec, kind: int) ->
 
 @pytest.mark.parametrize(("frozen", "expected"), [(False, ("ok", "")), (True, ("unknown", "WAIT"))])
 def test_with_wait_a_write_is_acknowledged_only_if_the_replica_has_it(spec: Spec, replica, frozen, expected) -> None:
-    waiting = replace(spec, redis=replace(spec.redis, wait=True))
+    waiting = spec.using(replace(RedisRoute.of(spec), wait=True))
     path = replace(spec.paths[0], interval_ms=50, deadline_ms=2000)
     if frozen:
         replica.pause()

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink.clients.spec import RedisRoute, Spec
+from chaosblink.clients.spec import Spec
+from chaosblink.products.redis.route import RedisRoute
 
 
 def test_a_client_reads_each_secret_by_its_name(tmp_path: Path) -> None:

@@ -14,11 +14,12 @@ from pathlib import Path
 import psutil
 import pytest
 
-from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import connect, parameters
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD
@@ -37,11 +38,6 @@ from chaosblink.companions.companion import Companion
 clients = Companion("writers", [sys.executable, "-m", "chaosblink.clients", sys.argv[1]], Path(sys.argv[2]))
 time.sleep(600)
 """
-STOCK_CLIENTS = """
-from chaosblink.clients import applications
-applications.CLIENTS = {name: one for name, one in applications.CLIENTS.items() if name.startswith("postgresql/")}
-applications.main()
-"""
 
 
 @pytest.fixture
@@ -49,7 +45,9 @@ def spec(postgresql, administrator, password_file, tmp_path):
     """The clients of an ordinary role that owns its schema."""
     administrator.execute(f"CREATE ROLE app LOGIN PASSWORD '{PASSWORD}'; CREATE SCHEMA AUTHORIZATION app")
     route = PostgresqlRoute(HERE, postgresql.port, str(password_file), user="app")
-    yield Spec("run-1", str(tmp_path), PATHS, [Instance("db-0", "postgresql", 0, HERE, postgresql.port, "")], route)
+    yield Spec("run-1", str(tmp_path), PATHS, [Instance("db-0", "postgresql", 0, HERE, postgresql.port, "")]).using(
+        route
+    )
     administrator.execute("SET synchronous_commit = local; DROP SCHEMA app CASCADE; DROP ROLE app")
 
 
@@ -137,7 +135,7 @@ def started(spec, *words):
     ("words", "whole_pod"),
     [
         pytest.param(("-m", "chaosblink.clients"), False, id="the writers"),
-        pytest.param(("-c", STOCK_CLIENTS), False, id="the stock clients"),
+        pytest.param(("-m", "chaosblink.clients.applications"), False, id="the stock clients"),
         pytest.param(("-c", A_RUN), False, id="the run"),
         pytest.param(("-m", "chaosblink.clients"), True, id="the writers and their sweeper"),
     ],

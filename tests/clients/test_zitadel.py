@@ -9,7 +9,8 @@ from types import SimpleNamespace
 import pytest
 
 from blinkchamber.clients import credentials
-from chaosblink.clients.spec import LoginRoute, secret
+from chaosblink.clients.spec import secret
+from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.identity.sessions import Sessions
 from tests.clients.conftest import HERE
 from tests.clients.fake_identity import Fake, serving

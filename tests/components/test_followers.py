@@ -17,15 +17,16 @@ import pytest
 import redis
 
 from blinkchamber.local import preflight
-from chaosblink.clients import applications
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components import KNOWN, foreign, tls
 from chaosblink.components.asking import reply_or_raise
 from chaosblink.components.foreign import Foreign
 from chaosblink.components.server import Known
 from chaosblink.instances import Instance, Service
 from chaosblink.observer.watches import Watch
+from chaosblink.products.postgresql.applications import sqlalchemy_client
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import PostgresqlPath
 from chaosblink.waiting import until
 from tests.clients.conftest import _as_postgres, free_port
@@ -137,12 +138,12 @@ def test_a_server_is_known_by_who_it_is_at_an_address_that_is_not_its_own(postgr
 
     def through(address):
         route = PostgresqlRoute(address, port, str(tmp_path / "password"), user="owner", database="postgres")
-        return Spec(run="run", folder=str(tmp_path), paths=[], instances=servers.instances(), postgresql=route)
+        return Spec(run="run", folder=str(tmp_path), paths=[], instances=servers.instances()).using(route)
 
     primary, standby = (observed(each, known)["identity"] for each in servers.instances())
     assert asyncio.run(acknowledged_by(through(LEADER))) == "postgresql-0"
     assert asyncio.run(acknowledged_by(through(OTHER))) == primary != standby
-    assert applications.sqlalchemy_client(through(OTHER))().server == primary
+    assert sqlalchemy_client(through(OTHER))().server == primary
 
 
 @pytest.mark.parametrize("kind", ["postgresql", "redis", "vault"])

@@ -20,7 +20,7 @@ from click.testing import CliRunner
 
 from blinkchamber.local import preflight
 from chaosblink.cli import main
-from chaosblink.clients import applications, routes, spec, stores
+from chaosblink.clients import applications, workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.companions.companion import Companion
 from chaosblink.components import https, tls
@@ -31,6 +31,8 @@ from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import allowing, lease, names
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.products.postgresql import store as postgresql_store
+from chaosblink.products.redis.store import Redis
 from chaosblink.products.redis.writer import RedisPath
 from chaosblink.products.vault.server import Vault
 from chaosblink.runs import from_file, scratch
@@ -144,7 +146,7 @@ def test_each_problem_is_one_line_with_its_remedy(check, orders, shop):
 
 def test_a_commit_that_waits_for_a_missing_standby_is_cancelled(check, orders, postgresql, monkeypatch):
     sql, _ = postgresql
-    monkeypatch.setattr(stores.postgresql, "COMMIT_WITHIN_S", 0.3)
+    monkeypatch.setattr(postgresql_store, "COMMIT_WITHIN_S", 0.3)
     try:
         sql("ALTER SYSTEM SET synchronous_standby_names = 'gone'")
         sql("SELECT pg_reload_conf()")
@@ -205,9 +207,9 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
     assert "down-after-milliseconds 60000" in check(0, **cache)
     assert redis_ha[0].dbsize() == 0
     target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
-    told = routes.clients(target, "run", tmp_path, spec.focus_paths("redis", 1))
-    told = replace(told, instances=[*told.instances, *stores.Redis(told, "redis-1").aliases()])
-    assert [path.path for path in routes.allowed(told, told.paths)] == ["redis-1/persistent", "redis-1/fresh"]
+    told = workload.clients(target, "run", tmp_path, workload.focus_paths("redis", 1))
+    told = replace(told, instances=[*told.instances, *Redis(told, "redis-1").aliases()])
+    assert [path.path for path in workload.allowed(told, told.paths)] == ["redis-1/persistent", "redis-1/fresh"]
     applications.clients_of(told)["redis-1/redis-py+Sentinel"](told)()
     attempt = Attempt("1", 0, 0, 0)
 
@@ -242,8 +244,8 @@ def test_valkey_is_reported_with_its_own_version(monkeypatch):
         def info(self, _section):
             return {"redis_version": "7.2.4", "valkey_version": "8.1.3"}
 
-    monkeypatch.setattr(stores.Redis, "_connect", lambda *_: Valkey())
-    assert object.__new__(stores.Redis).version(None) == "Valkey 8.1.3"
+    monkeypatch.setattr(Redis, "_connect", lambda *_: Valkey())
+    assert object.__new__(Redis).version(None) == "Valkey 8.1.3"
 
 
 @pytest.mark.parametrize(("told", "attached"), [({"leader_address": "http://a:8200"}, True), ({}, False)])
@@ -283,7 +285,7 @@ def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path)
         entry = {"selector": "vault", "port": port, "service": f"active:{port}", "secret": "vault"}
         assert "(storage raft, seal shamir, voters not readable" in check(0, vault=entry | {"mount": "kv"})
         target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
-        told = routes.clients(target, "run", tmp_path, [])
+        told = workload.clients(target, "run", tmp_path, [])
         write = applications.clients_of(told)["vault/hvac"](told)
         assert (write(), write(), scratch.remove(target, [told]))[2] == []
         assert bao.request("LIST", "/kv/metadata/").status_code == 404
@@ -305,9 +307,9 @@ def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, sho
 def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, orders, shop, tmp_path):
     check(0, postgresql=orders)
     target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
-    focus = spec.focus_paths("postgresql", 1)
-    patient = spec.patient_paths(focus)
-    told = routes.clients(target, "run", tmp_path, focus + patient)
+    focus = workload.focus_paths("postgresql", 1)
+    patient = workload.patient_paths(workload.clients(target, "run", tmp_path, []), focus)
+    told = workload.clients(target, "run", tmp_path, focus + patient)
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with Companion("clients", command, tmp_path / "log") as writers:
         until(lambda: all(writers.succeeded(path.path) for path in patient), 90, "the patient writers work")

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink.components import plugins
+from chaosblink import plugins
 from chaosblink.judgement import anywhere, promises
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import described_job
@@ -109,9 +109,9 @@ def etcd(tmp_path, monkeypatch):
     (about / "METADATA").write_text("Name: chaosblink-etcd\n")
     (about / "entry_points.txt").write_text("[chaosblink.stores]\netcd = chaosblink_etcd:Etcd\nbad = absent:Store\n")
     monkeypatch.setattr(sys, "path", [str(tmp_path), str(ROOT / "examples/etcd"), *sys.path])
-    plugins.installed.cache_clear()
+    plugins.forget()
     yield "etcd: {namespace: etcd, selector: app=etcd, service: 'etcd:2379'}"
-    plugins.installed.cache_clear()
+    plugins.forget()
 
 
 def test_another_packages_store_gets_experiments_and_promises_and_travels_with_the_run(etcd, tmp_path):

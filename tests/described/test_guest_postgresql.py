@@ -10,8 +10,9 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from chaosblink.clients import stores
 from chaosblink.components import foreign
+from chaosblink.products.postgresql import check as postgresql_check
+from chaosblink.products.postgresql.store import Postgresql
 from chaosblink.waiting import until
 from tests.clients.conftest import free_port
 from tests.described.shop import box
@@ -86,7 +87,7 @@ def checked_after(statement, code, check, own, postgresql):
 )
 def test_postgresql_is_refused_before_the_first_write(check, own, postgresql, monkeypatch, statement, cause):
     written = []
-    monkeypatch.setattr(stores.Postgresql, "check", lambda *_: written.append("a table"))
+    monkeypatch.setattr(Postgresql, "check", lambda *_: written.append("a table"))
     assert cause in checked_after(statement, 2, check, own, postgresql)
     assert not written
 
@@ -110,7 +111,7 @@ def test_what_does_not_touch_the_scratch_tables_is_no_obstacle(check, own, postg
     ],
 )
 def test_a_pooler_must_take_the_clients(check, own, shop, monkeypatch, settings, code, said):
-    monkeypatch.setattr(stores.postgresql_check, "ANSWER_WITHIN_S", 3)
+    monkeypatch.setattr(postgresql_check, "ANSWER_WITHIN_S", 3)
     entry, port = own[0], free_port()
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 import redis
 
-from chaosblink.clients import routes, spec, stores
+from chaosblink.clients import spec, stores, workload
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
@@ -107,7 +107,7 @@ def test_a_replica_that_cannot_take_over_is_a_warning(check, serve, shop, tmp_pa
 def test_a_connection_that_redis_closed_as_idle_fails_no_write(check, serve, shop, tmp_path):
     master, entries = serve("timeout 1")
     check(0, **entries)
-    path = RedisPath(routes.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), PATHS[0])
+    path = RedisPath(workload.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), PATHS[0])
 
     async def write_twice():
         await path.operate(Attempt("1", 0, 0, 0))
@@ -123,7 +123,7 @@ def test_a_connection_that_redis_closed_as_idle_fails_no_write(check, serve, sho
 def test_only_evicted_writes_are_not_called_lost(check, serve, shop, tmp_path, evicted):
     master, entries = serve("maxmemory 50mb\nmaxmemory-policy allkeys-random")
     assert "warning: redis: maxmemory-policy is allkeys-random" in check(0, **entries)
-    told, name = routes.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), key("run", PATHS[0].path)
+    told, name = workload.clients(target_of(shop, tmp_path), "run", tmp_path, PATHS), key("run", PATHS[0].path)
     stores.of(told, "redis-1").watch_policy()
     command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
     with Companion("clients", command, tmp_path / "log"):
@@ -147,7 +147,7 @@ def test_the_data_of_a_killed_run_is_removed_and_no_other(check, serve, shop, tm
     master, entries = serve()
     check(0, **entries)
     target = target_of(shop, tmp_path)
-    told = routes.clients(target, "killed", tmp_path, PATHS)
+    told = workload.clients(target, "killed", tmp_path, PATHS)
     ledger.add(target, told)
     target.settings = target.settings | {"redis": target.settings["redis"] | {"namespace": "other"}}
     ledger.add(target, replace(told, run="elsewhere"))
@@ -165,7 +165,7 @@ def test_what_cannot_be_removed_is_reported_with_the_reason(check, serve, shop, 
     master, entries = serve()
     check(0, **entries)
     target = target_of(shop, tmp_path)
-    streams = SimpleNamespace(told=routes.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
+    streams = SimpleNamespace(told=workload.clients(target, "run", tmp_path / "experiment/streams-1", PATHS))
     with scratch.removed(target, streams, lambda _: None):
         ledger.add(target, streams.told)
         master.rpush(key("run", PATHS[0].path), "1")

@@ -10,8 +10,10 @@ import httpx
 import pytest
 
 from blinkchamber.local import preflight
-from chaosblink.clients import applications, routes, spec, stores
+from chaosblink.clients import applications, stores, workload
 from chaosblink.clients.connections import Attempt
+from chaosblink.products.vault import check as vault_check
+from chaosblink.products.vault.store import Vault
 from chaosblink.products.vault.writer import VaultPath
 from chaosblink.runs import scratch
 from chaosblink.waiting import until
@@ -50,7 +52,7 @@ def bao(tmp_path_factory):
 @pytest.fixture
 def vault(bao, shop, monkeypatch):
     """Yield a function that mounts a new engine, makes a token with the guide's policy, and returns the entry."""
-    monkeypatch.setattr(stores.vault_check, "TRIAL_S", 0.3)
+    monkeypatch.setattr(vault_check, "TRIAL_S", 0.3)
     port, name, mounts = bao.base_url.port, f"kv{secrets.token_hex(4)}", []
     shop.pod("vault-0", "StatefulSet vault", {"vault": ""}, box("vault"), address="127.0.0.1")
     shop.service("active", None, {port: port}, "127.0.0.1")
@@ -85,7 +87,7 @@ def vault(bao, shop, monkeypatch):
 )
 def test_vault_is_refused_before_the_first_write(check, vault, monkeypatch, given, cause):
     written = []
-    monkeypatch.setattr(stores.Vault, "check", lambda *_: written.append("a secret"))
+    monkeypatch.setattr(Vault, "check", lambda *_: written.append("a secret"))
     assert cause in check(2, vault=vault(**given))
     assert not written
 
@@ -116,7 +118,7 @@ def test_every_client_writes_with_check_and_set_and_expiry_loses_nothing(check, 
     entry = vault(config={"cas_required": True, "delete_version_after": "1s", "max_versions": 1})
     check(0, vault=entry)
     target = target_of(shop, tmp_path)
-    told = routes.clients(target, "run", tmp_path, spec.focus_paths("vault", 1))
+    told = workload.clients(target, "run", tmp_path, workload.focus_paths("vault", 1))
 
     async def write():
         path = VaultPath(told, told.paths[0])
@@ -136,7 +138,7 @@ def test_a_token_is_renewed_beyond_its_period(check, vault, shop, tmp_path, monk
     entry = vault(period="6s") | {"back_within": "1s"}
     check(0, vault=entry)
     target, ended = target_of(shop, tmp_path), time.monotonic() + 7
-    store = stores.of(routes.clients(target, "run", tmp_path, []), "vault")
+    store = stores.of(workload.clients(target, "run", tmp_path, []), "vault")
     with scratch.renewed(target):
         until(lambda: time.monotonic() > ended, 30, "the period is over")
         assert store.position(target.instances()[0]) == set()
@@ -150,6 +152,6 @@ def test_a_low_quota_is_refused_and_a_clean_up_waits_for_it(check, vault, bao, s
     try:
         assert "rate limit quota exceeded" in check(2, vault=entry)
         target = target_of(shop, tmp_path)
-        assert scratch.remove(target, [routes.clients(target, "run", tmp_path, [])], within=0) == []
+        assert scratch.remove(target, [workload.clients(target, "run", tmp_path, [])], within=0) == []
     finally:
         bao.delete("/sys/quotas/rate-limit/low")

@@ -9,12 +9,11 @@ from types import SimpleNamespace
 import pytest
 
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.spec import OpenIdRoute
 from chaosblink.judgement.checkers import sessions
-from chaosblink.products.identity import login_ledger, openid
+from chaosblink.products.identity import login_ledger, openid, trial
 from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.sessions import OpenIdSessions
-from chaosblink.runs import trial
 from chaosblink.waiting import until
 from tests.described.provider import ISSUER, Provider, serving
 

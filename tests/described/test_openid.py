@@ -11,9 +11,9 @@ import pytest
 from aiohttp import test_utils, web
 
 from chaosblink.clients.connections import Attempt
-from chaosblink.clients.spec import OpenIdRoute
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.openid import OpenIdPath
+from chaosblink.products.identity.route import OpenIdRoute
 
 ISSUER = "https://id.shop.test/realms/shop"
 ACCOUNT = {"username": "tester", "password": "a&b =c", "client_id": "shop", "client_secret": "s"}

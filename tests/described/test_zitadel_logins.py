@@ -9,15 +9,14 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 
 from chaosblink.clients.locust import SCRIPT
-from chaosblink.clients.spec import OpenIdRoute
 from chaosblink.companions.companion import Companion
 from chaosblink.history import read_requests
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.platform_file import Part
-from chaosblink.products.identity import login, login_forms
-from chaosblink.runs import trial
+from chaosblink.products.identity import login, login_forms, trial
+from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.waiting import until
 from tests.described.provider import serving
 from tests.kubernetes.fake_api import CONTEXT

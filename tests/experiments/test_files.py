@@ -10,7 +10,7 @@ from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
 from blinkchamber.runs.run import run
 from chaosblink import faults
-from chaosblink.clients.spec import bystander_paths, focus_paths
+from chaosblink.clients.workload import bystander_paths, focus_paths
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError
@@ -72,8 +72,9 @@ def test_writers_wait_for_the_replica_only_where_a_master_stops_and_may_lose_not
 def test_mail_is_sent_in_an_experiment_that_asks_for_it() -> None:
     used = {one.name: one.also_used for one in EVERY if one.also_used}
     assert used == {"mail-stores-kill": ("dovecot/fresh",)}
-    focus = focus_paths("postgresql", redis_set=1)
-    paths = [path.path for path in bystander_paths(focus, used["mail-stores-kill"])]
+    focus = focus_paths("postgresql", 1)
+    stores = ("postgresql", "vault", "redis-1", "redis-2", "redis-3")
+    paths = [path.path for path in bystander_paths(focus, used["mail-stores-kill"], stores)]
     assert paths == ["vault/persistent", *(f"redis-{number}/persistent" for number in (1, 2, 3)), "dovecot/fresh"]
 
 

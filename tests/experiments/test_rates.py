@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.chart import chart_values
-from chaosblink.clients import routes, spec
+from chaosblink.clients import workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import PlatformError, Service
 from chaosblink.judgement import reruns
@@ -26,10 +26,10 @@ from chaosblink.text_files import FileError
 USUAL = {"login": Cost(200, 40), "postgresql/fresh": Cost(100, 6), "redis/fresh": Cost(25, 1)}
 QUIET = 1.6
 PATHS = [
-    spec.login_path(),
-    *spec.focus_paths("postgresql", 1),
-    *spec.focus_paths("redis", 2),
-    *spec.focus_paths("dovecot", 1),
+    workload.login_path(),
+    *workload.focus_paths("postgresql", 1),
+    *workload.focus_paths("redis", 2),
+    *workload.focus_paths("dovecot", 1),
 ]
 
 
@@ -44,7 +44,9 @@ def test_a_quiet_machine_keeps_the_usual_rates() -> None:
     assert (factors(chosen), chosen.users, chosen.think_s) == ({}, 2, 1)
 
 
-@pytest.mark.parametrize(("spare_cores", "why"), [(0.6, "with 0.6 cores to spare"), (None, "in a cluster")])
+@pytest.mark.parametrize(
+    ("spare_cores", "why"), [(0.6, "with 0.6 cores to spare"), (None, "because the servers' spare CPU is unknown")]
+)
 def test_busy_cores_and_clusters_get_half_the_load(spare_cores: float | None, why: str) -> None:
     chosen = rates.chosen(USUAL, spare_cores, {})
     assert (factors(chosen), chosen.users) == ({path.path: 2 for path in PATHS}, 1)
@@ -63,7 +65,7 @@ def test_an_expensive_connection_slows_only_new_connections_to_that_store() -> N
 
 
 def test_the_slowest_logins_never_overlap() -> None:
-    [login] = rates.chosen({"login": Cost(200, 5000)}, QUIET, {}).applied([spec.login_path()])
+    [login] = rates.chosen({"login": Cost(200, 5000)}, QUIET, {}).applied([workload.login_path()])
     assert login.deadline_ms < login.interval_ms == 6400
 
 
@@ -113,7 +115,7 @@ def test_a_confirming_run_keeps_the_rates_of_the_run_that_failed(tmp_path: Path)
 
 def own_path(folder: Path, **settings: str) -> tuple[Spec, PathSpec]:
     told = Spec("run", str(folder), [], [], services={"http-cart": Service(settings=settings)})
-    return told, routes.own_paths(told)[0]
+    return told, workload.own_paths(told)[0]
 
 
 @pytest.mark.parametrize(("limit", "limit_ms", "deadline_ms"), [("250ms", 250, 5000), ("8", 8000, 8000)])

@@ -13,6 +13,7 @@ from chaoslib.exceptions import InterruptExecution
 
 from blinkchamber import probes
 from blinkchamber.cluster import move_to_worker
+from blinkchamber.runs.extras import PlatformExtras
 from chaosblink.injection.journal import ROUND
 from chaosblink.platforms import PlatformError
 from chaosblink.runs import experiment
@@ -70,5 +71,6 @@ def test_a_run_moves_before_any_client_starts_and_ends_if_it_cannot(tmp_path, mo
     monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path / "state"))
     monkeypatch.setattr(rounds, "Streams", lambda *_: pytest.fail("clients started first"))
     (chosen,) = experiment.chosen(Options(experiments=("node-kill",)), print)
+    target: Any = SimpleNamespace(name="absent", extras=lambda: PlatformExtras(target))
     with pytest.raises(PlatformError, match="the move to a worker exited unexpectedly with code 1: "):
-        rounds.run_rounds(SimpleNamespace(name="absent"), tmp_path, chosen, [], False, print)
+        rounds.run_rounds(target, tmp_path, chosen, [], False, print)

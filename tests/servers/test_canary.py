@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.servers import canary
-from chaosblink.clients.spec import LoginRoute
 from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.route import LoginRoute
 
 
 @pytest.mark.parametrize(("error", "succeeded"), [(None, 1), (LoginFailed("token:500"), 0), (TimeoutError(), 0)])

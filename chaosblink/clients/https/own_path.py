@@ -10,6 +10,7 @@ import aiohttp
 
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Refused
+from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Outcome, store_of
 
@@ -71,3 +72,9 @@ class HttpPath:
 
     async def close(self) -> None:
         """Nothing is kept."""
+
+
+class OwnPaths(PathKind):
+    """The entries in `paths` of a platform file."""
+
+    client = HttpPath

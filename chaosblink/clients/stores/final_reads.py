@@ -5,20 +5,17 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any, Protocol
+from typing import Any
 
-from blinkchamber.clients.mail import Mailboxes
-from blinkchamber.clients.videoapp import Uploads
 from chaosblink import components
 from chaosblink._moved import moved_names
+from chaosblink.clients import paths
+from chaosblink.clients.paths import Reader
 from chaosblink.clients.spec import Spec
-from chaosblink.clients.stores import Postgresql as Rows
-from chaosblink.clients.stores import Redis as Lists
-from chaosblink.clients.stores import Store
-from chaosblink.clients.stores import Vault as Secrets
+from chaosblink.clients.stores import Store, is_store
 from chaosblink.clients.stores import of as store_named
 from chaosblink.components import asking
-from chaosblink.history import OWN_PATH, FinalRead, store_of
+from chaosblink.history import FinalRead, store_of
 from chaosblink.instances import Instance
 
 ROLE_WITHIN_S = 5.0
@@ -27,8 +24,14 @@ RESTORED = "restored"
 
 def stores(spec: Spec) -> list[str]:
     """Return the stores that a spec's paths write to, in order of their first path."""
-    stored = (store_of(path.path) for path in spec.paths if not path.path.startswith(OWN_PATH))
-    return list(dict.fromkeys(store for store in stored if store not in ("login", "eventrelay")))
+    used = dict.fromkeys(store_of(path.path) for path in spec.paths)
+    return [name for name in used if _reader_of(name)]
+
+
+def _reader_of(name: str) -> Callable[[Spec, str], Reader] | None:
+    if found := paths.kind(name):
+        return found.reader
+    return store_named if is_store(name) else None
 
 
 def read_all(spec: Spec) -> list[FinalRead]:
@@ -45,30 +48,17 @@ def read_all(spec: Spec) -> list[FinalRead]:
 
 def read_restored(spec: Spec, store: str, server: Instance) -> FinalRead:
     """Return what a server that was restored from a backup holds of a store; never raises, as `read_all`."""
-    reader = READERS[store.partition("-")[0]](spec, store)
+    reader = store_named(spec, store)
     try:
-        reader.position(server)  # this also logs in to Vault
+        reader.position(server)  # a store may log in here
         return FinalRead(store, server.name, RESTORED, time.monotonic_ns(), reader.ids(server))
     except Exception as error:
         return _failed(store, server, RESTORED, f"{type(error).__name__}: {error}")
 
 
-class Reader(Protocol):
-    """How one store is read. Every method may raise its library's errors."""
-
-    def position(self, leader: Instance) -> Any:
-        """Return how far the leader has written."""
-
-    def wait(self, follower: Instance, position: Any) -> None:
-        """Wait until the follower has reached this position; Timeout if it never does."""
-
-    def ids(self, instance: Instance) -> list[str]:
-        """Return the ids of this run that the instance itself stores."""
-
-
 def _read_store(spec: Spec, store: str) -> list[FinalRead]:
     name = store.partition("-")[0]
-    kind, reader = components.KNOWN[name], READERS.get(name, store_named)(spec, store)
+    kind, reader = components.KNOWN[name], (_reader_of(store) or store_named)(spec, store)
     members = [one for one in spec.of(name) if name == store or f"{name}-{one.ordinal + 1}" == store]
     roles = {one: asking.answer(kind, one, spec.known, ROLE_WITHIN_S).role for one in members}
     return read_servers(store, reader, roles)
@@ -108,13 +98,8 @@ def _failed(store: str, instance: Instance, role: str, why: str) -> FinalRead:
     return FinalRead(store, instance.name, role, time.monotonic_ns(), [], False, " ".join(why.split())[:200])
 
 
-READERS: dict[str, Callable[[Spec, str], Reader]] = {
-    "postgresql": Rows,
-    "redis": Lists,
-    "vault": Secrets,
-    "dovecot": Mailboxes,
-    "videoapp": Uploads,
-}
-
-
-__getattr__ = moved_names(__name__, LIST_WITHIN_S="products.vault.store")
+__getattr__ = moved_names(
+    __name__,
+    LIST_WITHIN_S="products.vault.store",
+    **dict.fromkeys(("READERS", "Rows", "Lists", "Secrets"), "blinkchamber._retired_clients"),
+)

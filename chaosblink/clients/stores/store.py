@@ -4,22 +4,32 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
-from typing import Any, ClassVar
+from typing import Any, ClassVar, NamedTuple
 
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.concerns import Concern, Demand
+from chaosblink.clients.stores.patient import AtTheLeader, Patiently
+from chaosblink.components.entry import Setting
 from chaosblink.components.server import Server
+from chaosblink.history import DIRECT, THROUGH_EDGE, kind_of
 from chaosblink.instances import Instance, PlatformError, Service
-from chaosblink.products.postgresql.sweeper import Sweeper
 
 CHECK = "check"
 WRITE_WITHIN_S = 15.0
 Settings = dict[str, str]
 """The settings that decide about loss and outage, by their names."""
+Write = Callable[[], object]
+"""One write of a stock client; any exception means that it failed."""
+
+
+class Acknowledged(NamedTuple):
+    """The result of a `Write` whose client can tell which server acknowledged it."""
+
+    server: str
 
 
 class Store:
@@ -37,14 +47,24 @@ class Store:
     """Whether it acknowledges writes that only one server has, with any settings."""
     options: ClassVar[dict[str, str]] = {}
     """Its own keys in a platform file's entry, with their defaults."""
+    place_keys: ClassVar[tuple[str, ...]] = ()
+    """The keys of its entry that decide where on the servers the data is, such as the name of a database."""
     stock_clients: ClassVar[tuple[str, ...]] = ()
     """The names of the client libraries that write beside the probers, with their usual settings."""
     standby_reads = True
     """False if a follower cannot be read, so that `wait` must prove that it has its leader's data."""
 
+    def __init_subclass__(cls) -> None:
+        """Let a platform file set the `options`."""
+        if cls.options and hasattr(cls, "server"):
+            entry = cls.server.entry
+            own = {key: Setting("one line of text", default=default) for key, default in cls.options.items()}
+            cls.server.entry = type(entry.__name__, (entry,), {"settings": {**own, **entry.settings}})
+
     def __init__(self, spec: Spec, store: str) -> None:
         """`store` is its name in the history: the server's name, followed by the set's number if it has sets."""
-        self.spec, self.name = self._spec, self._store = spec, store
+        self.spec, self.name = spec, store
+        self._spec, self._store = spec, store  # the names in earlier releases
 
     @property
     def servers(self) -> list[Instance]:
@@ -59,16 +79,34 @@ class Store:
     @property
     def service(self) -> Service:
         """How clients reach it, and with which account."""
-        return self._spec.services[self.server.name]
+        return self.spec.services[self.server.name]
 
     @property
     def run(self) -> str:
         """The name under which this round's ids are stored."""
-        return self._spec.run
+        return self.spec.run
 
-    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
+    def writer(self, path: PathSpec) -> Path:
         """Return the client of a path, which stores each attempt's id under `run` and never retries."""
         raise NotImplementedError
+
+    def patient_paths(self) -> list[str]:
+        """Return the names of its paths without a deadline: through the service, and directly at the leader."""
+        return [f"{self.name}/{THROUGH_EDGE}", f"{self.name}/{DIRECT}"]
+
+    def patient_writer(self, path: PathSpec) -> Path:
+        """Return the client of such a path. By default, it is made of ordinary writers."""
+        if kind_of(path.path) == DIRECT:
+            return AtTheLeader(self, path)
+        return Patiently(self, path)
+
+    def stock_client(self, name: str) -> Write:
+        """Return a write through one of the `stock_clients`. `clean` must remove its data, and `ids` must ignore it."""
+        raise NotImplementedError
+
+    def guarding(self) -> AbstractContextManager[None]:
+        """Protect the servers from a client process meanwhile. It is entered before any thread or event loop starts."""
+        return nullcontext()
 
     def ids(self, instance: Instance) -> list[str]:
         """Return every id under `run` that this server itself holds, including duplicates."""
@@ -118,7 +156,7 @@ class Store:
             self.clean(leader)
 
     async def _write_one(self) -> None:
-        writer, now = self.writer(PathSpec(f"{self._store}/persistent", 0, 1000 * WRITE_WITHIN_S)), time.monotonic_ns()
+        writer, now = self.writer(PathSpec(f"{self.name}/persistent", 0, 1000 * WRITE_WITHIN_S)), time.monotonic_ns()
         await writer.open()
         try:
             await writer.operate(Attempt(CHECK, now, now, WRITE_WITHIN_S))
@@ -126,9 +164,11 @@ class Store:
             await writer.close()
 
     def version(self, instance: Instance) -> str:  # noqa: ARG002
+        """Return a server's version."""
         return "not told"
 
     def settings(self, leader: Instance) -> Settings:  # noqa: ARG002
+        """Return the settings that the report shows."""
         return {}
 
     def serves(self, path: PathSpec) -> bool:  # noqa: ARG002

@@ -86,8 +86,18 @@ class Round:
 
     @property
     def described(self) -> bool:
-        """Whether a platform file describes the platform: it has one set at most, and may have no logins."""
+        """Whether an earlier release recorded it on a platform file, which had one set at most and maybe no logins."""
         return bool(self.settings.get("described"))
+
+    @property
+    def one_set(self) -> bool:
+        """Whether no store has a second set."""
+        return bool(self.settings.get("one_set", self.described))
+
+    @property
+    def with_logins(self) -> bool:
+        """Whether users logged in during the round."""
+        return bool(self.settings.get("under_load", not self.described))
 
     @property
     def repeats(self) -> int | None:

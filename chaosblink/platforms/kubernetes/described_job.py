@@ -7,7 +7,7 @@ import secrets
 import sys
 from pathlib import Path
 
-from chaosblink.components import plugins
+from chaosblink import plugins
 from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -15,7 +15,6 @@ from chaosblink.platforms.kubernetes.api import APPS, Api
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.manifests import render, secret
 from chaosblink.platforms.platform_file import Parts
-from chaosblink.plugins import installed
 
 FILES = names.MOUNTED / "values"
 LARGEST = 900_000
@@ -62,8 +61,8 @@ def agents_image(api: Api) -> str:
 
 def _stores(parts: Parts) -> dict[str, bytes]:
     """Return each store of another package that is a single module, with its entry point."""
-    files, lines = {}, [f"[{plugins.GROUP}]"]
-    for point in (plugins.installed()[kind] for kind in parts if kind not in installed("components")):
+    files, lines = {}, [f"[{plugins.PREFIX}stores]"]
+    for point in (plugins.installed("stores")[kind] for kind in parts if kind not in plugins.installed("components")):
         source = Path(sys.modules[point.module].__file__ or "")
         if source.name == f"{point.module}.py":
             files[source.name] = source.read_bytes()

@@ -11,10 +11,11 @@ import aiohttp
 
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
-from chaosblink.clients.spec import LoginRoute, PathSpec, Spec, secret
+from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import Outcome
 from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
+from chaosblink.products.identity.route import LoginRoute
 
 
 class LoginPath:
@@ -22,13 +23,11 @@ class LoginPath:
 
     op = "login"
 
-    def __init__(self, spec: Spec, path: PathSpec) -> None:
+    def __init__(self, spec: Spec, path: PathSpec) -> None:  # noqa: ARG002
         """ValueError when the spec has no route to the identity."""
-        if spec.login is None:
-            raise ValueError(f"{path.path} needs a login route")
-        self._route = spec.login
-        self._context, self._turns = spec.login.trust(), turns(spec.login.address)
-        self._people = itertools.cycle(people(spec.login))
+        self._route = LoginRoute.of(spec)
+        self._context, self._turns = self._route.trust(), turns(self._route.address)
+        self._people = itertools.cycle(people(self._route))
 
     async def open(self) -> None:
         """Do nothing: a login needs no preparation."""

@@ -16,7 +16,7 @@ import aiohttp
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.https import session, trust
-from chaosblink.clients.spec import OpenIdRoute, secret
+from chaosblink.clients.spec import secret
 from chaosblink.components.asking import NO_TLS
 from chaosblink.instances import authority
 from chaosblink.products.identity import login_forms
@@ -40,6 +40,7 @@ from chaosblink.products.identity.login import (
 )
 from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
 from chaosblink.products.identity.login_path import LoginPath, read
+from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.server import discovery
 
 CLIENT = {"client_id", "client_secret"}

@@ -17,7 +17,7 @@ import aiohttp
 
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
-from chaosblink.clients.spec import LoginRoute, OpenIdRoute, Spec, secret
+from chaosblink.clients.spec import Spec, secret
 from chaosblink.history import Operation, Outcome
 from chaosblink.products.identity import login_forms, openid
 from chaosblink.products.identity.login import (
@@ -36,6 +36,7 @@ from chaosblink.products.identity.login import (
     value_of,
 )
 from chaosblink.products.identity.login_path import drive, log_in, people, send
+from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
 from chaosblink.products.identity.watched_login import WatchedLogin
 
 API_CLIENT = "blinkchamber-api"
@@ -64,7 +65,10 @@ def introspect(person: Person, tokens: Tokens, api: str = API_CLIENT, api_secret
 
 def of(spec: Spec) -> Checks:
     """Return the checks that fit the platform's identity; without one, they do nothing."""
-    return OpenIdSessions(spec.openid) if spec.openid else Sessions(spec.login) if spec.login else Checks()
+    if test_users := OpenIdRoute.find(spec):
+        return OpenIdSessions(test_users)
+    seeded_users = LoginRoute.find(spec)
+    return Sessions(seeded_users) if seeded_users else Checks()
 
 
 class Checks:

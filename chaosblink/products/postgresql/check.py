@@ -9,11 +9,11 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.clients.spec import PostgresqlRoute
 from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
 from chaosblink.components.foreign import one_line
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
 from chaosblink.products.postgresql.writer import ACCOUNTS, OPEN_ACCOUNTS, TABLE
 

@@ -4,23 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager
 from typing import Any
 
 import psycopg
 
 from chaosblink.clients.connections import Path
-from chaosblink.clients.patient import PatientPostgresql
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.concerns import Concern, Demand
-from chaosblink.clients.stores.store import Settings, Store
+from chaosblink.clients.stores.store import Settings, Store, Write
 from chaosblink.components.foreign import one_line
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql import server as postgresql
 from chaosblink.products.postgresql.advice import MANAGED_BY, PATRONI, PATRONI_SESSIONS
-from chaosblink.products.postgresql.sweeper import PLACES, Sweeper
-from chaosblink.products.postgresql.writer import PostgresqlPath, options_of
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.sweeper import PLACES, own_sweeper
+from chaosblink.products.postgresql.writer import PatientPostgresql, PostgresqlPath, options_of
 from chaosblink.waiting import until
 
 CONNECTIONS = 20
@@ -39,25 +40,38 @@ class Postgresql(Store):
     server = postgresql.Postgresql
     scratch = "the tables chaosblink_scratch_ops and chaosblink_scratch_accounts"
     stock_clients = ("psycopg_pool", "SQLAlchemy")
+    place_keys = ("dbname",)
     names_servers = True
 
-    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:
-        return (PatientPostgresql if path.patient else PostgresqlPath)(self._spec, path, sweeper)
+    def writer(self, path: PathSpec) -> Path:
+        return PostgresqlPath(self.spec, path)
+
+    def patient_writer(self, path: PathSpec) -> Path:
+        return PatientPostgresql(self.spec, path)
+
+    def stock_client(self, name: str) -> Write:
+        from chaosblink.products.postgresql import applications  # its libraries are slow to import
+
+        applications.make_table(self.spec)
+        return applications.CLIENTS[name](self.spec)
+
+    def guarding(self) -> AbstractContextManager[None]:
+        """Run the sweeper."""
+        return own_sweeper().running(self.spec)
 
     def position(self, leader: Instance) -> str:
         return str(self._ask(leader, "SELECT pg_current_wal_flush_lsn()::text")[0])
 
     def wait(self, follower: Instance, position: str) -> None:
         replayed = f"SELECT pg_last_wal_replay_lsn() >= '{position}'::pg_lsn"
-        until(lambda: self._ask(follower, replayed)[0], self._spec.final_read_deadline_s, f"replay of {position}", 0.2)
+        until(lambda: self._ask(follower, replayed)[0], self.spec.final_read_deadline_s, f"replay of {position}", 0.2)
 
     def ids(self, instance: Instance) -> list[str]:
         """Return the rows in physical order."""
-        return self._ask(instance, "SELECT id FROM chaos_ops WHERE run = %s ORDER BY ctid", self._spec.run)
+        return self._ask(instance, "SELECT id FROM chaos_ops WHERE run = %s ORDER BY ctid", self.run)
 
     def _ask(self, instance: Instance, query: str, *values: str) -> list[Any]:
-        route = self._spec.postgresql
-        assert route is not None
+        route = PostgresqlRoute.of(self.spec)
         with libpq.connect(**options_of(route, instance.address, instance.port)) as link:
             link.execute("SET statement_timeout = 0")
             return [row[0] for row in link.execute(route.sql(query).encode(), values).fetchall()]
@@ -74,13 +88,11 @@ class Postgresql(Store):
         return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
-        assert self._spec.postgresql is not None
-        return postgresql_check.concerns(self._spec.postgresql, leader, self._spec.of("postgresql"), demand)
+        return postgresql_check.concerns(PostgresqlRoute.of(self.spec), leader, self.servers, demand)
 
     def check(self, leader: Instance) -> None:
         """Create a table on the leader, write to it through the Service, and drop it."""
-        route = self._spec.postgresql
-        assert route is not None
+        route = PostgresqlRoute.of(self.spec)
         with libpq.connect(**options_of(route, leader.address, leader.port)) as link:
             link.execute("SET synchronous_commit = local")
             link.execute(route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
@@ -95,8 +107,7 @@ class Postgresql(Store):
 
     def _commit(self, statement: str) -> None:
         """Run a statement through the Service. `statement_timeout` would not end its wait for a standby."""
-        route = self._spec.postgresql
-        assert route is not None
+        route = PostgresqlRoute.of(self.spec)
         with libpq.connect(**options_of(route, route.address, route.port)) as link, ThreadPoolExecutor(1) as pool:
             try:
                 pool.submit(link.execute, route.sql(statement).encode()).result(COMMIT_WITHIN_S)
@@ -107,8 +118,7 @@ class Postgresql(Store):
 
     def clean(self, leader: Instance) -> None:
         """Drop the tables without waiting for a standby, which may be missing, or for a pooler, which may be full."""
-        route = self._spec.postgresql
-        assert route is not None
+        route = PostgresqlRoute.of(self.spec)
         with libpq.connect(**options_of(route, leader.address, leader.port)) as link:
             link.execute("SET statement_timeout = 0; SET lock_timeout = '5s'; SET synchronous_commit = local")
             link.execute(CANCEL_WAITING.encode())

@@ -16,7 +16,7 @@ import sys
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 import psycopg
@@ -27,6 +27,7 @@ from chaosblink.companions.address_book import follow, update_instances
 from chaosblink.companions.companion import take_precedence
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql.libpq import Connection, connect_async
+from chaosblink.products.postgresql.route import PostgresqlRoute
 
 WAITING_LIMIT = 45
 """The most writes of the suite that wait on one server. The clients wait for at most 36 at a time."""
@@ -118,6 +119,16 @@ class Sweeper:
             os.close(ended)
 
 
+def own_sweeper() -> Sweeper:
+    """Return this process's sweeper, which differs from that of the process that forked it."""
+    return _sweeper_of(os.getpid())
+
+
+@cache
+def _sweeper_of(_pid: int) -> Sweeper:
+    return Sweeper()
+
+
 def _detach_and_sweep(spec: Spec, name: str, pipe: int, alive: int) -> None:
     """Run in the forked process and never return. The run waits for the client's other descriptors to close."""
     try:
@@ -178,8 +189,7 @@ class _Sweeping:
                 await asyncio.sleep(CONNECT_EVERY_S)
 
     async def _sweep(self, server: Instance) -> None:
-        assert self._spec.postgresql is not None
-        options = self._spec.postgresql.options(server.address, server.port)
+        options = PostgresqlRoute.of(self._spec).options(server.address, server.port)
         try:
             async with await connect_async(**options) as connection:
                 await connection.execute(NO_TIMEOUTS)

@@ -14,11 +14,13 @@ from typing import Any
 import psycopg
 
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
-from chaosblink.clients.spec import PathSpec, PostgresqlRoute, Spec, secret
-from chaosblink.history import TRANSFERS, Outcome, Transfer, write_lines
+from chaosblink.clients.patient import RETRY_AFTER_S
+from chaosblink.clients.spec import PathSpec, Spec, secret
+from chaosblink.history import DIRECT, TRANSFERS, Outcome, Transfer, kind_of, write_lines
 from chaosblink.products.postgresql.libpq import Connection, connect_async, cut, parameters
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.server import IDENTITY
-from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper
+from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper, own_sweeper
 
 STATES = {
     "40001": "serialization failure: the transaction was rolled back",
@@ -139,11 +141,9 @@ class PostgresqlPath:
 
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         """ValueError when the spec has no route to PostgreSQL."""
-        if spec.postgresql is None:
-            raise ValueError(f"{path.path} needs a postgresql route")
-        self._spec, route = spec, spec.postgresql
+        self._spec, route = spec, PostgresqlRoute.of(spec)
         self._options = options_of(route, route.address, route.port)
-        self._sql, self._sweeper, self._patient = route.sql, sweeper or Sweeper(), path.patient
+        self._sql, self._sweeper, self._patient = route.sql, sweeper or own_sweeper(), path.patient
         self._hosts = turns(route.address)
         self._fresh = path.path.endswith("/fresh")
         self._kept: Kept[Connection] = Kept(self._connect, path.connections, RECONNECT_APART_S)
@@ -242,3 +242,23 @@ class PostgresqlPath:
             # Reconnect after any error, so that the proxy chooses again: a standby would answer 25006 forever.
             self._kept.drop()
             await connection.close()
+
+
+class PatientPostgresql(PostgresqlPath):
+    """Inserts through the edge, or at whichever server libpq finds to be the primary."""
+
+    def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
+        super().__init__(spec, path, sweeper)
+        self._kept = Kept(self._connect, path.connections, RETRY_AFTER_S, full=True)
+        self._direct = kind_of(path.path) == DIRECT
+        self._options = {name: value for name, value in self._options.items() if not name.startswith(("keep", "tcp"))}
+
+    async def open(self) -> None:
+        """Do nothing: the timed paths create the table and make the transfers."""
+
+    async def _connect(self) -> Connection:
+        if not self._direct:
+            return await super()._connect()
+        servers = self._spec.of("postgresql")
+        hosts = {"host": ",".join(one.address for one in servers), "port": ",".join(str(one.port) for one in servers)}
+        return await connect_async(**self._options | hosts, target_session_attrs="primary")

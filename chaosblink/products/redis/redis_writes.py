@@ -28,6 +28,7 @@ def redis_writes(recorded: Round) -> dict[str, Tally]:
 def only_confirmed_count(recorded: Round) -> bool:
     """Return whether the timed writers used WAIT, which the clients' settings record in every release that has it."""
     try:
-        return bool(json.loads((recorded.folder / "workload.json").read_text(encoding="utf-8"))["redis"]["wait"])
+        spec = json.loads((recorded.folder / "workload.json").read_text(encoding="utf-8"))
+        return bool(spec["confirmed"] if "confirmed" in spec else spec["redis"]["wait"])
     except (OSError, ValueError, LookupError, TypeError):
         return any(map(is_plain, recorded.patient))

@@ -11,18 +11,18 @@ from typing import Any
 import redis
 
 from chaosblink.clients.connections import Path
-from chaosblink.clients.patient import PatientRedis
-from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, secret
+from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.concerns import Concern, Demand
-from chaosblink.clients.stores.store import Settings, Store
-from chaosblink.history import kind_of, read_operations, store_of
+from chaosblink.clients.stores.store import Settings, Store, Write
+from chaosblink.history import DIRECT, EDGE_REDIS, PLAIN, THROUGH_EDGE, kind_of, read_operations, store_of
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.products.postgresql.sweeper import Sweeper
+from chaosblink.products.redis import applications
 from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis import eviction as redis_eviction
+from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
 from chaosblink.products.redis.server import connection
-from chaosblink.products.redis.writer import RedisPath, RedisReadPath, key
+from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, key
 from chaosblink.waiting import until
 
 
@@ -38,14 +38,53 @@ class Redis(Store):
         super().__init__(spec, store)
         self._keys = [key(spec.run, path.path) for path in spec.paths if store_of(path.path) == store]
 
-    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:  # noqa: ARG002
-        if path.patient:
-            return PatientRedis(self._spec, path)
-        return (RedisReadPath if kind_of(path.path) == "read" else RedisPath)(self._spec, path)
+    def writer(self, path: PathSpec) -> Path:
+        return (RedisReadPath if kind_of(path.path) == "read" else RedisPath)(self.spec, path)
+
+    def patient_paths(self) -> list[str]:
+        """Return paths that confirm each write with WAIT, or a plain one if they cannot or the timed writers do."""
+        plain = f"{self.name}/{PLAIN}"
+        if not self._can_wait():
+            return [plain]
+        found = [f"{self.name}/{DIRECT}"]
+        if self._has_entrance and self._is_administrator:  # only CLIENT INFO tells which server is behind it
+            found.insert(0, f"{EDGE_REDIS}/{THROUGH_EDGE}")
+        return [*found, plain] if self._route.wait else found
+
+    def _can_wait(self) -> bool:
+        """Return whether there is a replica, and the account may wait for it."""
+        if self._is_administrator:
+            return True
+        for server in self.servers:
+            with suppress(redis.RedisError), self._connect(server) as link:  # a replica refuses it in any case
+                link.wait(0, 1)
+                return len(self.servers) > 1
+        return False
+
+    def patient_writer(self, path: PathSpec) -> Path:
+        return PatientRedis(self.spec, path)
+
+    def stock_client(self, name: str) -> Write:
+        if name == "redis-py":
+            return applications.redis_client(self.spec)
+        return applications.sentinel_client(self.spec, int(self.name.rpartition("-")[2]))
 
     def serves(self, path: PathSpec) -> bool:
-        """An application's account may lack LLEN and WAIT."""
-        return not self._spec.tidy or kind_of(path.path) in ("persistent", "fresh")
+        """An application's account may lack LLEN, and redis-py alone needs an address that follows the master."""
+        needs = {"read": self._is_administrator, "redis-py": self._has_entrance and self._may_overwrite}
+        return needs.get(kind_of(path.path), True)
+
+    @property
+    def _is_administrator(self) -> bool:
+        return self.spec.states("redis", "administrator")
+
+    @property
+    def _may_overwrite(self) -> bool:
+        return self.spec.states("redis", "may_overwrite")
+
+    @property
+    def _has_entrance(self) -> bool:
+        return bool(self._route.edge_address) and self.name == store_of(EDGE_REDIS)
 
     def position(self, leader: Instance) -> int:
         return int(self._role(leader)[1])
@@ -57,7 +96,7 @@ class Redis(Store):
             state, offset = self._role(follower)[3:]
             return state == "connected" and int(offset) >= position
 
-        until(received, self._spec.final_read_deadline_s, f"offset {position}", 0.2)
+        until(received, self.spec.final_read_deadline_s, f"offset {position}", 0.2)
 
     def ids(self, instance: Instance) -> list[str]:
         with self._connect(instance) as link:
@@ -74,17 +113,17 @@ class Redis(Store):
         return f"Valkey {told['valkey_version']}" if "valkey_version" in told else str(told["redis_version"])
 
     def settings(self, leader: Instance) -> Settings:
-        watched = self._watched(self._spec.of("sentinel")[0])
+        watched = self._watched(self.spec.of("sentinel")[0])
         found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
         found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
         return {"replication": "asynchronous"} | found
 
     def aliases(self) -> list[Instance]:
         """Return each server again under any other address by which a Sentinel names it, such as a Service's."""
-        if not self._spec.tidy:
+        if not self._route.master:  # several sets, whose Sentinels know the servers' own names
             return []
-        servers = self._spec.of("redis")
-        with self._sentinel(self._spec.of("sentinel")[0]) as link:
+        servers = self.servers
+        with self._sentinel(self.spec.of("sentinel")[0]) as link:
             named = [link.sentinel_masters()[self._route.master], *link.sentinel_slaves(self._route.master)]
         found = []
         for other in (each for each in named if not any(one.is_at(each["ip"]) for one in servers)):
@@ -95,28 +134,30 @@ class Redis(Store):
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
         replicas = []
-        for server in self._spec.of("redis"):
+        for server in self.servers:
             with self._connect(server) as link:
                 told = link.info()
                 yield from redis_check.of_server(server.name, told)
                 yield from redis_check.of_commands(server.name, link, key(self.run, "applications"))
             if server != leader:
                 replicas.append(told)
-        for sentinel in self._spec.of("sentinel"):
+        for sentinel in self.spec.of("sentinel"):
             needed = self._setting(leader, "min-replicas-to-write")
             yield from redis_check.of_failover(self._watched(sentinel), replicas, needed, demand)
 
     def watch_policy(self) -> None:
-        for server in self._spec.of("redis"):
+        if self.spec.states("redis", "never_evicts"):
+            return
+        for server in self.servers:
             with suppress(redis.RedisError), self._connect(server) as link:
-                redis_eviction.sample(Folder(self._spec.folder), link.info())
+                redis_eviction.sample(Folder(self.spec.folder), link.info())
 
     def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:
-        if not self._spec.tidy:  # our own servers never evict
+        if self.spec.states("redis", "never_evicts"):
             return [], ""
         self.watch_policy()
-        folder = Folder(self._spec.folder)
-        written = [op for op in read_operations(folder / "history.jsonl") if store_of(op.path) == self._store]
+        folder = Folder(self.spec.folder)
+        written = [op for op in read_operations(folder / "history.jsonl") if store_of(op.path) == self.name]
         return redis_eviction.evicted(folder, written, set(held))
 
     def _watched(self, sentinel: Instance) -> redis_check.Told:
@@ -139,7 +180,7 @@ class Redis(Store):
         """Ask every Sentinel for the master, and write to the address that it names."""
         leading = self._run_id(leader)
         self.clean(leader)  # first, so that nothing is written that cannot be removed
-        for sentinel in self._spec.of("sentinel"):
+        for sentinel in self.spec.of("sentinel"):
             watched = self._watched(sentinel)
             named = replace(leader, address=watched["ip"], port=int(watched["port"]))
             if self._run_id(named) != leading:
@@ -158,8 +199,7 @@ class Redis(Store):
 
     @property
     def _route(self) -> RedisRoute:
-        assert self._spec.redis is not None
-        return self._spec.redis
+        return RedisRoute.of(self.spec)
 
     def _run_id(self, instance: Instance) -> str:
         with self._connect(instance) as link:

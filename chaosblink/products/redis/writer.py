@@ -14,10 +14,11 @@ from redis.exceptions import ConnectionError as Lost
 from redis.exceptions import RedisError, ResponseError
 
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
-from chaosblink.clients.spec import PathSpec, RedisRoute, Spec, secret
+from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components.asking import command, connection
-from chaosblink.history import Outcome
+from chaosblink.history import PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance
+from chaosblink.products.redis.route import RedisRoute
 
 CODES = {
     "READONLY": "a replica took no write: the client holds a stale master",
@@ -164,15 +165,14 @@ class RedisPath:
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to Redis."""
-        if spec.redis is None:
-            raise ValueError(f"{path.path} needs a redis route")
-        self._spec, self._route = spec, spec.redis
-        self._password = secret(spec.redis.password_file)
+        self._spec, self._route = spec, RedisRoute.of(spec)
+        self._stays_open = spec.states("redis", "keeps_idle_connections")
+        self._password = secret(self._route.password_file)
         self._timeout_s = path.deadline_ms / 1e3
         self._key = key(spec.run, path.path)
-        self._fresh, self._wait = path.path.endswith("/fresh"), spec.redis.wait
-        self._master = _master(spec, spec.redis, path.path)
-        self._edges = None if self._master else turns(spec.redis.edge_address)
+        self._fresh, self._wait = path.path.endswith("/fresh"), self._route.wait
+        self._master = _master(spec, self._route, path.path)
+        self._edges = None if self._master else turns(self._route.edge_address)
         self._kept: Kept[Connection] = Kept(self._connect, path.connections)
         self._idle_since: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
 
@@ -213,7 +213,7 @@ class RedisPath:
         """Return a kept connection, but none that the server may have closed because it was idle."""
         while True:
             link, now = await self._kept.take(), time.monotonic()
-            if not self._spec.tidy or now - self._idle_since.pop(link, now) < SHORTEST_IDLE_TIMEOUT_S:
+            if self._stays_open or now - self._idle_since.pop(link, now) < SHORTEST_IDLE_TIMEOUT_S:
                 return link
             self._kept.drop()
             await link.disconnect(nowait=True)
@@ -280,9 +280,10 @@ class RedisReadPath:
         store = path.path.split("/")[0]
         self._spec, self._ordinal = spec, int(store.removeprefix("redis-")) - 1
         self._answered = ""
-        if spec.redis is None or not self._members():
-            raise ValueError(f"{path.path} needs a redis route and the members of its set")
-        self._password = secret(spec.redis.password_file)
+        if not self._members():
+            raise ValueError(f"{path.path} needs the members of its set")
+        self._route = RedisRoute.of(spec)
+        self._password = secret(self._route.password_file)
         self._timeout_s = path.deadline_ms / 1e3
         self._key = key(spec.run, f"{store}/persistent")
         self._links: defaultdict[str, list[Connection]] = defaultdict(list)
@@ -328,7 +329,8 @@ class RedisReadPath:
             with contextlib.suppress(Lost):
                 await self._read(member, self._links[member.address].pop())
                 return
-        await self._read(member, connection(member.address, member.port, self._password, self._timeout_s))
+        link = connection(member.address, member.port, self._password, self._timeout_s, self._route.username)
+        await self._read(member, link)
 
     async def _read(self, member: Instance, link: Connection) -> None:
         try:
@@ -348,3 +350,24 @@ class RedisReadPath:
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """A read without a result has failed, because a read leaves nothing that could appear later."""
         return judge(error, attempt, True, reason(error))
+
+
+class PatientRedis(RedisPath):
+    """Appends through the edge or at the master that the Sentinels name, and waits until the replica has the write."""
+
+    def __init__(self, spec: Spec, path: PathSpec) -> None:
+        super().__init__(spec, path)
+        self._kept = Kept(self._connect, path.connections, full=True)
+        self._wait = kind_of(path.path) != PLAIN
+        self._behind_edge: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
+
+    def _server(self, link: Connection) -> str:
+        return self._behind_edge.get(link) or super()._server(link)
+
+    async def _connect(self) -> Connection:
+        link = await super()._connect()
+        if not self._master:
+            told = dict(field.split("=", 1) for field in str(await command(link, "CLIENT", "INFO")).split())
+            self._behind_edge[link] = self._spec.name_of("redis", told["laddr"].rpartition(":")[0].strip("[]"))
+        link.socket_timeout = None
+        return link

@@ -11,19 +11,18 @@ import httpx
 import tenacity
 
 from chaosblink.clients.connections import Path
-from chaosblink.clients.patient import DirectVault
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
-from chaosblink.clients.stores.store import Settings, Store
+from chaosblink.clients.stores.store import Settings, Store, Write
 from chaosblink.components import https
 from chaosblink.components.server import PATIENCE_S
 from chaosblink.history import DIRECT, kind_of
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.products.postgresql.sweeper import Sweeper
 from chaosblink.products.vault import check as vault_check
 from chaosblink.products.vault import server as vault
 from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.products.vault.writer import FIRST_VERSION, VaultPath, folder
+from chaosblink.products.vault.route import VaultRoute
+from chaosblink.products.vault.writer import FIRST_VERSION, DirectVault, VaultPath, folder
 from chaosblink.waiting import Timeout, until
 
 LIST_WITHIN_S = 20.0
@@ -37,17 +36,27 @@ class Vault(Store):
 
     server = vault.Vault
     scratch = "the secrets below chaos/{run}"
+    place_keys = ("mount",)
     stock_clients = ("hvac",)
 
     def __init__(self, spec: Spec, store: str) -> None:
         super().__init__(spec, store)
         self._token = ""
-        self.standby_reads = spec.vault is None or spec.vault.standby_reads
         self._index = 0
-        self._folder = f"/v1/{spec.vault.mount if spec.vault else 'secret'}/metadata/{folder(spec.run)}"
+        self._route = VaultRoute.of(spec)
+        self.standby_reads = self._route.standby_reads
+        self._folder = f"/v1/{self._route.mount}/metadata/{folder(spec.run)}"
 
-    def writer(self, path: PathSpec, sweeper: Sweeper | None = None) -> Path:  # noqa: ARG002
-        return (DirectVault if kind_of(path.path) == DIRECT else VaultPath)(self._spec, path)
+    def writer(self, path: PathSpec) -> Path:
+        return VaultPath(self.spec, path)
+
+    def patient_writer(self, path: PathSpec) -> Path:
+        return DirectVault(self.spec, path) if kind_of(path.path) == DIRECT else self.writer(path)
+
+    def stock_client(self, name: str) -> Write:  # noqa: ARG002
+        from chaosblink.products.vault import applications  # its library is slow to import
+
+        return applications.hvac_client(self.spec)
 
     def position(self, leader: Instance) -> set[str]:
         """Log in, and return the ids that a standby must have."""
@@ -58,12 +67,11 @@ class Vault(Store):
         return held
 
     def _log_in(self, leader: Instance) -> str:
-        assert self._spec.vault is not None
-        if self._spec.vault.token_file:
-            return secret(self._spec.vault.token_file)
+        if self._route.token_file:
+            return secret(self._route.token_file)
         login = {
-            "role_id": secret(self._spec.vault.role_id_file),
-            "secret_id": secret(self._spec.vault.secret_id_file),
+            "role_id": secret(self._route.role_id_file),
+            "secret_id": secret(self._route.secret_id_file),
         }
         with self._connect(leader) as link:
             answer = link.post("/v1/auth/approle/login", json=login).raise_for_status()
@@ -74,7 +82,7 @@ class Vault(Store):
 
         One that cannot be read must have applied the leader's log; Timeout if it never does.
         """
-        within = self._spec.final_read_deadline_s
+        within = self.spec.final_read_deadline_s
         if not self.standby_reads:
             until(lambda: self._applied(follower) >= self._index, within, f"Raft index {self._index}", 0.2)
             return
@@ -95,8 +103,7 @@ class Vault(Store):
             return int(link.get("/v1/sys/leader").raise_for_status().json()["raft_applied_index"])
 
     def _connect(self, instance: Instance) -> httpx.Client:
-        route = self._spec.vault
-        assert route is not None
+        route = self._route
         if route.ca_file:
             return https.client(route, instance.address, instance.port, host=route.host, timeout=LIST_WITHIN_S)
         link = https.plain(instance.address, instance.port)
@@ -108,10 +115,9 @@ class Vault(Store):
             return str(link.get("/v1/sys/seal-status").json()["version"])
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
-        assert self._spec.vault is not None
         self._token = self._log_in(leader)
         with self._as_client(leader) as link:
-            found = [*vault_check.of_token(link, demand), *vault_check.of_engine(link, self._spec.vault.mount)]
+            found = [*vault_check.of_token(link, demand), *vault_check.of_engine(link, self._route.mount)]
             yield from found
             if any(isinstance(each, Obstacle) for each in found):
                 return
@@ -123,14 +129,15 @@ class Vault(Store):
                 return
             yield from vault_check.of_quotas(link, self._folder)
             seal = link.get("/v1/sys/seal-status").json()
-        yield from vault_check.of_failover(seal, len(self._spec.of("vault")), demand)
+        yield from vault_check.of_failover(seal, len(self.servers), demand)
 
     def renew_credentials(self) -> bool:
         """Renew the user's token through the Service."""
-        route = self._spec.vault
-        assert route is not None
+        route = self._route
+        if not route.token_file:
+            return False
         self._token = secret(route.token_file)
-        with self._as_client(replace(self._spec.of("vault")[0], address=route.address, port=route.port)) as link:
+        with self._as_client(replace(self.servers[0], address=route.address, port=route.port)) as link:
             link.timeout = httpx.Timeout(PATIENCE_S)
             try:
                 return vault_check.renew(link)
@@ -139,12 +146,11 @@ class Vault(Store):
 
     def check(self, leader: Instance) -> None:
         """Write a secret through the Service, but only if the token may also list and delete it on the leader."""
-        route = self._spec.vault
-        assert route is not None
+        route = self._route
         self.position(leader)
         self._delete(leader, ["none"])
         with self._as_client(replace(leader, address=route.address, port=route.port)) as link:
-            path = f"{route.mount}/{{}}/{folder(self._spec.run)}/check"
+            path = f"{route.mount}/{{}}/{folder(self.run)}/check"
             if not (answer := link.post(f"/v1/{path.format('data')}", content=FIRST_VERSION)).is_success:
                 raise PlatformError(vault_check.advised(Answered(answer)))
             if not self.ids(leader):

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 
 import aiohttp
 
-from chaosblink.clients.connections import Attempt, Refused, judge
+from chaosblink.clients.connections import Attempt, Kept, Refused, judge
 from chaosblink.clients.https import session, trust
-from chaosblink.clients.spec import PathSpec, Spec, VaultRoute, secret
+from chaosblink.clients.patient import RETRY_AFTER_S
+from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
+from chaosblink.products.vault.route import VaultRoute
 
 STATUSES = {
     400: "malformed: refused",
@@ -29,6 +32,8 @@ appended before it stepped down. With 502 to 504, an edge may have lost the answ
 SECRET = b'{"data":{"chaos":"1"}}'
 FIRST_VERSION = b'{"data":{"chaos":"1"},"options":{"cas":0}}'
 """The same secret in the form that an engine with `cas_required` accepts too."""
+LEADER_WITHIN = aiohttp.ClientTimeout(total=2)
+"""How long a Vault server may take to say whether it leads."""
 
 
 class Answered(Exception):
@@ -89,11 +94,10 @@ class VaultPath:
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to Vault."""
-        if spec.vault is None:
-            raise ValueError(f"{path.path} needs a vault route")
-        self._spec, self._route = spec, spec.vault
+        self._spec, self._route = spec, VaultRoute.of(spec)
+        self._content = SECRET if spec.states("vault", "may_overwrite") else FIRST_VERSION
         self._fresh, self._limit = path.path.endswith("/fresh"), path.connections
-        self._folder = f"{spec.vault.mount}/data/{folder(spec.run)}/"
+        self._folder = f"{self._route.mount}/data/{folder(spec.run)}/"
         self._token = ""
         self._client: aiohttp.ClientSession | None = None
 
@@ -122,7 +126,7 @@ class VaultPath:
         headers = {"X-Vault-Token": self._token} | ({"X-Vault-No-Request-Forwarding": "true"} if own_port else {})
         async with client.post(
             url(self._route, self._folder + attempt.id, own_port),
-            data=FIRST_VERSION if self._spec.tidy else SECRET,
+            data=self._content,
             headers=headers,
             allow_redirects=not own_port,
             trace_request_ctx=attempt,
@@ -140,3 +144,42 @@ class VaultPath:
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """A 4xx and anything before sending is certain; a 5xx or a lost answer is unknown."""
         return judge(error, attempt, is_certain(error), reason(error))
+
+
+class DirectVault(VaultPath):
+    """Writes secrets at the server that says it leads, and does not let it forward them."""
+
+    def __init__(self, spec: Spec, path: PathSpec) -> None:
+        super().__init__(spec, path)
+        self._kept = Kept(self._find_leader, path.connections, RETRY_AFTER_S, full=True)
+
+    async def operate(self, attempt: Attempt) -> None:
+        """Write the attempt's id as a new secret, and search for the leader again after any error."""
+        if not self._token:
+            raise Refused("no-token")
+        client, port = await self._kept.take()
+        try:
+            await self._write(client, attempt, port)
+        except BaseException:
+            self._kept.drop()
+            await client.close()
+            raise
+        self._kept.give((client, port))
+
+    async def close(self) -> None:
+        """Close every connection."""
+        for client, _ in self._kept.idle():
+            await client.close()
+        await super().close()
+
+    async def _find_leader(self) -> tuple[aiohttp.ClientSession, int]:
+        for server in self._spec.of("vault"):
+            async with contextlib.AsyncExitStack() as unused:
+                client = await unused.enter_async_context(self._session(server.address, limit=1))
+                with contextlib.suppress(aiohttp.ClientError, OSError):
+                    async with client.get(url(self._route, "sys/health", server.port), timeout=LEADER_WITHIN) as answer:
+                        await answer.read()
+                    if answer.status == 200:
+                        unused.pop_all()
+                        return client, server.port
+        raise Refused("no-leader")

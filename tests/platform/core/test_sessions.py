@@ -7,6 +7,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from blinkchamber.clients.routes import login_route
 from chaosblink.components.tls import for_libpq
 from chaosblink.judgement.checkers import sessions as checker
 from chaosblink.judgement.checkers.finding import Finding
@@ -14,7 +15,6 @@ from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import entrance, open_target
 from chaosblink.products.identity import sessions
 from chaosblink.products.identity.sessions import Sessions
-from chaosblink.runs import specs
 from tests.platform.conftest import Cli
 
 
@@ -22,7 +22,7 @@ from tests.platform.conftest import Cli
 def people(cli: Cli, platform: str) -> Sessions:
     """Three users of a healthy platform."""
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
-    return Sessions(specs.login_route(open_target(platform)))
+    return Sessions(login_route(open_target(platform)))
 
 
 def judged(people: Sessions) -> Finding:

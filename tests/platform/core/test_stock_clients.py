@@ -15,6 +15,8 @@ from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers import applications as checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import open_target
+from chaosblink.products.postgresql.applications import make_table, psycopg_pool_client
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.runs import specs
 from tests.platform.conftest import Cli
 
@@ -28,15 +30,14 @@ def test_a_pool_recovers_through_the_entrance_but_not_on_the_old_primary(
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     target = open_target(platform)
     told = specs.clients(target, "stock-clients", tmp_path, [])
-    assert told.postgresql is not None
     postgresql = components.of(target, "postgresql")
     [primary] = [each for each in postgresql.instances() if postgresql.role(each) == "primary"]
-    alone = replace(told, postgresql=replace(told.postgresql, address=primary.address))
-    applications.make_table(told)
+    alone = told.using(replace(PostgresqlRoute.of(told), address=primary.address))
+    make_table(told)
     written: list[Operation] = []
     over = threading.Event()
     for name, spec in (("postgresql/entrance", told), ("postgresql/alone", alone)):
-        arguments = (name, applications.psycopg_pool_client(spec), written.append, over)
+        arguments = (name, psycopg_pool_client(spec), written.append, over)
         threading.Thread(target=applications.work, args=arguments, daemon=True).start()
     over.wait(2)
     asked = time.monotonic_ns()

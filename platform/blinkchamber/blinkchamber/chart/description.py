@@ -23,16 +23,23 @@ def services(target: Target) -> Services:
     ca = {"ca.crt": str(target.ca_file)}
     hand_over = {"hand_over": "SIGUSR1"}  # the start scripts trap it
     account = {"username": "chaos", "dbname": "chaos", "tables": "chaos_"} | hand_over
+    account |= _stated("data_may_stay", "takes_prepared_statements")
+    cache = _stated("data_may_stay", "administrator", "may_overwrite", "never_evicts", "keeps_idle_connections")
     raft = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE} | hand_over
+    raft |= _stated("data_may_stay", "may_overwrite")
     raft |= {} if vault.is_hashicorp(target.settings) else {"standby_reads": "yes"}
     role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
     return {
         "postgresql": Service(*entrance(target, "postgresql"), account, files(password="chaos-password")),
         "vault": Service(*entrance(target, "vault"), raft, ca | role),
-        "redis": Service(*entrance(target, "redis-master"), hand_over, files(password="redis-password")),
+        "redis": Service(*entrance(target, "redis-master"), cache | hand_over, files(password="redis-password")),
         "sentinel": Service(),
         "identity": Service(*entrance(target, "identity"), {"host": identity.HOST}, ca),
     }
+
+
+def _stated(*facts: str) -> dict[str, str]:
+    return dict.fromkeys(facts, "yes")
 
 
 def printed(target: Target) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from blinkchamber.chart import capacity, description, stand_ins
 from blinkchamber.components import ALL
@@ -10,12 +10,21 @@ from chaosblink.instances import Services
 from chaosblink.platforms.interface import Target
 from chaosblink.products.identity.server import runs_program
 
+if TYPE_CHECKING:
+    from chaosblink.clients.extras import Extras
+
 
 class ChartTarget(Target):
     """A platform that was made from the chart's values."""
 
     ours = True
     component_classes = ALL
+
+    def extras(self) -> Extras:
+        """Return what a round does only on BlinkChamber."""
+        from blinkchamber.runs.extras import PlatformExtras  # the clients are slow to import
+
+        return PlatformExtras(self)
 
     def services(self) -> Services:
         return description.services(self)

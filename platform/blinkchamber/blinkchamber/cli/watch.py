@@ -17,6 +17,7 @@ from rich.console import Console
 from rich.live import Live
 from rich.table import Table
 
+from blinkchamber.clients.routes import login_route
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.components import LEADING
 from chaosblink.history import Event
@@ -142,7 +143,7 @@ def _watches(target: Target, board: Board) -> Watches:
 
 async def _logins(target: Target, board: Board) -> None:
     """Start a login every second, even if the last one has not ended."""
-    route, under_way = specs.login_route(target), set()
+    route, under_way = login_route(target), set()
     edges, context = turns(route.address), route.trust()
     for number, person in enumerate(cycle(people(route))):
         attempt = Attempt("watch", number, 0, LOGIN_DEADLINE_S)

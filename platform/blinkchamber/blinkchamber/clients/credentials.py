@@ -11,10 +11,10 @@ from pathlib import Path
 
 import httpx
 
-from chaosblink.clients.spec import LoginRoute
 from chaosblink.components import https
 from chaosblink.platforms import Target, entrance, in_cluster
 from chaosblink.platforms.kubernetes import names
+from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.identity.server import runs_program
 from chaosblink.products.vault.server import HOST
 from chaosblink.state import write_private

@@ -13,13 +13,18 @@ from typing import Any
 import aiohttp
 import psycopg
 
+from blinkchamber.clients.routes import EventsRoute, events_route
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.https import session
-from chaosblink.clients.spec import EventsRoute, PathSpec, PostgresqlRoute, Spec
+from chaosblink.clients.paths import PathKind
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import EventRead, Outcome
+from chaosblink.platforms import Target
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import people
+from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.postgresql.libpq import connect, connect_async
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import options
 from chaosblink.waiting import Timeout, until
 
@@ -37,12 +42,10 @@ class EventrelayPath:
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec lacks a route to the identity or to the consumer's database."""
-        if spec.login is None or spec.postgresql is None:
-            raise ValueError(f"{path.path} needs a login and a postgresql route")
-        self._login, self._limit = spec.login, path.connections
-        self._people = itertools.cycle(people(spec.login))
-        self._context = spec.login.trust()
-        route = spec.postgresql
+        self._login, self._limit = LoginRoute.of(spec), path.connections
+        self._people = itertools.cycle(people(self._login))
+        self._context = self._login.trust()
+        route = PostgresqlRoute.of(spec)
         self._options = options(route.address, route.port, route.user, route.database, route.password_file)
         self._client: aiohttp.ClientSession | None = None
         self._awaited: dict[str, asyncio.Future[None]] = {}
@@ -118,6 +121,12 @@ class EventrelayPath:
             await asyncio.sleep(LOOK_EVERY_S)
 
 
+class Deliveries(PathKind):
+    """The paths of the event relay."""
+
+    client = EventrelayPath
+
+
 QUEUES = ("high", "normal", "low")
 
 # Uncommitted events may lie anywhere after the start of the oldest transaction (see the relay's source.py).
@@ -155,6 +164,11 @@ def read_both_sides(store: EventsRoute, consumer: PostgresqlRoute, within_s: flo
         return said + _delivered(consumer, span)
     except (psycopg.Error, OSError) as error:
         return said + [_failed("consumer", queue, error) for queue in QUEUES]
+
+
+def event_reads(target: Target, spec: Spec, since: float) -> list[EventRead]:
+    """Return the events since then, as the event store and the consumer have them."""
+    return read_both_sides(events_route(target, since), PostgresqlRoute.of(spec), spec.final_read_deadline_s)
 
 
 def _written(store: EventsRoute) -> tuple[Span, dict[str, list[str]]]:

@@ -20,9 +20,11 @@ from email.policy import SMTP
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components.mailfront import HOST
 from chaosblink.clients.connections import Attempt, Refused, turns
-from chaosblink.clients.spec import MailRoute, PathSpec, Spec, secret
+from chaosblink.clients.paths import PathKind
+from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.companions.companion import take_precedence
 from chaosblink.components import tls
 from chaosblink.history import Outcome, read_operations
@@ -101,12 +103,12 @@ class MailPath:
             "webmail": self._page,
         }
         kind = path.path.partition("/")[2]
-        if spec.mail is None or kind not in kinds:
-            raise ValueError(f"{path.path} needs a mail route and one of {', '.join(kinds)}")
+        if kind not in kinds:
+            raise ValueError(f"{path.path} is unknown; there are {', '.join(kinds)}")
         self.op = SEND if kind == "fresh" else "read"
-        self._run, self._route, self._do = spec.run, spec.mail, kinds[kind]
-        self._context, self._turns = trust(spec.mail.ca_file), turns(spec.mail.address)
-        self._password, self._people = secret(spec.mail.password_file), itertools.cycle(people(spec.mail))
+        self._run, self._route, self._do = spec.run, MailRoute.of(spec), kinds[kind]
+        self._context, self._turns = trust(self._route.ca_file), turns(self._route.address)
+        self._password, self._people = secret(self._route.password_file), itertools.cycle(people(self._route))
         self._sending, self._threads = threading.Lock(), ThreadPoolExecutor(OPEN, initializer=take_precedence)
 
     async def open(self) -> None:
@@ -221,8 +223,7 @@ class Mailboxes:
     """Reads a run's delivered mails directly from Dovecot, as the webmail does."""
 
     def __init__(self, spec: Spec, _store: str) -> None:
-        assert spec.mail is not None
-        self._spec, self._route = spec, spec.mail
+        self._spec, self._route = spec, MailRoute.of(spec)
 
     def position(self, _leader: Instance) -> None:
         """Return nothing: one server has all mailboxes."""
@@ -256,3 +257,10 @@ class Mailboxes:
                 answer = client.fetch(b",".join(numbers).decode(), f"({part})")[1] if numbers else []
                 found += [each[1] for each in answer if isinstance(each, tuple)]
         return found
+
+
+class Mail(PathKind):
+    """The paths to the mailboxes."""
+
+    client, reader = MailPath, Mailboxes
+    checks_a_password = True

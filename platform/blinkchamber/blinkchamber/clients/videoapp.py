@@ -15,12 +15,14 @@ from blinkchamber.clients import film as films
 from blinkchamber.components.videoapp import HOST
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
+from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.components import https
 from chaosblink.history import Outcome
 from chaosblink.instances import Instance
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import log_in, login_once, people
+from chaosblink.products.identity.route import LoginRoute
 from chaosblink.waiting import Timeout, until
 
 CHUNKS = 20
@@ -48,10 +50,8 @@ class VideoappPath:
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to the identity."""
-        if spec.login is None:
-            raise ValueError(f"{path.path} needs a login route")
-        self._run, self._route, self._source = spec.run, spec.login, films.FILM
-        self._context, self._turns = spec.login.trust(), turns(spec.login.address)
+        self._run, self._route, self._source = spec.run, LoginRoute.of(spec), films.FILM
+        self._context, self._turns = self._route.trust(), turns(self._route.address)
         self._limit = path.connections
         self._http: aiohttp.ClientSession | None = None
         self._numbers = count()
@@ -141,9 +141,8 @@ class Uploads:
     """
 
     def __init__(self, spec: Spec, _store: str) -> None:
-        assert spec.login is not None
         self._run, self._within_s = spec.run, spec.final_read_deadline_s
-        self._token = login_once(spec.login).access_token
+        self._token = login_once(LoginRoute.of(spec)).access_token
 
     def position(self, leader: Instance) -> None:
         """Do nothing: there is no leader."""
@@ -180,3 +179,9 @@ def _chunks(client: httpx.Client, told: dict) -> list[str]:
         times = told["finished"] if right else 0
     chunks = [client.get(f"{place}/chunks/{number}").raise_for_status().content for number in told["stored"]]
     return [identity for chunk in chunks if (identity := films.identity_of(chunk))] * times
+
+
+class Films(PathKind):
+    """The path to the video application."""
+
+    client, reader = VideoappPath, Uploads

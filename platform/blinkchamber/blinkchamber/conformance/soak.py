@@ -16,14 +16,14 @@ from pathlib import Path
 import psycopg
 
 from blinkchamber.clients.events import read_both_sides
+from blinkchamber.clients.routes import EventsRoute, events_route
 from chaosblink import components
-from chaosblink.clients.spec import EventsRoute, PostgresqlRoute
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import Target
+from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.writer import options
-from chaosblink.runs import specs
 from chaosblink.waiting import until
 
 KILLS = (
@@ -106,7 +106,7 @@ def soak(target: Target, events: int, seed: int, progress: Callable[[str], None]
     """
     kills = list(KILLS)
     random.Random(seed).shuffle(kills)
-    store = specs.events_route(target, time.time())
+    store = events_route(target, time.time())
     writer = Writer(store, events, KILL_TAKES_S * len(kills))
     with target.hold():
         writer.start()

@@ -11,9 +11,9 @@ from pathlib import Path
 import aiohttp
 
 from blinkchamber.servers.exporter import exporter
-from chaosblink.clients.spec import LoginRoute
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import login_once
+from chaosblink.products.identity.route import LoginRoute
 
 FRESH_S = 10.0
 """Two Prometheus servers share one login, because each login costs the platform 0.1 s of CPU."""

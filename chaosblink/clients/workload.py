@@ -1,0 +1,114 @@
+"""Chooses the paths of a round from a platform's description."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from pathlib import Path
+
+from chaosblink import components, scalars
+from chaosblink._moved import moved_names
+from chaosblink.clients import extras, stores
+from chaosblink.clients.paths import LOGIN_PATH, Logins, logins_of
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.history import BEHIND, DIRECT, OWN_PATH, PLAIN, THROUGH_EDGE, kind_of, store_of
+from chaosblink.platforms import Target
+
+LOGIN = BYSTANDER = 200
+"""Milliseconds between two logins, and between two operations of a path that is not under fault."""
+DEADLINE, LOGIN_DEADLINE = 2000, 5000
+PATIENT_PACE = {THROUGH_EDGE: (500, 2), DIRECT: (300, 3), PLAIN: (30, 3)}
+"""The interval of each connection in ms, and the connections. Plain writes are as frequent as the timed ones."""
+LAST_ANSWER = 1000
+"""Milliseconds that the end of a round waits for a patient write."""
+
+
+def clients(
+    target: Target, run: str, folder: Path, paths: list[PathSpec], book: str = "", redis_wait: bool = False
+) -> Spec:
+    """Return the settings of a client process: login prober or writers, by their paths."""
+    added = extras.of(target)
+    return Spec(
+        run,
+        str(folder),
+        paths,
+        target.instances(),
+        services=added.services(),
+        confirmed=redis_wait,
+        book=book,
+        secrets=added.secrets,
+    )
+
+
+def logins(target: Target) -> Logins:
+    """Return a platform's logins, for use outside a round."""
+    return logins_of(clients(target, LOGIN_PATH, target.state, []))
+
+
+def login_path() -> PathSpec:
+    """Return the open-loop login at its usual rate, five a second."""
+    return PathSpec(LOGIN_PATH, LOGIN, LOGIN_DEADLINE)
+
+
+def login_paths(spec: Spec) -> list[PathSpec]:
+    """Return that path if the platform has logins."""
+    return [login_path()] if logins_of(spec).offered else []
+
+
+def focus_paths(component: str, set_number: int) -> list[PathSpec]:
+    """Return the paths of the component under fault, or of the store behind it, at full rate.
+
+    Without any, the fault is measured by the logins.
+    """
+    kind = components.KNOWN.get(BEHIND.get(component, component))
+    if kind is None:
+        return []
+    store = f"{kind.name}-{set_number}" if kind.has_sets else kind.name
+    return [PathSpec(f"{store}/{client}", interval, kind.deadline_ms) for client, interval in kind.intervals.items()]
+
+
+def bystander_paths(focus: list[PathSpec], also_used: Iterable[str], every_store: Iterable[str]) -> list[PathSpec]:
+    """Return a slow writer for every store that is not under fault, and a slow client of each path in `also_used`."""
+    in_focus = {path.path.partition("/")[0] for path in focus}
+    bystanders = [store for store in every_store if store not in in_focus]
+    writers = [PathSpec(f"{store}/persistent", BYSTANDER, DEADLINE, connections=4) for store in bystanders]
+    known = {path.path for path in (*focus, *writers)}
+    return writers + [PathSpec(path, BYSTANDER, usable_paths()[path]) for path in also_used if path not in known]
+
+
+def patient_paths(spec: Spec, focus: list[PathSpec]) -> list[PathSpec]:
+    """Return the patient writers of the stores in focus. If there are several stores, they share the pace."""
+    written = dict.fromkeys(store_of(path.path) for path in focus)
+    hit = [stores.of(spec, store) for store in written if stores.is_store(store)]
+    paces = {name: PATIENT_PACE[kind_of(name)] for store in hit for name in store.patient_paths()}
+    return [PathSpec(name, ms * len(hit), LAST_ANSWER, connections) for name, (ms, connections) in paces.items()]
+
+
+def usable_paths() -> dict[str, int]:
+    """Return the paths that an experiment may add, and their deadlines. A store with sets always has writers."""
+    kinds = [kind for kind in components.KNOWN.values() if not kind.has_sets]
+    return {f"{kind.name}/{client}": kind.deadline_ms for kind in kinds for client in kind.intervals}
+
+
+def allowed(spec: Spec, paths: list[PathSpec]) -> list[PathSpec]:
+    """Return the paths whose stores the platform has, as far as its accounts allow them."""
+    there = stores.written_to(spec)
+
+    def possible(path: PathSpec, store: str) -> bool:
+        return not stores.is_store(store) or (store in there and stores.of(spec, store).serves(path))
+
+    return [path for path in paths if possible(path, store_of(path.path))]
+
+
+def own_paths(spec: Spec) -> list[PathSpec]:
+    """Return the paths of the user's own application. A request may always take as long as its `limit` allows."""
+    own = {name: service for name, service in spec.services.items() if name.startswith(OWN_PATH)}
+    limits = {name: scalars.duration(service.settings.get("limit", 0), "ms") for name, service in own.items()}
+    return [PathSpec(f"{name}/read", BYSTANDER, max(LOGIN_DEADLINE, ms), limit_ms=ms) for name, ms in limits.items()]
+
+
+__getattr__ = moved_names(
+    __name__,
+    **dict.fromkeys(("login_route", "mail_route", "events_route"), "blinkchamber.clients.routes"),
+    event_reads="blinkchamber.clients.events",
+    openid_route="blinkchamber._retired_clients",
+)

@@ -1,0 +1,83 @@
+"""What a run does with logins, whether the platform has seeded users or a few test users."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import cached_property
+
+import aiohttp
+
+from chaosblink.clients.connections import Path
+from chaosblink.clients.paths import Logins
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.history import Operation
+from chaosblink.products.identity import openid, sessions, trial
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.login_path import LoginPath, login_once
+from chaosblink.products.identity.route import LoginRoute, OpenIdRoute
+
+FAILURES = (LoginFailed, aiohttp.ClientError, OSError, TimeoutError)
+WITHIN_S = 5.0
+"""Seconds for a single login."""
+
+
+class IdentityLogins(Logins):
+    """Logins at an OpenID provider."""
+
+    component = "identity"
+
+    @staticmethod
+    def client(spec: Spec, path: PathSpec) -> Path:
+        """Return the login prober."""
+        test_users = OpenIdRoute.find(spec)
+        return openid.OpenIdPath(test_users) if test_users else LoginPath(spec, path)
+
+    @cached_property
+    def _test_users(self) -> OpenIdRoute | None:
+        return OpenIdRoute.find(self.spec)
+
+    @cached_property
+    def _sessions(self) -> sessions.Checks:
+        return sessions.of(self.spec)
+
+    def try_one(self) -> str:
+        try:
+            if self._test_users:
+                asyncio.run(openid.OpenIdPath(self._test_users).try_each(WITHIN_S, most=1))
+            else:
+                login_once(LoginRoute.of(self.spec), WITHIN_S)
+        except FAILURES as error:
+            return str(error) or type(error).__name__
+        return ""
+
+    def try_all(self) -> tuple[list[str], dict[str, str]]:
+        return trial.logins(OpenIdRoute.of(self.spec))
+
+    def open_sessions(self) -> str:
+        try:
+            self._sessions.begin()
+        except FAILURES as error:
+            return f"{type(error).__name__}: {error}"
+        return ""
+
+    def use_sessions(self) -> tuple[list[Operation], str]:
+        return self._sessions.look_back(), self._sessions.way
+
+    def end_remaining(self) -> list[str]:
+        return openid.end_remaining(self._test_users) if self._test_users else []
+
+    def locust_environment(self) -> dict[str, str]:
+        if few := self._test_users:
+            return {"LOGIN_ISSUER": few.issuer, "LOGIN_ACCOUNT_FILE": few.account_file, "LOGIN_CA_FILE": few.ca_file}
+        route = LoginRoute.of(self.spec)
+        api = {"LOGIN_API_ID": route.api_client_id, "LOGIN_API_SECRET_FILE": route.api_secret_file}
+        return {
+            "LOGIN_ADDRESSES": route.address,
+            "LOGIN_CA_FILE": route.ca_file,
+            "LOGIN_PASSWORD_FILE": route.password_file,
+            "LOGIN_CLIENT_TOKEN_FILE": route.login_client_token_file,
+            "LOGIN_CLIENT_USER_ID": route.login_client_id,
+            "LOGIN_APPLICATION_ID": route.client_id,
+            **(api if route.api_secret_file else {}),
+            "LOGIN_USERS": str(route.users),
+        }

@@ -1,0 +1,71 @@
+"""Tries the logins of a platform file. A problem quotes the provider, and never a secret."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+
+import aiohttp
+
+from chaosblink.clients.connections import Attempt
+from chaosblink.clients.quotes import POLICIES, unanswered
+from chaosblink.products.identity.login import LoginFailed, Request, check
+from chaosblink.products.identity.openid import OpenIdPath
+from chaosblink.products.identity.route import OpenIdRoute
+from chaosblink.products.identity.server import discovery
+
+REACHED_WITHIN_S = LOGIN_WITHIN_S = 20.0
+ROLE = "give the user of login_client_token the role IAM_LOGIN_CLIENT"
+REMEDIES = {
+    "unable to set instance": "set issuer to a domain of the ZITADEL instance",
+    "^discovery:404": "check issuer",
+    r"invalid.client|client not found|App\.NotFound": "correct client_id or client_secret in its Secret",
+    "unsupported_grant_type|unauthorized_client": "allow this client the password grant; ZITADEL has none, and needs "
+    "login_client_token or `login: forms`",
+    "not fully set up": "log in as this user once, and complete the required actions",
+    "locked|disabled": "unlock or enable this user",
+    "invalid (user )?credentials|password is invalid|invalid.*password": "correct username and password in its Secret",
+    "^authorize:.*redirect_uri": "register redirect_uri with the application",
+    "^session:401": "correct login_client_token in its Secret",
+    "^session:40[34].*(membership|permission)": ROLE,
+    "user (could )?not (be )?found": "write the user's whole login name in its Secret",
+    "^callback:403": f"{ROLE}, or set login_client_id to that user's id",
+    "^forms:another-step": "complete that step for this user, or set `login: api`",
+    "^authorize:no-forms": "this application uses login v2, which needs login_client_token instead of `login: forms`",
+    "^page:": "check login_service, and the logs of its pods",
+}
+"""What to do about `STEP:STATUS the provider's words`; the first pattern that they contain counts."""
+
+
+def logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
+    """Log each test user in once; return a line for the first who fails, and how they log in."""
+    provider = OpenIdPath(route)
+    problem = asyncio.run(_logins(provider, route))
+    return ([f"identity: {problem}"], {}) if problem else ([], {"through": provider.way})
+
+
+async def _logins(provider: OpenIdPath, route: OpenIdRoute) -> str:
+    attempt, who = Attempt("check", 0, 0, LOGIN_WITHIN_S, step="discovery"), ""
+    try:
+        found = await asyncio.wait_for(
+            provider.ask(Request("discovery", "GET", discovery(route.issuer))), REACHED_WITHIN_S
+        )
+        check("discovery", found)
+        for number, account in enumerate(provider.accounts, start=1):
+            who = f"test user {number} cannot log in: "
+            await asyncio.wait_for(provider.log_in_and_out(account, attempt), LOGIN_WITHIN_S)
+    except LoginFailed as error:
+        said = provider.without_secrets(error.said)
+        fitting = (fix for pattern, fix in REMEDIES.items() if re.search(pattern, f"{error} {said}", re.IGNORECASE))
+        return "; ".join(filter(None, (who + str(error) + (f' "{said}"' if said else ""), next(fitting, ""))))
+    except TimeoutError:
+        if not who:
+            return f"its pods answer, but its Service does not; check service, and {POLICIES}"
+        if attempt.step == "page":
+            return f"{who}login_service does not answer; check its pods, and {POLICIES}"
+        return f"{who}the provider is reachable, but the step `{attempt.step}` got no answer in {LOGIN_WITHIN_S:g} s"
+    except (aiohttp.ClientError, OSError, ValueError) as error:
+        return f"{who}{attempt.step}: {unanswered(error, 'check ca.crt')}"
+    finally:
+        await provider.close()
+    return ""

@@ -1,0 +1,74 @@
+"""Writes to PostgreSQL through stock clients with their own defaults."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import psycopg
+import psycopg_pool
+import sqlalchemy
+
+from chaosblink.clients.connections import Refused
+from chaosblink.clients.spec import Spec, secret
+from chaosblink.clients.stores import Acknowledged, Write
+from chaosblink.components.tls import for_libpq
+from chaosblink.products.postgresql.libpq import secured
+from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.server import IDENTITY
+from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
+from chaosblink.products.postgresql.writer import TABLE
+
+INSERT = f"INSERT INTO chaos_ops (run, id) SELECT 'applications', 'written' WHERE {HAS_ROOM} RETURNING {IDENTITY}"
+
+
+def psycopg_pool_client(spec: Spec) -> Write:
+    """Return a write through psycopg's own pool, which checks each connection before use."""
+    check = psycopg_pool.ConnectionPool.check_connection
+    pool = psycopg_pool.ConnectionPool(kwargs=_database(spec), min_size=2, check=check, open=True)
+
+    def write() -> Acknowledged:
+        with pool.connection() as connection:
+            return _written(connection.execute(_sql(spec, INSERT).encode()).fetchone())
+
+    return write
+
+
+def sqlalchemy_client(spec: Spec) -> Write:
+    """Return a write through SQLAlchemy, whose pool checks each connection before use."""
+    engine = sqlalchemy.create_engine("postgresql+psycopg://", connect_args=_database(spec), pool_pre_ping=True)
+
+    def write() -> Acknowledged:
+        with engine.begin() as connection:
+            return _written(connection.execute(sqlalchemy.text(_sql(spec, INSERT))).fetchone())
+
+    return write
+
+
+def _sql(spec: Spec, statement: str) -> str:
+    return PostgresqlRoute.of(spec).sql(statement)
+
+
+def _written(row: Sequence[Any] | None) -> Acknowledged:
+    if row is None:
+        raise Refused("too-many-waiting")
+    return Acknowledged(row[0])
+
+
+def _database(spec: Spec) -> dict[str, object]:
+    route = PostgresqlRoute.of(spec)
+    name = own_sweeper().name  # a stock client's COMMIT cannot be marked for the sweeper
+    place = {"host": route.address, "port": route.port, "dbname": route.database, "application_name": name}
+    account = {"user": route.user, "password": secret(route.password_file)}
+    # Before version 1.21, PgBouncer breaks prepared statements even without a fault.
+    pooled = {} if spec.states("postgresql", "takes_prepared_statements") else {"prepare_threshold": None}
+    return {**place, **account, **for_libpq(), **secured(route.sslmode, route.ca_file), **pooled}
+
+
+def make_table(spec: Spec) -> None:
+    """Create the table for the writes to PostgreSQL if it is missing."""
+    with psycopg.connect(**_database(spec)) as connection:  # type: ignore[arg-type]
+        connection.execute(_sql(spec, TABLE).encode())
+
+
+CLIENTS = {"psycopg_pool": psycopg_pool_client, "SQLAlchemy": sqlalchemy_client}

@@ -1,0 +1,34 @@
+"""Writes to Vault through hvac with its own defaults."""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import count
+
+import hvac
+
+from chaosblink.clients.spec import Spec, secret
+from chaosblink.clients.stores import Write
+from chaosblink.components.https import Named
+from chaosblink.instances import authority
+from chaosblink.products.vault.route import VaultRoute
+from chaosblink.products.vault.writer import folder
+
+
+def hvac_client(spec: Spec) -> Write:
+    """Return a write through one hvac session, with the token of its first login."""
+    route = VaultRoute.of(spec)
+    url = f"{'https' if route.ca_file else 'http'}://{authority(route.address.split(',')[0], route.port)}"
+    client = hvac.Client(
+        url, token=route.token_file and secret(route.token_file), cert=(), verify=route.ca_file or True
+    )
+    client.session.headers["Host"] = route.host
+    client.session.mount("https://", Named(route.host))
+    if not route.token_file:
+        client.auth.approle.login(secret(route.role_id_file), secret(route.secret_id_file))
+    store = partial(client.secrets.kv.v2.create_or_update_secret, secret={"chaos": "1"}, mount_point=route.mount)
+    if spec.states("vault", "may_overwrite"):
+        return lambda: store("chaos/applications")
+    # A guest's token may create secrets but not update them, and the engine may have `cas_required`.
+    numbers = count()
+    return lambda: store(f"{folder(spec.run)}/{next(numbers)}", cas=0)

@@ -1,0 +1,72 @@
+"""How clients reach BlinkChamber's logins, mail and events."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import ClassVar, Self
+
+from blinkchamber.clients import credentials
+from chaosblink.clients.spec import Route, Spec
+from chaosblink.instances import Service, Services
+from chaosblink.platforms import Target
+from chaosblink.products.identity.route import LoginRoute
+
+
+@dataclass(frozen=True, slots=True)
+class MailRoute(Route):
+    """How mail programs reach the fronts; users and passwords are those of the identity."""
+
+    name: ClassVar = "mail"
+    address: str
+    ca_file: str
+    password_file: str
+    submission: int = 465
+    imap: int = 993
+    web: int = 443
+    user_domain: str = "blinkchamber.test"
+
+    @classmethod
+    def described(cls, spec: Spec) -> Self | None:
+        service = spec.services.get("mail")
+        return cls(service.address, service.ca_file, service.files["password"]) if service else None
+
+
+@dataclass(frozen=True, slots=True)
+class EventsRoute:
+    """ZITADEL's event store, for the final read of all events since `since` (s, the database's wall clock)."""
+
+    address: str
+    port: int
+    password_file: str
+    since: float
+    user: str = "zitadel"
+    database: str = "zitadel"
+
+
+def login_route(target: Target) -> LoginRoute:
+    """Return how a browser reaches the identity."""
+    return replace(credentials.login_route(target), users=int(target.settings["zitadel"]["env"]["SEED_USERS"]))
+
+
+def mail_route(target: Target) -> MailRoute | None:
+    """Return how mail programs reach the mail fronts; None if mail is switched off."""
+    fronts = ",".join(front.address for front in target.instances("mailfront"))
+    return MailRoute(fronts, str(target.ca_file), str(target.secret_file("user-password"))) if fronts else None
+
+
+def events_route(target: Target, since: float) -> EventsRoute:
+    """Return how the events of a round are read; `since` is `time.time()` when it began."""
+    return EventsRoute(*target.endpoint("postgresql"), str(target.secret_file("zitadel-password")), since)
+
+
+def services_of_users(target: Target) -> Services:
+    """Describe the seeded users' logins and mail. Vault may have to tell the clients' ids first."""
+    login = login_route(target)
+    settings = {name: getattr(login, name) for name in ("host", *credentials.IDS)}
+    settings |= {"seeded_users": str(login.users), "has_forms": "yes" if login.forms else "no"}
+    files = {"ca.crt": login.ca_file, "password": login.password_file}
+    tokens = {"login_client_token": login.login_client_token_file, "api_secret": login.api_secret_file}
+    found = {"identity": Service(login.address, login.port, settings, files | tokens)}
+    if mail := mail_route(target):
+        found["mail"] = Service(mail.address, files=files)
+    return found

@@ -1,0 +1,103 @@
+"""What a round does on BlinkChamber beyond what every platform gets."""
+
+from __future__ import annotations
+
+import json
+import sys
+from contextlib import AbstractContextManager
+from pathlib import Path
+from typing import Any
+
+from blinkchamber.clients import routes
+from chaosblink._moved import present_name
+from chaosblink.clients.extras import Extras
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.workload import DEADLINE
+from chaosblink.companions.companion import Companion
+from chaosblink.history import EDGE_REDIS, METRICS, write_lines
+from chaosblink.instances import Services
+from chaosblink.waiting import until
+
+MOVER = "blinkchamber.cluster.move_to_worker"
+"""The control that moves victims away from the control plane."""
+MOVED_WITHIN_S, ENDED_WITHIN_S = 600.0, 60.0
+EVENT, EVENT_DEADLINE = 200, 20000
+"""Milliseconds between two events, and for which the delivery of each is awaited."""
+EDGE_PATHS = dict.fromkeys(("vault/persistent", "vault/fresh", "postgresql/persistent", "postgresql/fresh"), 100)
+"""All paths through the edge besides logins and its Redis entrance, at most as often as in that store's own
+experiments."""
+NODE_PATHS = {
+    **dict.fromkeys(("postgresql/persistent", "postgresql/fresh", "vault/persistent", "vault/fresh"), 100),
+    **{f"redis-{number}/{kind}": 100 for number in (1, 2, 3) for kind in ("persistent", "read")},
+}
+"""For node faults every store is under fault, each at a rate that the machine can sustain for all of them."""
+
+
+def special_paths(component: str, whole_node: bool = False) -> list[PathSpec]:
+    """Return the paths that measure a fault of a node, the event relay or the edge; none for other components."""
+    if whole_node:
+        return [PathSpec(path, interval, DEADLINE) for path, interval in NODE_PATHS.items()]
+    if component == "eventrelay":
+        return [PathSpec("eventrelay/persistent", EVENT, EVENT_DEADLINE)]
+    if component == "edge":
+        through = {**EDGE_PATHS, f"{EDGE_REDIS}/fresh": 50}
+        return [PathSpec(path, interval, DEADLINE) for path, interval in through.items()]
+    return []
+
+
+class PlatformExtras(Extras):
+    """Seeded users and mail, moves to a worker, the cache, monitoring and events.
+
+    The Chaos Toolkit's probes need only the users, so the other modules are imported on demand.
+    """
+
+    @property
+    def servers_move(self) -> bool:
+        return self.target.kind != "local"
+
+    @property
+    def secrets(self) -> str:
+        return str(self.target.secret_file("user-password").parent)
+
+    @property
+    def ca_file(self) -> str:
+        return str(self.target.ca_file)
+
+    def services(self) -> Services:
+        return self.target.services() | routes.services_of_users(self.target)
+
+    def focus_paths(self, component: str, whole_node: bool) -> list[PathSpec]:
+        return special_paths(component, whole_node)
+
+    def prepare(self, controls: list[dict[str, Any]], folder: Path) -> bool:
+        """Move the victims of node faults to workers; PlatformError on failure."""
+        providers = [control.get("provider", {}) for control in controls]
+        moves = [each for each in providers if MOVER in (each.get("module"), present_name(each.get("module", "")))]
+        for provider in moves:
+            command = [sys.executable, "-P", "-m", MOVER, json.dumps(provider.get("arguments", {}))]
+            folder.mkdir(exist_ok=True)
+            self._move(command, folder / "moves.log")
+        return bool(moves)
+
+    def _move(self, command: list[str], log: Path) -> None:
+        with Companion("the move to a worker", command, log, {"CHAOSBLINK_PLATFORM": self.target.name}) as move:
+            until(lambda: move.ended, MOVED_WITHIN_S, "the victims are on workers", every=0.2)
+            if move.wait(ENDED_WITHIN_S):
+                move.check()
+
+    def watching(self, component: str, folder: Path) -> AbstractContextManager[None]:
+        from blinkchamber.runs import cache_watch
+
+        return cache_watch.watched(self.target, component, folder)
+
+    def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:
+        """Read the monitoring and the events. Every server gets a log file, even if it has said nothing."""
+        from blinkchamber.clients.events import event_reads
+        from blinkchamber.runs.monitored import monitored
+
+        folder = Path(writers.folder)
+        write_lines(folder / METRICS, monitored(self.target, experiment, since))
+        if component == "eventrelay":
+            write_lines(folder / "event_reads.jsonl", event_reads(self.target, writers, since))
+        for instance in writers.instances:
+            (folder / "logs" / f"{instance.name}.log").touch()
