@@ -195,7 +195,7 @@ MOVED = {
     "runs.cache_watch": "blinkchamber.runs.cache_watch",
     "runs.cluster_life": "blinkchamber.cluster.cluster_life",
     "runs.described": "platforms.kubernetes",
-    "runs.described.promises": "runs.subjects",
+    "runs.described.promises": "runs.for_platform",
     "runs.described.roles": "components.foreign",
     "runs.described.round": "runs.round",
     "runs.described.routes": "clients.routes",

@@ -6,7 +6,7 @@ import logging
 import os
 import signal
 import threading
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any
@@ -16,7 +16,7 @@ from chaoslib.control import get_controls
 from chaoslib.exceptions import InterruptExecution
 from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run, Secrets
 
-from chaosblink import arguments, components
+from chaosblink import arguments, components, methods
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, awaited, mark
 from chaosblink.platforms import PlatformError, in_cluster, open_target
@@ -55,11 +55,15 @@ _secrets: set[str] = set()
 """Texts that no log and no journal may contain, beside those in the environment."""
 
 
-def configure_control(experiment: Experiment, secrets: Secrets | None = None, **_: Any) -> None:
-    """Add a steady state where the file has none, and keep the experiment's secrets out of the log.
+def configure_control(
+    experiment: Experiment, secrets: Secrets | None = None, configuration: Configuration | None = None, **_: Any
+) -> None:
+    """Add the steps of a shared method and a missing steady state, and keep the experiment's secrets out of the log.
 
     The component under fault, which is the first among the tags, must be redundant, and a login must succeed.
     """
+    with suppress(PlatformError):  # the toolkit would ignore it here, so `before_experiment_control` raises it
+        methods.complete(experiment, {} if configuration is None else configuration)
     component = next((tag for tag in experiment.get("tags") or () if tag in components.KNOWN), None)
     if component and "steady-state-hypothesis" not in experiment:
         title = f"{component} is redundant, logins succeed"
@@ -84,6 +88,7 @@ def before_experiment_control(
         each.clear()
     _remember_sigterm()
     try:
+        methods.complete(context, {})
         hidden = [name for group in (secrets or {}).values() if isinstance(group, dict) for name in group]
         arguments.prepare(context, configuration or {}, hidden)
         target = open_target()

@@ -142,7 +142,7 @@ def _shorten(defect: Defect, root: Path) -> None:
         with (root / "suites" / defect.suite / "conftest.py").open("a") as conftest:
             conftest.write(f"\ndef pytest_configure(config):\n    config.option.keyword = {test!r}\n")
     if defect.wait_s:
-        for file in root.glob("experiments/**/*.yaml"):
+        for file in (*root.glob("experiments/**/*.yaml"), root / "platform/description.yaml"):
             file.write_text(re.sub(r"within: \d+", f"within: {defect.wait_s}", file.read_text()))
 
 

@@ -5,16 +5,8 @@ description: >-
   notice.
 tags: [certificates, vault, edge, replace-ca, one-component]
 contributions: {reliability: high, security: high}
-extensions: [{name: chaosblink, round_takes_s: 90}]
+extensions: [{name: chaosblink, ends: by-itself, redundant_with: [vault], round_takes_s: 90}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-steady-state-hypothesis:
-  title: The server that renews certificates answers, Vault is redundant, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [certificates, vault]}}
 
 method:
   - type: action

@@ -6,28 +6,6 @@ description: >-
   only requests that were open through the dead edge may fail. The edge then restarts and serves again.
 tags: [edge, identity, vault, postgresql, kill, every-store]
 contributions: {availability: high}
-extensions: [{name: chaosblink, round_takes_s: 50}]
+extensions: [{name: chaosblink, method: kill, round_takes_s: 50}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-steady-state-hypothesis:
-  title: Every edge answers, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [edge, identity]}}
-
-method:
-  - type: action
-    name: kill one edge
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: edge/any, stays_down: true}}
-    pauses: {after: 5}
-  - type: action
-    name: let it run again
-    provider: {type: python, module: chaosblink.actions, func: revert}
-  - type: probe
-    name: every edge answers again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: edge, within: 30}}
-  - type: probe
-    name: every identity node is ready
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: identity, within: 30}}
+method: []

@@ -5,13 +5,6 @@ description: >-
   logins that cause them are not affected.
 tags: [eventrelay, kill, one-component, leader-goes-once]
 contributions: {reliability: high, availability: medium}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, method: kill, role: active, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill the active relay
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: eventrelay/active}}
-  - type: probe
-    name: one is active, one stands by, the consumer works again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: eventrelay, within: 30}}
+method: []

@@ -5,13 +5,10 @@ description: >-
   take effect once, in order.
 tags: [eventrelay, kill, one-component]
 contributions: {reliability: high, availability: medium}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, ends: by-itself, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 method:
   - type: action
     name: kill the consumer in the middle of a batch
     provider: {type: python, module: chaosblink.actions, func: kill_mid_batch, arguments: {victim: eventrelay/consumer}}
-  - type: probe
-    name: one is active, one stands by, the consumer works again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: eventrelay, within: 30}}

@@ -5,7 +5,10 @@ description: >-
   at the end.
 tags: [backup, postgresql, vault, redis, local]
 contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 90}]
+extensions:
+  - name: chaosblink
+    round_takes_s: 90
+    local_because: restored data is compared only on a local platform; a cluster has its own nightly drill
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 steady-state-hypothesis:

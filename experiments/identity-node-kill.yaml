@@ -5,13 +5,6 @@ description: >-
   had already received may fail. The node then restarts, reads its secrets from Vault and serves again.
 tags: [identity, zitadel, edge, kill, default, one-component, heals-itself]
 contributions: {availability: high}
-extensions: [{name: chaosblink, round_takes_s: 45, rounds: 2}]
+extensions: [{name: chaosblink, method: node-restart, round_takes_s: 45, rounds: 2}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill one identity node
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: identity/any}}
-  - type: probe
-    name: every node is ready again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: identity, within: 30}}
+method: []

@@ -6,25 +6,6 @@ description: >-
   primary resumes (the others cannot fail over without a primary to watch). No standby may be promoted with fewer writes
   than the primary has.
 tags: [postgresql, pgpool, repmgr, kill, power, one-component, leader-goes-once, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 90}]
+extensions: [{name: chaosblink, method: all-kill, round_takes_s: 90}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-steady-state-hypothesis:
-  title: One primary, every standby streaming, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [postgresql, pgpool]}}
-
-method:
-  - type: action
-    name: kill every server
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "postgresql/*"}}
-  - type: probe
-    name: both standbys stream again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 90}}
-  - type: probe
-    name: every PgPool follows the primary
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: pgpool, within: 60}}
+method: []

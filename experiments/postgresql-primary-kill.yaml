@@ -6,17 +6,6 @@ description: >-
   standby without ever accepting a write. Logins fail while there is no primary, and must succeed again as soon as there
   is one.
 tags: [postgresql, pgpool, repmgr, kill, default, one-component, leader-goes-once, leader-killed, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, method: kill, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill the PostgreSQL primary
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: postgresql/primary}}
-  - type: probe
-    name: both standbys stream again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 60}}
-  - type: probe
-    name: every PgPool follows the new primary
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: pgpool, within: 30}}
+method: []

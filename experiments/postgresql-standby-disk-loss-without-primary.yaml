@@ -3,21 +3,6 @@ description: >-
   The primary is down for 10 s and the disk of a standby is replaced meanwhile. One standby alone is no majority, so
   none is promoted. The primary comes back, checks that no other server leads, and gives the empty standby a copy.
 tags: [postgresql, repmgr, disk, empty-disk-alone, local]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 75}]
+extensions: [{name: chaosblink, method: disk-loss-without-leader, round_takes_s: 75}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: take the primary away
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: postgresql/primary, stays_down: true}}
-  - type: action
-    name: replace the disk of a standby
-    provider: {type: python, module: chaosblink.actions, func: disk_loss, arguments: {victim: postgresql/standby}}
-    pauses: {after: 10}
-  - type: action
-    name: let the primary start
-    provider: {type: python, module: chaosblink.actions, func: revert}
-  - type: probe
-    name: both standbys stream again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 90}}
+method: []

@@ -3,14 +3,6 @@ description: >-
   The disk of one standby is replaced. A commit waits for any one of the two standbys, so writes continue with the other
   one while the empty one copies the whole database.
 tags: [postgresql, repmgr, disk, empty-disk, local]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, method: disk-loss, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: replace the disk of a standby
-    provider: {type: python, module: chaosblink.actions, func: disk_loss, arguments: {victim: postgresql/standby}}
-  - type: probe
-    name: both standbys stream again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 90}}
+method: []

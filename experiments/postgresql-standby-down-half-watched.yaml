@@ -3,17 +3,8 @@ description: >-
   One Prometheus and one Alertmanager are killed and stay down, then a standby is killed too. The alert must still reach
   its receiver, and only once: each Prometheus and each Alertmanager can do all the work alone.
 tags: [postgresql, prometheus, alertmanager, alert, down-until-alert]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 140}]
+extensions: [{name: chaosblink, ends: by-itself, round_takes_s: 140}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-steady-state-hypothesis:
-  title: One primary, every standby streaming, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [postgresql, pgpool]}}
 
 method:
   - type: action
@@ -34,6 +25,3 @@ method:
   - type: probe
     name: the alert ends
     provider: {type: python, module: chaosblink.probes, func: alert_ends, arguments: {alert: PostgreSQLDown}}
-  - type: probe
-    name: postgresql is redundant again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 60}}

@@ -3,31 +3,7 @@ description: >-
   A standby is killed and stays down until the alert for it has reached its receiver. Writes and logins continue with
   the other standby; the alert arrives once, and is resolved when the standby is back.
 tags: [postgresql, prometheus, alertmanager, alert, down-until-alert]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 140}]
+extensions: [{name: chaosblink, method: down-until-alert, role: standby, round_takes_s: 140}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-steady-state-hypothesis:
-  title: One primary, every standby streaming, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [postgresql, pgpool]}}
-
-method:
-  - type: action
-    name: take it away
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: postgresql/standby, stays_down: true}}
-  - type: probe
-    name: the alert reaches its receiver
-    provider: {type: python, module: chaosblink.probes, func: alert_comes, arguments: {alert: PostgreSQLDown}}
-  - type: action
-    name: let it start again
-    provider: {type: python, module: chaosblink.actions, func: revert}
-  - type: probe
-    name: the alert ends
-    provider: {type: python, module: chaosblink.probes, func: alert_ends, arguments: {alert: PostgreSQLDown}}
-  - type: probe
-    name: postgresql is redundant again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 60}}
+configuration: {alert: PostgreSQLDown}
+method: []

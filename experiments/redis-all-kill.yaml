@@ -6,14 +6,6 @@ description: >-
   which is counted. Logins continue with SQL. The kernel still writes the data of a killed process to disk, so this does
   not test fsync.
 tags: [redis, sentinel, kill, power, leader-goes-once]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, method: all-kill, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill every server of every set
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "redis/*"}}
-  - type: probe
-    name: every set has its replica again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: redis, within: 60}}
+method: []

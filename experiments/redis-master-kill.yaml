@@ -6,18 +6,7 @@ description: >-
   they try the cache first and fall back to the database. The writers send WAIT after each write, as applications must
   if they cannot afford a loss: Redis answers before its replica has the write.
 tags: [redis, sentinel, kill, default, one-component, leader-goes-once, leader-killed, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 45, redis_wait: true}]
+extensions: [{name: chaosblink, method: kill, round_takes_s: 45}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-configuration:
-  # Which of the three sets: 1 is identity's cache and the event queues.
-  set: {type: env, key: CHAOSBLINK_SET, default: "1"}
-
-method:
-  - type: action
-    name: kill the master of the set
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "redis/master@${set}"}}
-  - type: probe
-    name: the set has its replica again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: redis, within: 30}}
+configuration: {set: {type: env, key: CHAOSBLINK_SET, default: "1"}}
+method: []

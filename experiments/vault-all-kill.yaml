@@ -5,14 +5,6 @@ description: >-
   detect a disk that ignores fsync. The nodes restart and unseal themselves, and elect a leader. Logins do not need
   Vault.
 tags: [vault, raft, kill, power, one-component, leader-goes-once, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, method: all-kill, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill every node
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "vault/*"}}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 60}}
+method: []

@@ -4,20 +4,6 @@ description: >-
   hits during the recovery from the first. The remaining node and the first victim, once it is back, elect a leader
   again.
 tags: [vault, raft, kill, again, one-component, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, method: kill-again, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill the leader
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: vault/leader}}
-  - type: probe
-    name: there is a new leader
-    provider: {type: python, module: chaosblink.probes, func: becomes_led, arguments: {component: vault, within: 30}}
-  - type: action
-    name: kill the new leader
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: vault/leader}}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 60}}
+method: []

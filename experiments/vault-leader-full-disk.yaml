@@ -3,8 +3,7 @@ description: >-
   Every write of the leader to its data files fails. It must not acknowledge what it could not store, and must catch up
   when there is space again.
 tags: [vault, raft, disk, local, one-component, leader-impaired, held-then-undone]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, ends: after-its-steps, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 method:
@@ -12,9 +11,3 @@ method:
     name: fill the leader's disk for 15 s
     provider: {type: python, module: chaosblink.actions, func: full_disk, arguments: {victim: vault/leader}}
     pauses: {after: 15}
-  - type: action
-    name: free the disk
-    provider: {type: python, module: chaosblink.actions, func: revert}
-  - type: probe
-    name: vault is redundant again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 90}}

@@ -5,13 +5,6 @@ description: >-
   itself and vote again without help. Logins do not need Vault meanwhile: identity read its secrets when it started.
 tags: [vault, raft, kill, default, one-component, leader-goes-once, leader-killed, heals-itself]
 contributions: {reliability: high, availability: high, security: low}
-extensions: [{name: chaosblink, round_takes_s: 45}]
+extensions: [{name: chaosblink, method: kill, round_takes_s: 45}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill the Vault leader
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: vault/leader}}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 30}}
+method: []

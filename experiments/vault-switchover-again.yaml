@@ -4,13 +4,6 @@ description: >-
   handover may take longer than the first.
 tags: [vault, raft, switchover, one-component, many-switchovers]
 contributions: {reliability: high, availability: high, security: low}
-extensions: [{name: chaosblink, round_takes_s: 240, rounds: 1}]
+extensions: [{name: chaosblink, method: switchover-again, round_takes_s: 240, rounds: 1}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: have the leader hand over
-    provider: {type: python, module: chaosblink.actions, func: switchover, arguments: {victim: vault/leader, times: 20}}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 30}}
+method: []

@@ -4,13 +4,6 @@ description: >-
   waiting for a timeout, and restarts as a standby. No write may be lost.
 tags: [vault, raft, switchover, one-component, leader-goes-once, heals-itself]
 contributions: {reliability: high, availability: high, security: low}
-extensions: [{name: chaosblink, round_takes_s: 45}]
+extensions: [{name: chaosblink, method: switchover, round_takes_s: 45}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: have the leader hand over
-    provider: {type: python, module: chaosblink.actions, func: switchover, arguments: {victim: vault/leader}}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 30}}
+method: []

@@ -4,18 +4,6 @@ description: >-
   gone. The remaining node is no majority, whether it led or not, and must not acknowledge any write. The two then
   restart and unseal themselves, a leader is elected, and every write acknowledged before is there.
 tags: [vault, raft, kill, one-component, leader-goes-once, held-then-undone]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 60}]
+extensions: [{name: chaosblink, method: two-kill, round_takes_s: 60}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-method:
-  - type: action
-    name: kill two nodes
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "vault/any:2", stays_down: true}}
-    pauses: {after: 10}
-  - type: action
-    name: let it run again
-    provider: {type: python, module: chaosblink.actions, func: revert}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 60}}
+method: []

@@ -14,6 +14,7 @@ import click
 from chaosblink import text_files, yaml_files
 from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
+from chaosblink.judgement import kinds
 from chaosblink.judgement.recorded_run import PLAN, Run, check_folder, read_run
 from chaosblink.judgement.verdicts import judge, read_verdicts
 from chaosblink.locations import EXPERIMENTS, ROOT
@@ -90,7 +91,9 @@ def _interrupted(figures: ExperimentFigures) -> bool:
 
 def tagged(tag: str) -> set[str]:
     """Return the names of the shipped experiments with a tag."""
-    return {file.stem for file in EXPERIMENTS.rglob("*.yaml") if tag in yaml_files.read_yaml(file).get("tags", ())}
+    return {
+        file.stem for file in kinds.files_in(EXPERIMENTS).values() if tag in yaml_files.read_yaml(file).get("tags", ())
+    }
 
 
 def blocks(results: Results, earlier: list[Entry]) -> dict[str, str]:
@@ -298,7 +301,7 @@ def main(folders: tuple[Path, ...], page: Path) -> None:
     outcomes.write(record, [*earlier, *new])
     reference = record.with_name("results-by-experiment.md")
     text_files.write_text(
-        reference, outcomes.page([*earlier, *new], {file.stem for file in EXPERIMENTS.rglob("*.yaml")})
+        reference, outcomes.page([*earlier, *new], {file.stem for file in kinds.files_in(EXPERIMENTS).values()})
     )
     click.echo(f"wrote {page} and {reference}")
 

@@ -27,7 +27,7 @@ def of(experiment):
 
 
 def one_promise(tmp_path, written):
-    entry = asdict(promises.FOR_USERS_EXPERIMENTS[0])
+    entry = asdict(promises.for_own_experiments()[0])
     del entry["experiments"]
     file = tmp_path / "mine.yaml"
     file.write_text(yaml.safe_dump({"promises": [entry | yaml.safe_load(written)]}))

@@ -177,6 +177,8 @@ class Server:
     """Its name in a sentence; by default its `name`."""
     entry: type[Entry] = Entry
     """What a platform file may say about it."""
+    noun: str = ""
+    """One of its instances in a sentence, if its `title` alone does not say that."""
     groups: tuple[Group, ...] = ()
     """By default one group, defined by the component's entry in `servers` of the chart's values."""
     question: Question = Line()

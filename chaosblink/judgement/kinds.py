@@ -1,4 +1,4 @@
-"""Finds the experiments that a promise applies to, by the tags in their files."""
+"""Finds the experiments that a promise applies to, by the tags and the method in their files."""
 
 from __future__ import annotations
 
@@ -8,13 +8,16 @@ import re
 from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
+from typing import Any, NamedTuple
 
 from chaosblink import text_files, yaml_files
 from chaosblink.schemas import Schema, did_you_mean
 
-EVERY = "every"
-"""As a promise's `applies_to`: all experiments that have another promise."""
+EVERY, NONE = "every", "none"
+"""As a promise's `applies_to`: all experiments that have another promise, and no experiment."""
 SUFFIXES = (".yaml", ".yml", ".json")
+METHODS = "methods"
+"""The folder beside the experiments that holds their shared methods."""
 WORDS: Schema = {
     "type": "array",
     "items": {"type": "string", "minLength": 1, "description": "a text"},
@@ -25,44 +28,60 @@ KIND: Schema = {
     "type": ["object", "string"],
     "pattern": f"^{EVERY}$",
     "additionalProperties": False,
-    "required": ["tags"],
-    "properties": dict.fromkeys(("tags", "components", "except"), WORDS),
+    "if": {"required": ["methods"]},
+    "else": {"required": ["tags"]},
+    "properties": dict.fromkeys(("tags", "methods", "components", "except"), WORDS),
     "description": f"`{EVERY}`, or a kind of experiment, as in {{tags: [leader-returns], components: [vault]}}",
 }
-ANYWHERE: Schema = KIND | {
-    "properties": KIND["properties"] | {"bound": {"enum": ["back_within", "redundant_within", "may_lose"]}}
-}
-"""The same for a described platform, where `bound` may name a key of the platform file."""
 
 Kind = Mapping[str, list[str]]
-"""Experiments with one of `tags`, with one of `components` under fault, and without a name or tag in `except`."""
-Tags = Mapping[str, tuple[str, ...]]
-"""The tags of each experiment by its name. The first tag is the component under fault."""
+"""Experiments with one of `tags` or `methods`, one of `components` under fault, and no name or tag in `except`."""
 
 
-def tags_in(folder: Path) -> Tags:
-    """Return the tags of every experiment in a folder and below it, hidden files (an editor's) left out."""
+class Labels(NamedTuple):
+    """What a promise can know about an experiment. The first tag is the component under fault."""
+
+    tags: tuple[str, ...] = ()
+    method: str = ""
+
+
+def files_in(folder: Path) -> dict[str, Path]:
+    """Return every experiment in a folder and below it by name, without methods and hidden files (an editor's)."""
     files = [file for file in folder.rglob("*") if file.suffix in SUFFIXES and not file.name.startswith(".")]
-    return {file.stem: _tags(file) for file in sorted(files, key=lambda file: file.stem)}
+    return {file.stem: file for file in sorted(files, key=lambda file: file.stem) if file.parent != folder / METHODS}
 
 
-def matching(kind: Kind, experiments: Tags) -> list[str]:
-    """Return the names of the experiments of a kind."""
+def extension(content: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the entry `chaosblink` among an experiment's `extensions`; empty if it has none."""
+    entries = content.get("extensions")
+    found = [each for each in entries if isinstance(each, dict)] if isinstance(entries, list) else []
+    return next((each for each in found if each.get("name") == "chaosblink"), {})
+
+
+def labels_in(folder: Path) -> dict[str, Labels]:
+    """Return the labels of every experiment in a folder by name."""
+    return {name: _labels(_text(file), file) for name, file in files_in(folder).items()}
+
+
+def matching(kind: Kind, experiments: Mapping[str, Labels]) -> list[str]:
+    """Return the names of the experiments of a kind. Without `tags` and `methods`, only the other keys limit it."""
+    is_open = not {"tags", "methods"} & kind.keys()
     return [
         name
-        for name, tags in experiments.items()
-        if {*tags} & {*kind["tags"]}
-        and ("components" not in kind or tags[0] in kind["components"])
+        for name, (tags, method) in experiments.items()
+        if (is_open or {*tags} & {*kind.get("tags", ())} or method in kind.get("methods", ()))
+        and ("components" not in kind or {*tags[:1]} & {*kind["components"]})
         and not {name, *tags} & {*kind.get("except", ())}
     ]
 
 
-def mistakes(kind: Kind, experiments: Tags) -> Iterator[str]:
+def mistakes(kind: Kind, experiments: Mapping[str, Labels]) -> Iterator[str]:
     """Yield a line for each word of a kind that fits no experiment, because a misspelt word would drop a promise."""
-    tags = {tag for each in experiments.values() for tag in each}
+    tags = {tag for each in experiments.values() for tag in each.tags}
     for key, what, known in (
         ("tags", "the tag", tags),
-        ("components", "the first tag", {each[0] for each in experiments.values() if each}),
+        ("methods", "the method", {each.method for each in experiments.values()}),
+        ("components", "the first tag", {each.tags[0] for each in experiments.values() if each.tags}),
         ("except", "the name or tag", {*experiments, *tags}),
     ):
         for word in kind.get(key, ()):
@@ -70,22 +89,22 @@ def mistakes(kind: Kind, experiments: Tags) -> Iterator[str]:
                 yield f"applies_to.{key}: no experiment has {what} {word}{did_you_mean(word, sorted(known))}"
 
 
-def _tags(file: Path) -> tuple[str, ...]:
-    """Return a file's tags. A broken file keeps those in its line `tags:`, so that its promises count as not kept."""
+def _text(file: Path) -> str:
     try:
-        text = text_files.read_text(file)
+        return text_files.read_text(file)
     except text_files.FileError:
-        text = file.read_text("utf-8", "replace") if os.access(file, os.R_OK) and file.is_file() else ""
-    return _tags_of(text, file)
+        return file.read_text("utf-8", "replace") if os.access(file, os.R_OK) and file.is_file() else ""
 
 
 @cache
-def _tags_of(text: str, file: Path) -> tuple[str, ...]:
-    for part in (text, *re.findall(r"(?m)^tags:.*", text)):
+def _labels(text: str, file: Path) -> Labels:
+    """Return a file's labels. A broken file keeps those in its readable lines, so its promises count as not kept."""
+    tags, extensions = (re.findall(rf"(?m)^{key}:.*", text) for key in ("tags", "extensions"))
+    for part in (text, "\n".join([*tags[:1], *extensions[:1]]), *tags):
         try:
             content = json.loads(part) if file.suffix == ".json" else yaml_files.parsed(part, file)
         except ValueError:
             continue
         if isinstance(content, dict) and isinstance(content.get("tags"), list):
-            return tuple(map(str, content["tags"]))
-    return ()
+            return Labels(tuple(map(str, content["tags"])), str(extension(content).get("method", "")))
+    return Labels()

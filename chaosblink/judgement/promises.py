@@ -1,22 +1,26 @@
-"""Reads the platform's promises from `platform/promises.yaml`, or from the copy by which a run is judged."""
+"""Reads promises: the engine's, a platform's own file of them, or the copy by which a run is judged."""
 
 from __future__ import annotations
 
 import inspect
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from dataclasses import asdict, dataclass, field, replace
+from functools import cache
 from pathlib import Path
 from typing import Any
 
-from chaosblink import text_files, yaml_files
+from chaosblink import plugins, text_files, yaml_files
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers import UnknownChecker, checker
-from chaosblink.locations import EXPERIMENTS, PLATFORM
+from chaosblink.locations import EXPERIMENTS
 from chaosblink.schemas import Schema, did_you_mean, problems
 
-PROMISES = PLATFORM / "promises.yaml"
+OF_ENGINE_ONLY = ("name", "applies_to", "needs", "for_each")
+"""The keys of the engine's entries that say where a promise applies, and are not part of it."""
+ALIKE = ("checker", "arguments", "unit", "reason")
+"""The keys that an entry takes from the one that it is `like`."""
 OWN = "promises.json"
 """In a run's folder: the promises that it was first judged by."""
 ASKED = "promises-asked.json"
@@ -36,7 +40,6 @@ ENTRY: Schema = {
     "properties": {
         **dict.fromkeys(("id", "sentence", "component", "checker", "unit", "reason", "source"), TEXT),
         "applies_to": kinds.KIND,
-        "anywhere": kinds.ANYWHERE,
         "experiments": NAMES,
         "bound": AMOUNT,
         "in_cluster": AMOUNT,
@@ -83,40 +86,31 @@ class Promise:
         return replace(self, bound=bound, sentence=self.sentence.replace("{bound}", said), case_name=name)
 
 
-FOR_USERS_EXPERIMENTS = (
-    Promise(
-        id="own-steady-state",
-        sentence="The experiment runs to its end, and its steady state holds",
-        component="{component}",
-        experiments=[],
-        checker="steady_state",
-        bound=0,
-        unit="probes outside their tolerance",
-        reason="An experiment that no promise names states its expectation itself.",
-        source="the experiment's file",
-    ),
-    *(
-        Promise(
-            id=f"own-{store}-loses-nothing",
-            sentence=f"{name} loses no acknowledged write",
-            component=store,
-            experiments=[],
-            checker="durability",
-            arguments={"stores": store, "copies": {}},
-            bound=0,
-            unit="writes",
-            reason="Two servers have every acknowledged write. Redis has no such promise, because it may lose some.",
-            source="Vault: Raft storage; PostgreSQL: streaming replication",
-        )
-        for store, name in (("postgresql", "PostgreSQL"), ("vault", "Vault"))
-    ),
-)
-"""What is asked of an experiment that no promise names, besides the promises for every experiment."""
+@cache
+def _engines_files() -> list[dict[str, Any]]:
+    products = sorted(Path(__file__).parents[1].glob("products/*/promises.yaml"))
+    return [yaml_files.read_yaml(file) for file in (Path(__file__).with_name("promises.yaml"), *products)]
 
 
-def load(path: Path = PROMISES) -> list[Promise]:
-    """Return every promise of a file; PromiseError unless existing experiments can judge each one."""
-    return _promises(path, kinds.tags_in(EXPERIMENTS))
+def of_engine() -> list[dict[str, Any]]:
+    """Return the entries that hold for every platform, with the words and bounds that a description fills in."""
+    return [dict(entry) for file in _engines_files() for entry in file.get("promises", ())]
+
+
+def for_own_experiments() -> list[Promise]:
+    """Return what is asked of an experiment that no promise names, besides the promises for every experiment."""
+    found = [entry for entry in of_engine() if entry["id"] == "own-steady-state"]
+    found += [entry for file in _engines_files() for entry in file.get("for_own_experiments", ())]
+    return [Promise(**{key: entry[key] for key in entry if key != "applies_to"}, experiments=[]) for entry in found]
+
+
+def load(path: Path | None = None) -> list[Promise]:
+    """Return every promise of a file, by default that of the installed platform.
+
+    PromiseError unless existing experiments can judge each one.
+    """
+    files = [path] if path else [each.PROMISES for each in plugins.every("promises").values()]
+    return [promise for file in files for promise in _promises(file, kinds.labels_in(EXPERIMENTS))]
 
 
 def read(path: Path) -> list[Promise]:
@@ -127,35 +121,34 @@ def read(path: Path) -> list[Promise]:
     return _promises(path, None)
 
 
-def _promises(path: Path, known: kinds.Tags | None) -> list[Promise]:
+def _promises(path: Path, known: Mapping[str, kinds.Labels] | None) -> list[Promise]:
     """Return the promises of a file, each `applies_to` replaced by names; `known` are the names that it may use."""
-    ours = [entry for entry in entries(path) if {"applies_to", "experiments"} & {*entry}]
-    by_kind = any("applies_to" in entry for entry in ours)
-    tags = kinds.tags_in(EXPERIMENTS) if known is None and by_kind else known or {}
+    found = entries(path)
+    by_kind = any("applies_to" in entry for entry in found)
+    labels = kinds.labels_in(EXPERIMENTS) if known is None and by_kind else known or {}
     general = []
-    for entry in ours:
-        entry.pop("anywhere", None)
+    for entry in found:
         kind, named = entry.pop("applies_to", None), entry.get("experiments", [])
         missing = [name for name in named if known is not None and name not in known]
-        wrong = [f"there is no experiment {name}{did_you_mean(name, list(tags))}" for name in missing]
+        wrong = [f"there is no experiment {name}{did_you_mean(name, list(labels))}" for name in missing]
         if kind == kinds.EVERY:
             general.append(entry)
         elif kind:
-            wrong += kinds.mistakes(kind, tags)
-            named = [*named, *(name for name in kinds.matching(kind, tags) if name not in named)]
+            wrong += kinds.mistakes(kind, labels)
+            named = [*named, *(name for name in kinds.matching(kind, labels) if name not in named)]
         if wrong:
             raise PromiseError(f"{path}: {entry['id']}: {wrong[0]}")
         entry["experiments"] = named
-    promised = sorted({name for entry in ours for name in entry["experiments"]})
+    promised = sorted({name for entry in found for name in entry["experiments"]})
     for entry in general:
         entry["experiments"] = list(promised)
-    if unused := [entry["id"] for entry in ours if not entry["experiments"]]:
+    if unused := [entry["id"] for entry in found if not entry["experiments"]]:
         raise PromiseError(f"{path}: {unused[0]}: it applies to no experiment; change `applies_to` or remove it")
-    return [Promise(**entry) for entry in ours]
+    return [Promise(**entry) for entry in found]
 
 
 def entries(path: Path) -> list[dict[str, Any]]:
-    """Return the entries of a file as written; PromiseError for an invalid one."""
+    """Return the entries of a file with all their keys; PromiseError for an invalid one."""
     text = text_files.read_text(path)
     if text not in _CHECKED:
         _CHECKED[text] = _checked(yaml_files.parsed(text, path), path)
@@ -166,17 +159,52 @@ def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
         raise PromiseError(f"{path}: it has no list `promises`")
     found: dict[str, dict[str, Any]] = {}
-    for number, entry in enumerate(content["promises"], 1):
-        name = str(entry["id"]) if isinstance(entry, dict) and entry.get("id") else f"promise {number}"
+    for number, written in enumerate(content["promises"], 1):
+        name = str(written["id"]) if isinstance(written, dict) and written.get("id") else f"promise {number}"
+        try:
+            entry = _completed(written, found, content.get("sources")) if isinstance(written, dict) else written
+        except LookupError as unknown:
+            raise PromiseError(f"{path}: {name}: {unknown}") from None
+        if isinstance(entry, dict) and entry.get("applies_to") == kinds.NONE:
+            continue
         if wrong := "it is listed more than once" if name in found else next(_problems(entry), ""):
             raise PromiseError(f"{path}: {name}: {wrong}")
         found[name] = entry
     return list(found.values())
 
 
+def _completed(written: dict[str, Any], earlier: Mapping[str, dict[str, Any]], sources: Any) -> dict[str, Any]:
+    """Return an entry with the keys of the one that it is `like`, or of the engine's promise with its id.
+
+    An entry that names its checker takes nothing from the engine. LookupError if there is no such promise.
+    """
+    entry = {key: value for key, value in written.items() if key not in ("like", "anywhere")}
+    if "anywhere" in written and not {"applies_to", "experiments"} & entry.keys():  # a released file has the engine's
+        return {"applies_to": kinds.NONE}
+    taken: dict[str, Any] = {}
+    if "like" in written:
+        known = {each.get("name", each["id"]): each for each in of_engine()} | dict(earlier)
+        if (like := str(written["like"])) not in known:
+            raise LookupError(f"like: neither the engine nor an entry above has {like}{did_you_mean(like, known)}")
+        taken = {key: value for key, value in known[like].items() if key in ALIKE}
+        kind = written.get("applies_to")
+        hit = kind.get("components") if isinstance(kind, dict) else None
+        taken["component"] = hit[0] if isinstance(hit, list) and len(hit) == 1 else "{component}"
+    elif "checker" not in written:
+        taken = next((each for each in of_engine() if each["id"] == written.get("id")), {})
+        taken.pop("needs", None)
+        if "experiments" in written:
+            taken.pop("applies_to", None)
+    taken = {key: value for key, value in taken.items() if "$" not in str(value)}  # only a platform file fills those
+    component = str((taken | entry).get("component"))
+    if isinstance(sources, dict) and component in sources:
+        taken["source"] = sources[component]
+    return taken | entry
+
+
 def _problems(entry: Any) -> Iterator[str]:
     yield from problems(entry, ENTRY)
-    if not {"applies_to", "experiments", "anywhere"} & {*entry}:
+    if not {"applies_to", "experiments"} & {*entry}:
         yield "it needs `applies_to` (a kind of experiment) or `experiments` (their names)"
     name, bound, arguments = entry["checker"], entry["bound"], entry.get("arguments", {})
     try:
@@ -189,8 +217,7 @@ def _problems(entry: Any) -> Iterator[str]:
     except (AttributeError, LookupError, ValueError) as error:
         yield f"arguments.paths: {error}; a path may hold {{store}}, {{component}} and {{set}}"
     else:
-        described = isinstance(entry.get("anywhere"), dict) and "bound" in entry["anywhere"]
-        if bound is None and not described and "None" not in str(signature.parameters["bound"].annotation):
+        if bound is None and "None" not in str(signature.parameters["bound"].annotation):
             yield f"bound: the checker {name} needs one"
 
 
@@ -199,13 +226,12 @@ def keep(run: Path) -> None:
 
     If an earlier release has judged it, the bounds of those verdicts stay.
     """
-    if (run / OWN).exists():
+    if (run / OWN).exists() or not (today := load()):
         return
     try:
         then = {verdict["promise"]: verdict["bound"] for verdict in text_files.read_json(run / "verdicts.json")}
     except (text_files.FileError, LookupError, TypeError):
         then = {}
-    today = load()
     then = {each.id: then[each.id] for each in today if each.id in then and each.bound is not None}
     own = [replace(each, bound=then[each.id], in_cluster=None) if each.id in then else each for each in today]
     _write(run / OWN, own)
@@ -231,7 +257,9 @@ def _write(file: Path, promises: list[Promise], **facts: str) -> None:
 
 def of_run(run: Path) -> list[Promise]:
     """Return the promises by which a run is judged: those asked for, its own, or today's before it was judged."""
-    return next((read(run / name) for name in (ASKED, OWN) if (run / name).exists()), None) or load()
+    if found := next((read(run / name) for name in (ASKED, OWN) if (run / name).exists()), None) or load():
+        return found
+    raise PromiseError(f"{run} has no {OWN}, and no installed platform has promises: name a file with --promises")
 
 
 def judged_by(run: Path, target: str) -> str:
@@ -244,4 +272,13 @@ def judged_by(run: Path, target: str) -> str:
         today = {}
     bounds = {promise.id: promise.on(target).bound for promise in of_run(run)}
     changed = [f"{name} ({today[name]}, not {was})" for name, was in bounds.items() if today.get(name, was) != was]
-    return f"the run's own{'; changed since: ' * bool(changed)}{', '.join(changed)}"
+    return f"the run's own; changed since: {', '.join(changed)}" if changed else "the run's own"
+
+
+def __getattr__(name: str) -> Any:
+    """Return the constants of earlier releases, which are now read on demand."""
+    if name == "FOR_USERS_EXPERIMENTS":
+        return tuple(for_own_experiments())
+    if name == "PROMISES" and (platforms := plugins.every("promises")):
+        return next(iter(platforms.values())).PROMISES
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

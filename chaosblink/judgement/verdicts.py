@@ -19,7 +19,7 @@ from chaosblink.judgement.checkers.finding import Finding, Judgement, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
 from chaosblink.judgement.machine import allowance, wants_repeat, without_slow
-from chaosblink.judgement.promises import FOR_USERS_EXPERIMENTS, Promise
+from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, outline, read_run
 
 Word = Judgement
@@ -34,7 +34,7 @@ COMPARES = "cheaper_than"
 
 Both come from the same machine, so a slow one excuses nothing."""
 CONFORMANCE = "conformance.json"
-"""Verdicts of the conformance suites (platform/blinkchamber/blinkchamber/conformance), beside the rounds of a run."""
+"""Verdicts of the conformance suites of a platform, beside the rounds of a run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,7 +131,7 @@ def _about(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> 
     named = {name for promise in promises for name in promise.experiments}
     wanted = {experiment.name} if experiment.name in named else named
     mine = [promise.on(run.target) for promise in promises if wanted and wanted <= set(promise.experiments)]
-    return mine if experiment.name in named or JOURNAL in later else [*mine, *FOR_USERS_EXPERIMENTS]
+    return mine if experiment.name in named or JOURNAL in later else [*mine, *promise_file.for_own_experiments()]
 
 
 def _allowed(run: Run, promises: Sequence[Promise]) -> Allowed:

@@ -13,6 +13,7 @@ from typing import Any
 from chaosblink import components, scalars, schemas, yaml_files
 from chaosblink.components.entry import Entry, Values
 from chaosblink.instances import FACTS, Service, Services
+from chaosblink.platforms.method_settings import EXPERIMENTS, SETTINGS_SCHEMA, Description
 from chaosblink.platforms.place_keys import (
     CLUSTER,
     COMMAND,
@@ -35,7 +36,7 @@ LOSS = "may_lose"
 LARGEST = 2**16
 """Bytes of a file; it travels to the run's pod in a Secret."""
 PATHS, LOCUSTFILE, RATES = "paths", "locustfile", "rates"
-NOT_SERVERS = (PATHS, LOCUSTFILE, RATES)
+NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS)
 """The file's keys that are not a kind of server."""
 
 ACCOUNT = "account"
@@ -114,6 +115,7 @@ BESIDES_SERVERS: dict[str, Schema] = {
     PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
     LOCUSTFILE: _text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
     RATES: RATES_SCHEMA,
+    EXPERIMENTS: SETTINGS_SCHEMA,
 }
 
 
@@ -277,6 +279,10 @@ def _all_sources(account: Any) -> bool:
 
 
 def _contradictions(parts: Parts) -> Iterator[str]:
+    try:
+        Description(parts.given)
+    except FileError as error:
+        yield str(error)
     if not parts.in_cluster and any(part.place == CLUSTER for part in parts.values()):
         yield "it has servers in a cluster and outside; write a file for each"
     for kind, part in parts.items():

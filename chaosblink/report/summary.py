@@ -153,7 +153,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
 
 def with_promises(run: Run, verdicts: list[Row]) -> dict[str, list[Judged]]:
     """Return each experiment's verdicts together with their promises."""
-    known = {promise.id: promise for promise in (*promises.FOR_USERS_EXPERIMENTS, *promises.of_run(run.folder))}
+    known = {promise.id: promise for promise in (*promises.for_own_experiments(), *promises.of_run(run.folder))}
     found: dict[str, list[Judged]] = {}
     for verdict in verdicts:
         if verdict.get("promise") in known:

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import yaml_files
+from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.durability import WEAKER
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.locations import EXPERIMENTS
@@ -58,10 +59,8 @@ def read_rows(run: Path, missing: list[str]) -> list[Row]:
 @cache
 def title(experiment: str) -> str:
     """Return the title from an experiment's file or, without such a file, the experiment's name."""
-    for file in EXPERIMENTS.rglob("*.yaml"):
-        if file.stem == experiment:
-            return str(yaml_files.read_yaml(file).get("title") or experiment)
-    return experiment
+    file = kinds.files_in(EXPERIMENTS).get(experiment)
+    return str(yaml_files.read_yaml(file).get("title") or experiment) if file else experiment
 
 
 def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left_out: Collection[str] = ()) -> Whole:

@@ -17,14 +17,14 @@ from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink import actions, arguments, components, scalars, text_files, yaml_files
+from chaosblink import actions, arguments, components, faults, methods, scalars, text_files, yaml_files
 from chaosblink.clients.workload import usable_paths
-from chaosblink.faults import BY_CLUSTER, NAMES, OF_NODES, refusal
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
-from chaosblink.judgement import promises
+from chaosblink.judgement import kinds, promises
 from chaosblink.locations import EXPERIMENTS, ROOT
+from chaosblink.methods import CONTROL, Description
 from chaosblink.platforms import PlatformError, Target, selectors
 from chaosblink.runs.experiment_environment import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
@@ -34,11 +34,9 @@ from chaosblink.schemas import did_you_mean
 
 DEFAULT = "default"
 ROUNDS = 3
-SUFFIXES = (".yaml", ".yml", ".json")
 NEEDS_CLUSTER = "needs a cluster"
 STORM = "chaosblink.runs.storm"
 STORM_IS_LOCAL = "a storm needs a local platform"
-CONTROL = {"type": "python", "module": "chaosblink.controls"}
 ANY_STATE = {"title": "The platform may be in any state", "probes": []}
 """For an experiment with neither a steady state nor the control, which would add one."""
 
@@ -79,16 +77,22 @@ class Experiment:
     """The outage that a platform file accepts, which a round must wait for."""
     kind_cores: int = 0
     """The cores that it needs on kind, where all nodes share one machine."""
+    local_because: str = ""
+    """Why it runs only on a local platform, if its faults do not say so."""
+    method: str = ""
+    """The shared method from which it was made for a platform file."""
+    only_if_named: bool = False
+    """Whether `--all` leaves it out."""
 
     @property
     def takes_a_node(self) -> bool:
         """Whether it breaks a whole node with everything that runs there."""
-        return bool(self.faults & {*OF_NODES, "drain"})
+        return any(map(faults.takes_a_node, self.faults))
 
     @property
     def needs_cluster(self) -> bool:
         """Whether it breaks what only a cluster has."""
-        return bool(self.faults & set(BY_CLUSTER))
+        return any(map(faults.needs_cluster, self.faults))
 
     @property
     def needs_local(self) -> bool:
@@ -121,24 +125,29 @@ class Experiment:
             return STORM_IS_LOCAL
         if self.staging and target.kind != "local" and (self.needs_local or self.staging.refused_by(target)):
             return NEEDS_LOCAL
-        if self.component == "backup" and target.kind != "local":
-            return "restored data is compared only on a local platform; a cluster has its own nightly drill"
+        if self.local_because and target.kind != "local":
+            return self.local_because
         for name in self.tags:
             if name in components.KNOWN and not target.instances(name):
                 return target.why_absent(name)
-        return "; ".join(filter(None, (refusal(fault, target) for fault in sorted(self.faults))))
+        return "; ".join(filter(None, (faults.refusal(fault, target) for fault in sorted(self.faults))))
 
 
 @cache
-def read(file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = ()) -> Experiment:
-    """Return the experiment of a file; where it cannot be used, `broken` names the file and what is wrong."""
+def read(
+    file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = (), description: Description | None = None
+) -> Experiment:
+    """Return the experiment of a file; where it cannot be used, `broken` names the file and what is wrong.
+
+    `description` completes a shared method; by default it is that of the installed platform.
+    """
     try:
         content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
         if not isinstance(content, dict) or not content:
             what = "is not a mapping of keys" if scalars.meant(content) else "is empty"
             raise PlatformError(f"{file} {what}: an experiment has a `title`, a `description` and a `method`")
         content = {key: value for key, value in content.items() if scalars.meant(value) is not None}
-        return parsed(file, with_variables(content, variables, var_files))
+        return parsed(file, with_variables(_completed(file, content, description), variables, var_files))
     except PlatformError as error:
         return Experiment(file.stem, file, {}, broken=str(error))
     except (AttributeError, KeyError, TypeError, ValueError) as error:
@@ -147,26 +156,35 @@ def read(file: Path, variables: tuple[str, ...] = (), var_files: tuple[str, ...]
         return Experiment(file.stem, file, {}, broken=why)
 
 
+def _completed(file: Path, content: dict[str, Any], description: Description | None) -> dict[str, Any]:
+    try:
+        return methods.completed(content, description)
+    except PlatformError as error:
+        raise PlatformError(f"{file}: {error}") from None
+
+
 def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     """Return the experiment with this content; PlatformError, which names `file`, if it cannot be used."""
     tags = tuple(map(str, content.get("tags", ())))
     providers = [step["provider"] for step in _method(file, content) if step["type"] == "action"]
-    ours = [each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"]
-    if not ours and not any(map(_may_inject, providers)):
+    our_actions = [
+        each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"
+    ]
+    if not our_actions and not any(map(_may_inject, providers)):
         wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: vault/leader}}"
         alone = f"to run it without load and verdicts: `chaos run {file}`"
         raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
     content = by_environment(content, file)
-    victims, configuration = _victims(file, content, ours)
+    victims, configuration = _victims(file, content, our_actions)
     words = [*tags, *(victim.partition("/")[0] for victim in victims)]
     component = next((name for name in words if name in components.KNOWN), "")
     if not component:
         wanted = f"of which the first is the component under fault: {', '.join(components.KNOWN)}"
         raise PlatformError(f"{file} has no `tags`, {wanted}")
-    stagings = [_staging(file, each["arguments"], configuration) for each in ours if each["func"] == "staged"]
-    faults = {each["func"].replace("_", "-") for each in ours if each["func"] != "staged"}
-    faults |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
-    extensions = {each["name"]: each for each in content.get("extensions", ())}.get("chaosblink", {})
+    stagings = [_staging(file, each["arguments"], configuration) for each in our_actions if each["func"] == "staged"]
+    injected = {each["func"].replace("_", "-") for each in our_actions if each["func"] != "staged"}
+    injected |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
+    extensions = kinds.extension(content)
     also_used = tuple(map(str, extensions.get("also_used", ())))
     if unknown := [path for path in also_used if path not in usable_paths()]:
         raise PlatformError(f"{file}: no client can use {unknown[0]!r}; also_used takes {', '.join(usable_paths())}")
@@ -181,11 +199,12 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         title=str(content["title"]),
         tags=tags,
         component=component,
-        faults=frozenset(fault if fault in (*NAMES, *BY_CLUSTER) else fault.partition("-")[0] for fault in faults),
+        faults=frozenset(fault if fault in faults.names() else fault.partition("-")[0] for fault in injected),
         redis_set=int(found[1]) if victims and (found := re.search(r"@(\d+)", victims[0])) else 0,
         seconds=_setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
         rounds=_setting(file, extensions, "rounds", scalars.whole, ROUNDS, least=1),
         kind_cores=_setting(file, extensions, "kind_cores", scalars.whole, 0),
+        local_because=str(extensions.get("local_because", "")),
         also_used=also_used,
         storm_s=whole_number(f"{file}: seconds", storms[0], WAVE_S, LONGEST_S) if storms else 0,
         redis_wait=redis_wait,
@@ -194,12 +213,14 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     )
 
 
-def _victims(file: Path, content: dict[str, Any], ours: list[dict[str, Any]]) -> tuple[list[str], dict[str, Any]]:
+def _victims(
+    file: Path, content: dict[str, Any], our_actions: list[dict[str, Any]]
+) -> tuple[list[str], dict[str, Any]]:
     """Return the selectors of our actions, and the configuration; PlatformError for an argument that cannot work."""
     entries = content.get("configuration", {})
     later = {name for name, entry in entries.items() if OURS in str(entry) or "'provider':" in str(entry)}
     settings = {name: entry for name, entry in entries.items() if name not in later}
-    victims = [each["arguments"]["victim"] for each in ours if "victim" in each.get("arguments", ())]
+    victims = [each["arguments"]["victim"] for each in our_actions if "victim" in each.get("arguments", ())]
     victims = substitute(victims, configuration := load_configuration(settings), None)
     for victim in victims:
         if victim is not None and (why := _misnamed(str(victim), later)):
@@ -224,9 +245,9 @@ def _setting(
     return found
 
 
-def _staging(file: Path, given: dict[str, Any], configuration: dict[str, Any]) -> Staging:
+def _staging(file: Path, written: dict[str, Any], configuration: dict[str, Any]) -> Staging:
     """Return what a staged action does; PlatformError if that cannot work."""
-    values = arguments.converted(actions.staged, substitute(given, configuration, None))
+    values = arguments.converted(actions.staged, substitute(written, configuration, None))
     staging = Staging(**{name: value for name, value in values.items() if name != "ttl"})
     if why := staging.mistake:
         raise PlatformError(f"{file}: {why}")
@@ -264,9 +285,8 @@ def _may_inject(provider: dict[str, Any]) -> bool:
 
 
 def known() -> dict[str, Path]:
-    """Return name and file of every experiment in `experiments/`, hidden files (an editor's) left out."""
-    files = [path for path in EXPERIMENTS.rglob("*") if path.suffix in SUFFIXES and not path.name.startswith(".")]
-    return {path.stem: path for path in sorted(files, key=lambda path: path.stem)}
+    """Return name and file of every experiment in `experiments/`."""
+    return kinds.files_in(EXPERIMENTS)
 
 
 def every(complain: Callable[[str], None]) -> list[Experiment]:
@@ -278,7 +298,9 @@ def every(complain: Callable[[str], None]) -> list[Experiment]:
     return found
 
 
-def find(said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = ()) -> Experiment:
+def find(
+    said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] = (), description: Description | None = None
+) -> Experiment:
     """Return the experiment with this name or file; PlatformError if it cannot be run."""
     files, path = known(), Path(said)
     places = [files.get(said, path), ROOT / path, EXPERIMENTS / path]
@@ -289,7 +311,7 @@ def find(said: str, variables: tuple[str, ...] = (), var_files: tuple[str, ...] 
             hint = ": download it and name the file"
         raise PlatformError(f"no experiment {said!r}{hint}")
     text_files.check_names(file.name)
-    found = read(file, variables, var_files)
+    found = read(file, variables, var_files, description)
     if found.broken:
         raise PlatformError(found.broken)
     try:
@@ -307,7 +329,7 @@ def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment
     if (options.variables or options.var_files) and not options.experiments:
         raise PlatformError("--var and --var-file set values of an experiment's file: name the file")
     if seconds := storm_length(options):
-        return [_storm(seconds)]
+        return [with_storm_of(find("storm"), seconds)]
     if not options.experiments:
         promised = {name for promise in promises.load() for name in promise.experiments}
         return [
@@ -338,9 +360,8 @@ def named(options: Options, lookup: Callable[[str], Experiment]) -> list[Experim
     return list(found.values())
 
 
-def _storm(seconds: int) -> Experiment:
-    """Return the experiment `storm` with another length."""
-    usual = find("storm")
+def with_storm_of(usual: Experiment, seconds: int) -> Experiment:
+    """Return a storm with another length."""
     content = deepcopy(usual.content)
     content["method"][0]["provider"]["arguments"]["seconds"] = seconds
     return replace(usual, content=content, storm_s=seconds, seconds=usual.seconds * seconds // usual.storm_s)

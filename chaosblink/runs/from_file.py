@@ -15,33 +15,30 @@ from chaosblink import components, text_files
 from chaosblink.history import BEHIND
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
-from chaosblink.judgement import anywhere
+from chaosblink.methods import Description
 from chaosblink.platforms import open_target, platform_file
 from chaosblink.platforms.kubernetes import described, described_rights, names
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.described_target import GRANTED, RIGHTS, DescribedTarget, refusal
-from chaosblink.platforms.platform_file import Part, Parts, seconds
+from chaosblink.platforms.platform_file import Parts, seconds
 from chaosblink.plugins import installed
 from chaosblink.report.earlier import Earlier
 from chaosblink.runs import (
-    catalogue,
     experiment,
+    for_platform,
     jobs,
     leftovers,
     locustfiles,
     preflight,
     run_folder,
     scratch,
-    subjects,
 )
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.jobs import Progress
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import brought_back, check_options, on
 
-STORM_S = 150
-"""The length of a storm that is named as an experiment."""
 AROUND_FAULT_S = 60
 """Seconds that a round is assumed to need before its fault and after the recovery."""
 
@@ -122,17 +119,15 @@ def _finished(job: DescribedJob) -> int:
             job.remove()
 
 
-def _catalogue(parts: Parts, storm_s: int = STORM_S) -> dict[str, Experiment]:
+def _catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
     """Return the experiments for the file's servers, and for the kinds that it lacks."""
     shipped = [kind for kind in components.describable() if kind in installed("components")]
-    every = [parts.get(kind) or Part(kind, "", "", 0) for kind in dict.fromkeys([*shipped, *parts])]
-    found = [*(each for part in every for each in catalogue.of(part)), catalogue.storm(_usable(parts), storm_s)]
-    return {each.name: replace(each, redis_set=1) for each in found if each}
+    return for_platform.experiments(Description(_usable(parts).given), dict.fromkeys([*shipped, *parts]), storm_s)
 
 
 def _chosen(parts: Parts, options: Options) -> list[Experiment]:
     storm_s = experiment.storm_length(options)
-    possible = _catalogue(parts, storm_s or STORM_S)
+    possible = _catalogue(parts, storm_s)
 
     def find(said: str) -> Experiment:
         if said in possible:
@@ -140,14 +135,16 @@ def _chosen(parts: Parts, options: Options) -> list[Experiment]:
         if not Path(said).is_file():
             ours = f"{said} cannot be run with --platform: {_only_ours(experiment.find(said))}"
             raise PlatformError(f"{ours}; `chaosblink run --list --platform FILE` shows what can")
-        own = experiment.find(said)
+        own = experiment.find(said, description=Description(parts.given))
         return replace(own, redis_set=1, called=own.file.name)
 
     if options.experiments:
         return experiment.named(options, find)
     if storm_s:
         return [possible["storm"]] if "storm" in possible else []
-    wanted = [each for each in possible.values() if options.everything or DEFAULT in each.tags]
+    wanted = [
+        each for each in possible.values() if (not each.only_if_named if options.everything else DEFAULT in each.tags)
+    ]
     return [each for each in wanted if not _lacking(each, parts)] or wanted
 
 
@@ -228,9 +225,7 @@ def _in_pod(name: str, chosen: list[Experiment], not_run: dict[str, str], option
     """Try every account, then run the rounds and judge them."""
     possible, parts = [each for each in chosen if each.name not in not_run], _target(name).parts
     with _checked(name, progress, _length_s(possible, parts, options.rounds)) as (target, checked):
-        target.promised = anywhere.promised(
-            (one for each in possible for one in subjects.of(each, parts)), target.copies
-        )
+        target.promised = for_platform.promised(possible, Description(parts.given), target.copies)
         target.checked = {
             "target": f"kubernetes/{target.name}",  # runs are compared only if their targets are equal
             "described": True,

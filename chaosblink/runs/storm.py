@@ -1,4 +1,4 @@
-"""The action of `experiments/storm.yaml`: inject each wave, undo it, and wait until the platform has recovered."""
+"""The action of a storm: inject each wave, undo it, and wait until the platform has recovered."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import time
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import probes
+from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.history import BEHIND
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
@@ -44,7 +45,7 @@ def storm(seconds: int, recovers_within: float = RECOVERS_S) -> list[str]:
 
 def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) -> None:
     mark("mark", {"text": str(wave), "wave": wave.number, "faults": len(wave.faults)})
-    ttl = TTL_S + probes.BACK_OFF_S * in_cluster(target)
+    ttl = TTL_S + BACK_OFF_S if in_cluster(target) else TTL_S
     try:
         for drawn in wave.faults:
             inject(target, drawn.fault, drawn.victim, ttl, seed=wave.seed, **drawn.arguments)

@@ -15,7 +15,7 @@ from chaoslib import convert_vars
 from dotenv.parser import parse_stream
 from dotenv.variables import Variable, parse_variables
 
-from chaosblink import arguments, scalars, text_files, yaml_files
+from chaosblink import arguments, methods, scalars, text_files, yaml_files
 from chaosblink.environment import CALLERS
 from chaosblink.scalars import Written
 from chaosblink.text_files import FileError
@@ -92,6 +92,7 @@ class _Reads:
         found = cls()
         for file in files:
             content = text_files.read_json(file) if file.suffix == ".json" else yaml_files.read_yaml(file, written=True)
+            content = methods.completed(content)
             settings = content.get("configuration")
             for name, value in settings.items() if isinstance(settings, dict) else ():
                 if not isinstance(value, dict | list):

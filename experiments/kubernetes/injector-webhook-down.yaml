@@ -5,35 +5,20 @@ description: >-
   10 s the injector is back. The ReplicaSet retries at growing intervals, so the new pod may take as long again as the
   injector was down.
 tags: [identity, injector, kubernetes, one-component]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 120}]
-runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
-controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-steady-state-hypothesis:
-  title: Every identity node is ready, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [identity]}}
-    - type: probe
-      name: Kubernetes reports every pod of vault-agent-injector available
-      tolerance: true
-      provider:
-        type: python
+extensions:
+  - name: chaosblink
+    ends: after-its-steps
+    cluster_probes:
+      - name: Kubernetes reports every pod of vault-agent-injector available
         module: chaosk8s.deployment.probes
         func: deployment_available_and_healthy
         arguments: {name: vault-agent-injector, ns: blinkchamber}
+    round_takes_s: 120
+runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
+controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
 
 method:
   - type: action
     name: take the injector away and delete the pod, for 10 s
     provider: {type: python, module: chaosblink.actions, func: injector_down, arguments: {victim: identity/any}}
     pauses: {after: 10}
-  - type: action
-    name: give the injector its pods back
-    provider: {type: python, module: chaosblink.actions, func: revert}
-  - type: probe
-    name: every identity node is ready again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: identity, within: 60}}

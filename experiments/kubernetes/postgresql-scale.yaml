@@ -4,29 +4,9 @@ description: >-
   servers restart one after the other to learn their new peers. No acknowledged write may be lost, not even with the
   removed standbys.
 tags: [postgresql, scale, kubernetes, one-component, every-pod-replaced-twice, held-then-undone]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 420}]
+extensions: [{name: chaosblink, ends: after-its-steps, round_takes_s: 420}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-steady-state-hypothesis:
-  title: One primary, every standby streaming, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [postgresql]}}
-    - type: probe
-      name: Kubernetes reports every postgresql pod ready
-      tolerance: true
-      provider:
-        type: python
-        module: chaosk8s.pod.probes
-        func: pods_in_conditions
-        arguments:
-          label_selector: app.kubernetes.io/component=postgresql
-          ns: database
-          conditions: [{type: Ready, status: "True"}]
 
 method:
   - type: action
@@ -38,10 +18,4 @@ method:
       arguments: {victim: "postgresql/*", values: {postgresql-ha.postgresql.replicaCount: "5"}}
   - type: probe
     name: postgresql is redundant with it
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 60}}
-  - type: action
-    name: scale in to three
-    provider: {type: python, module: chaosblink.actions, func: revert}
-  - type: probe
-    name: postgresql is whole again
     provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: postgresql, within: 60}}

@@ -3,38 +3,8 @@ description: >-
   The pod of one set's master is deleted without a grace period: the API forgets it at once and the kubelet kills it
   after 2 s, while its controller already creates a pod of the same name on the same data. A login must not notice.
 tags: [redis, pod, force, kubernetes, one-component, leader-goes-once, leader-pod-deleted, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions: [{name: chaosblink, round_takes_s: 55}]
+extensions: [{name: chaosblink, method: pod-force, round_takes_s: 55}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-configuration:
-  # Which of the three sets: 1 is identity's cache and the event queues.
-  set: {type: env, key: CHAOSBLINK_SET, default: "1"}
-
-steady-state-hypothesis:
-  title: Every set has its replica and the agreement of all Sentinels, logins succeed
-  probes:
-    - type: probe
-      name: the platform is steady
-      tolerance: true
-      provider: {type: python, module: chaosblink.probes, func: steady, arguments: {components: [redis]}}
-    - type: probe
-      name: Kubernetes reports every redis pod ready
-      tolerance: true
-      provider:
-        type: python
-        module: chaosk8s.pod.probes
-        func: pods_in_conditions
-        arguments:
-          label_selector: app.kubernetes.io/component=redis
-          ns: database
-          conditions: [{type: Ready, status: "True"}]
-
-method:
-  - type: action
-    name: delete the pod by force
-    provider: {type: python, module: chaosblink.actions, func: pod_delete, arguments: {victim: "redis/master@${set}", force: true}}
-  - type: probe
-    name: the set has its replica again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: redis, within: 30}}
+configuration: {set: {type: env, key: CHAOSBLINK_SET, default: "1"}}
+method: []

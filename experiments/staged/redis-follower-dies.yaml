@@ -4,24 +4,7 @@ description: >-
   which usually runs the failover. It is killed just after the promotion, and the other Sentinels must finish or undo
   its work.
 tags: [redis, sentinel, kill, local, staged, one-component, second-at-a-stage, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions:
-  - {name: chaosblink, round_takes_s: 50, redis_wait: true, hunt_at: [detected, promoting, first-write, rejoining]}
+extensions: [{name: chaosblink, method: follower-dies, round_takes_s: 50, hunt_at: [detected, promoting, first-write, rejoining]}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-configuration:
-  set: {type: env, key: CHAOSBLINK_SET, default: "1"}
-  stage: promoting
-  delay: 0
-
-method:
-  - type: action
-    name: kill the master, and a Sentinel at the stage
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: staged
-      arguments: {victim: "redis/master@${set}", fault: kill, stage: "${stage}", delay_s: "${delay}", then: kill, whom: follower}
-  - type: probe
-    name: every set has its replica again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: redis, within: 60}}
+configuration: {set: {type: env, key: CHAOSBLINK_SET, default: "1"}, stage: promoting, delay: 0}
+method: []

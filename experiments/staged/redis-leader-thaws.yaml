@@ -3,24 +3,7 @@ description: >-
   SIGSTOP for the master. It thaws when its replica has been promoted but the Sentinels have not announced that yet.
   Both servers then call themselves master. No write that WAIT confirmed may be lost.
 tags: [redis, sentinel, freeze, local, staged, one-component, ended-at-a-stage, held-then-undone]
-contributions: {reliability: high, availability: high}
-extensions:
-  - {name: chaosblink, round_takes_s: 50, redis_wait: true, hunt_at: [detected, promoting]}
+extensions: [{name: chaosblink, method: leader-thaws, round_takes_s: 50, hunt_at: [detected, promoting]}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-configuration:
-  set: {type: env, key: CHAOSBLINK_SET, default: "1"}
-  stage: promoting
-  delay: 0
-
-method:
-  - type: action
-    name: freeze the master and thaw it at the stage
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: staged
-      arguments: {victim: "redis/master@${set}", fault: pause, stage: "${stage}", delay_s: "${delay}", then: revert}
-  - type: probe
-    name: every set has its replica again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: redis, within: 60}}
+configuration: {set: {type: env, key: CHAOSBLINK_SET, default: "1"}, stage: promoting, delay: 0}
+method: []

@@ -3,23 +3,7 @@ description: >-
   SIGSTOP for the leader. It thaws when a standby has won the election but is not active yet. It must not acknowledge
   the writes that waited for it unless the new leader has them.
 tags: [vault, raft, freeze, local, staged, one-component, ended-at-a-stage, held-then-undone]
-contributions: {reliability: high, availability: high}
-extensions:
-  - {name: chaosblink, round_takes_s: 50, hunt_at: [detected, promoting, first-write]}
+extensions: [{name: chaosblink, method: leader-thaws, round_takes_s: 50, hunt_at: [detected, promoting, first-write]}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-configuration:
-  stage: promoting
-  delay: 0
-
-method:
-  - type: action
-    name: freeze the leader and thaw it at the stage
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: staged
-      arguments: {victim: vault/leader, fault: pause, stage: "${stage}", delay_s: "${delay}", then: revert}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 60}}
+configuration: {stage: promoting, delay: 0}
+method: []

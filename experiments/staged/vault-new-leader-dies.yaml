@@ -3,23 +3,7 @@ description: >-
   SIGKILL for the leader. Its successor is killed too, as soon as it is active. The servers must elect again once two of
   them run.
 tags: [vault, raft, kill, local, staged, one-component, second-at-a-stage, heals-itself]
-contributions: {reliability: high, availability: high}
-extensions:
-  - {name: chaosblink, round_takes_s: 50, hunt_at: [first-write, rejoining]}
+extensions: [{name: chaosblink, method: new-leader-dies, round_takes_s: 50, hunt_at: [first-write, rejoining]}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
-
-configuration:
-  stage: first-write
-  delay: 0
-
-method:
-  - type: action
-    name: kill the leader, and its successor at the stage
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: staged
-      arguments: {victim: vault/leader, fault: kill, stage: "${stage}", delay_s: "${delay}", then: kill, whom: candidate}
-  - type: probe
-    name: three voters again
-    provider: {type: python, module: chaosblink.probes, func: becomes_redundant, arguments: {component: vault, within: 60}}
+configuration: {stage: first-write, delay: 0}
+method: []

@@ -7,11 +7,12 @@ import pytest
 from chaoslib.experiment import ensure_experiment_is_valid
 
 from chaosblink import plugins
-from chaosblink.judgement import anywhere, promises
+from chaosblink.judgement import promises
+from chaosblink.methods import Description
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import described_job
 from chaosblink.platforms.kubernetes.described_target import refusal
-from chaosblink.runs import from_file, storm_plan, subjects
+from chaosblink.runs import for_platform, from_file, storm_plan
 from chaosblink.runs.options import Options
 from tests.described.guide import ROOT, blocks
 from tests.described.test_file import SHOP, written
@@ -24,7 +25,7 @@ def promised(folder, text, *names, copies=5, **options):
     """Return the promises of a run by their ids, as they are read from its folder."""
     parts = platform_file.read(written(folder, text))
     chosen = from_file._chosen(parts, Options(names, **options))
-    found = anywhere.promised((one for each in chosen for one in subjects.of(each, parts)), {"postgresql": copies})
+    found = for_platform.promised(chosen, Description(parts.given), {"postgresql": copies})
     promises.store(folder, found)
     return {each.id: each for each in promises.of_run(folder)}
 
@@ -63,7 +64,7 @@ def test_a_restart_inside_a_partition_is_judged_for_two_leaders(tmp_path):
     found = promised(tmp_path, SHOP, name)
     assert found.keys() > {"one-leader-acknowledges", "nothing-acknowledged-is-lost", "one-failover-while-held"}
     [chosen] = from_file._chosen(platform_file.read(tmp_path / "shop.yaml"), Options((name,)))
-    steps = {step["provider"]["func"]: step["provider"]["arguments"] for step in chosen.content["method"]}
+    steps = {step["provider"]["func"]: step["provider"].get("arguments") for step in chosen.content["method"]}
     assert list(steps) == ["isolate", "fails_over", "runs_again", "revert", "becomes_redundant"]
     assert (steps["isolate"]["restart"], steps["isolate"]["clients"]) == (True, False)
 

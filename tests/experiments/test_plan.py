@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from functools import cache
 from pathlib import Path
 
@@ -38,7 +39,7 @@ def test_every_redis_set_has_its_turn() -> None:
 
 def test_a_set_that_the_experiment_names_is_the_one_that_is_watched(tmp_path: Path) -> None:
     mine = tmp_path / "mine.yaml"
-    mine.write_text(experiment.find("redis-master-kill").file.read_text().replace("${set}", "2"))
+    mine.write_text(json.dumps(experiment.find("redis-master-kill").content).replace("${set}", "2"))
     assert {p.set for p in plan.make([experiment.find(str(mine))], Options(seed=7))} == {2}
 
 

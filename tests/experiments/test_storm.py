@@ -36,7 +36,7 @@ def test_faults_that_the_platform_lacks_are_named_and_not_drawn():
 def test_the_printed_command_replays_the_same_round(monkeypatch):
     def planned(options):
         (chosen,) = experiment.chosen(options, pytest.fail)
-        assert chosen.content["method"][0]["provider"]["arguments"] == {"seconds": 60}
+        assert chosen.content["method"][0]["provider"]["arguments"] == {"seconds": 60, "recovers_within": 90}
         return plan.make([chosen], options)
 
     first, again = planned(Options(storm=60, seed=7)), []
@@ -53,7 +53,7 @@ def test_a_bad_storm_is_refused_in_one_line(words):
 
 
 def test_a_wave_whose_fault_fails_is_undone(monkeypatch):
-    undone, target = [], SimpleNamespace(kind="kubernetes")
+    undone, target = [], SimpleNamespace(kind="kubernetes", cannot=lambda _: "")
     monkeypatch.setattr(storm, "rollback", undone.append)
     with pytest.raises(faults.FaultError, match="needs a local platform"):
         storm._carry_out(target, Wave(1, [Drawn("delay", "vault/leader")], 6, 1))

@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 
+from chaosblink.judgement import kinds
 from chaosblink.locations import EXPERIMENTS
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.publish import mirror, publish, render
@@ -140,7 +141,7 @@ def test_the_summary_fits_on_two_printed_pages_before_the_details(
 ) -> None:
     """With a baseline, a signature, and a fault for every experiment that exists."""
     summary = read(run)
-    titles = [title(file.stem) for file in EXPERIMENTS.rglob("*.yaml")]
+    titles = [title(file.stem) for file in kinds.files_in(EXPERIMENTS).values()]
     faults = [replace(summary.faults[0], title=each) for each in titles]
     faults[broken:] = [replace(each, verdict="pass", broken=[]) for each in faults[broken:]]
     monkeypatch.setattr("chaosblink.report.publish.summarise", lambda *_: replace(summary, faults=faults))

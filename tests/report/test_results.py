@@ -8,6 +8,7 @@ import shutil
 import pytest
 from click.testing import CliRunner
 
+from chaosblink.judgement import kinds
 from measurements import outcomes, results
 from measurements.outcomes import Entry
 from tests.synthetic_evidence import build
@@ -72,7 +73,7 @@ def test_every_experiment_has_a_row_and_a_run_changes_only_its_own_cells(runs, t
     assert older.splitlines()[3:] == ["| `redis-master-kill` |  | 1 kept |"]
     assert "| `node-kill` |" in never
     assert listed.count("0000000") == listed.count("bbbbbbb") == 1
-    assert all(f"`{file.stem}`" in listed for file in results.EXPERIMENTS.rglob("*.yaml"))
+    assert all(f"`{file.stem}`" in listed for file in kinds.files_in(results.EXPERIMENTS).values())
     assert "old staged" in page, "a table without runs stays"
     assert (written(tmp_path, runs / "second", text=page)[1], reference(tmp_path)) == (page, listed)
 
@@ -87,7 +88,7 @@ def test_a_later_run_does_not_hide_a_broken_one(runs, tmp_path):
 
 def test_the_reference_page_is_what_the_record_generates():
     folder = results.PAGE.parent / "reference"
-    names = {file.stem for file in results.EXPERIMENTS.rglob("*.yaml")}
+    names = {file.stem for file in kinds.files_in(results.EXPERIMENTS).values()}
     assert reference(folder.parent) == outcomes.page(outcomes.read(folder / "outcomes.csv"), names)
 
 

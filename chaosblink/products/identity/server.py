@@ -46,6 +46,7 @@ class Identity(Server):
     """Queried for readiness; it answers 412 while its database is unavailable."""
 
     name = "identity"
+    noun = "identity node"
     port = 8080
     entry = IdentityEntry
     groups = (Group("identity", 20, "zitadel.replicaCount", "zitadel.env"),)

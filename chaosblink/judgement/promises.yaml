@@ -1,0 +1,435 @@
+# What the engine asks of every platform. A product adds its own promises in products/NAME/promises.yaml.
+# A bound applies to every round: the largest value counts, never an average. docs/extending.md explains the keys that
+# every file of promises has. This file also has:
+#
+#   bound      may name the key of the description that holds it: back_within, redundant_within or may_lose
+#   needs      what the platform must have (true) or lack (false):
+#                store          the fault hits a store, or a server in front of one; a name asks for that store
+#                other_stores   the platform has a store that is not hit
+#                safe_stores    it has a store that may lose nothing
+#                may_lose       the description lets the store under fault lose its last writes
+#                names_servers  its writers learn which server acknowledged a write
+#                applications   it has stock clients
+#                logins         the platform has an identity provider
+#   for_each   `path` makes one promise for each path of the user's application, with its $name and $path
+#   name       by which a platform's own promise can be `like` this one, if the id depends on the experiment
+#
+# $component is the component under fault, $event what happens to it, and $suffix the rest of the experiment's name,
+# which is empty for the default kills. A user's own experiment has only the tag own-file.
+
+promises:
+  # No acknowledged write is lost, and only one leader accepts writes
+  - id: nothing-acknowledged-is-lost
+    sentence: No acknowledged write is lost or duplicated on any server, and no refused write is stored
+    case_name: No acknowledged write is lost, no refused one appears, and none appears twice, on any server
+    component: "{component}"
+    applies_to: {except: [storm]}
+    needs: {store: true, may_lose: false}
+    checker: durability
+    arguments: {stores: under-fault, copies: $copies}
+    bound: 0
+    unit: writes
+    reason: A fault in one server should cost time, but no acknowledged write.
+
+  - id: bystanders-lose-nothing
+    sentence: No acknowledged write is lost or duplicated in any other store, and no refused write is stored
+    case_name: No acknowledged write on any other store is lost, refused yet there, or there twice
+    component: bystanders
+    applies_to: {tags: [one-component, own-file], except: [storm]}
+    needs: {other_stores: true}
+    checker: durability
+    arguments: {stores: bystanders, copies: $copies}
+    bound: 0
+    unit: writes
+    reason: The stores replicate independently of each other, so a fault in one cannot affect the data of another.
+
+  - id: one-leader-acknowledges
+    sentence: Once a new leader has accepted a write, the old leader accepts no more
+    case_name: Nothing is acknowledged by an old leader after the new leader's first acknowledgement
+    component: "{component}"
+    applies_to: {tags: [leader-goes-once, leader-returns, leader-untouched, ended-at-a-stage]}
+    needs: {names_servers: true}
+    checker: single_leader
+    bound: 0
+    unit: writes
+    reason: >-
+      If two servers accept writes, their data diverges, and the writes of one are discarded later. Only what the start
+      and end times of the operations prove is counted, so one is already too many.
+
+  - id: one-failover
+    sentence: One fault causes at most one leader change
+    case_name: One fault causes one leader change, by failover or by restart in place, and no second
+    component: "{component}"
+    applies_to: {tags: [leader-goes-once]}
+    needs: {store: true}
+    checker: failover
+    bound: 1
+    unit: leader changes
+    reason: >-
+      A leader that restarts and keeps leading counts as one change. A second failover right after the first can lose
+      acknowledged writes on a busy machine, although the outage looks short.
+
+  - id: one-failover-while-held
+    sentence: A leader that is frozen or cut off is replaced once, and confirms no write when it returns
+    case_name: A leader that is frozen or cut off is replaced once, and leads no more when it is back
+    component: "{component}"
+    applies_to: {tags: [leader-returns]}
+    needs: {store: true}
+    checker: failover
+    arguments: {returns: true}
+    bound: 1
+    unit: leader changes
+    reason: >-
+      As one-failover. A leader that resumes does not know that it was replaced. Its claim to lead does not count as a
+      change while its successor keeps leading; old-leader-steps-down limits how long it may last.
+
+  - id: $component-old-leader-steps-down
+    name: steps-down
+    sentence: A leader that was replaced steps down within {bound} after it returns
+    component: "{component}"
+    applies_to: {tags: [leader-returns, ended-at-a-stage]}
+    needs: {store: true}
+    checker: steps_down
+    bound: back_within
+    unit: ms after the fault
+    reason: $component.back_within
+
+  - id: no-leader-changes
+    sentence: The leader does not change when another server fails
+    case_name: A fault that hits no leader changes none
+    component: "{component}"
+    applies_to: {tags: [leader-untouched]}
+    needs: {store: true}
+    checker: leader_stays
+    bound: 0
+    unit: leader changes
+    reason: A failover interrupts writes for seconds. One without a cause is a defect of the failover itself.
+
+  - id: one-leader-at-a-time-after-two
+    sentence: Two leaders never accept writes at the same time, even if the first one leads again later
+    case_name: Nothing is acknowledged by two leaders in turn, also when leadership goes back to the first
+    component: "{component}"
+    applies_to: {tags: [second-at-a-stage], methods: [kill-again]}
+    needs: {names_servers: true}
+    checker: single_leader
+    arguments: {changes: 2}
+    bound: 0
+    unit: turns
+    reason: As one-leader-acknowledges, but after a second fault the first victim may lead again.
+
+  - id: one-leader-at-a-time-while-pods-are-replaced
+    sentence: Two leaders never accept writes at the same time while every pod is replaced
+    case_name: Nothing is acknowledged by two leaders in turn while every pod is replaced
+    component: "{component}"
+    applies_to: {tags: [every-pod-replaced]}
+    needs: {names_servers: true}
+    checker: single_leader
+    arguments: {changes: 3}
+    bound: 0
+    unit: turns
+    reason: >-
+      Each of three replaced pods may have led. If two servers led at once, the acknowledging server would change more
+      often than that within a second.
+
+  - id: stage-is-hit
+    sentence: The fault ends, or the second one hits, within {bound} after the failover reaches the chosen stage
+    component: "{component}"
+    applies_to: {tags: [staged]}
+    checker: stage_hit
+    bound: 50
+    in_cluster: 3000
+    unit: ms
+    reason: >-
+      A promotion lasts a few hundred milliseconds, so a later fault would test another stage than it says. In a cluster
+      the stage is the new leader's first answer, and the figure includes the agent's checks and its proof.
+    source: docs/measuring.md, silence proves nothing
+
+  # A storm
+  - id: one-leader-in-a-storm
+    sentence: Two servers of a store never accept writes side by side in a storm
+    component: "{component}"
+    applies_to: {tags: [storm]}
+    needs: {names_servers: true}
+    checker: storm_leaders
+    bound: 0
+    unit: alternations
+    reason: As one-leader-acknowledges, for every store and wave. A former leader may be elected again.
+
+  - id: $component-logins-back-after-every-wave
+    name: logins-back-after-waves
+    sentence: Logins succeed again within {bound} after each wave of a storm
+    component: identity
+    applies_to: {tags: [storm]}
+    needs: {logins: true}
+    checker: storm_logins
+    bound: back_within
+    unit: ms after the fault
+    reason: The longest back_within of all stores
+
+  - id: $component-redundant-after-every-wave
+    name: redundant-after-waves
+    sentence: Full redundancy is back within {bound} after each wave of a storm
+    component: "{component}"
+    applies_to: {tags: [storm]}
+    checker: storm_redundancy
+    bound: redundant_within
+    unit: ms after the fault
+    reason: The longest redundant_within of all stores
+
+  # Bystanders
+  - id: bystanders-keep-writing
+    sentence: No write to any other store fails
+    case_name: Writes on stores not under fault go on without one failure
+    component: bystanders
+    applies_to: {tags: [one-component]}
+    needs: {other_stores: true}
+    checker: bystanders
+    bound: 0
+    unit: writes
+    reason: >-
+      The stores accept writes without each other, and no client reaches them through the server that dies. The deadline
+      of 2 s is long enough that load alone fails no write.
+
+  - id: bystander-applications-go-on
+    sentence: Applications that use the other stores wait for at most {bound} in all
+    component: bystanders
+    applies_to: {tags: [one-component]}
+    needs: {other_stores: true}
+    checker: applications
+    arguments: {stores: bystanders}
+    bound: 3000
+    unit: ms
+    reason: >-
+      A stock client's write is bad after 1 s, which a failover's own load can cause on shared cores. The bound allows
+      one such moment, but no client that hangs or keeps failing.
+
+  # The experiment itself
+  - id: fault-bites
+    sentence: There is proof that the fault hit every intended server
+    case_name: The fault hit every victim, and that is proven
+    component: "{component}"
+    applies_to: every
+    checker: proof
+    bound: 0
+    unit: unproven victims
+    reason: A fault without effect tests nothing.
+    source: docs/architecture.md, a round
+
+  - id: fault-is-gone
+    sentence: The fault is completely undone
+    case_name: Nothing of the fault is left
+    component: "{component}"
+    applies_to: every
+    checker: residue
+    bound: 0
+    unit: things left
+    reason: Remains of one fault would distort the next round and disturb everyone who uses the platform after the run.
+    source: docs/architecture.md, a round
+
+  - id: sessions-last
+    sentence: Users stay logged in through the fault, and revoked or replaced sessions and tokens stay invalid
+    case_name: Who was logged in before the fault still is after it, and what was revoked or replaced stays refused
+    component: identity
+    applies_to: every
+    needs: {logins: true}
+    checker: sessions
+    bound: 0
+    unit: wrong answers
+    reason: >-
+      A lost session or token logs users out in the middle of their work. One that is valid again after it was revoked
+      gives access to someone who must not have it.
+
+  - id: recording-counts
+    sentence: The clients recorded enough operations for a valid verdict
+    case_name: The clients watched closely enough for the round to count
+    component: clients
+    applies_to: every
+    checker: recording
+    bound: 20
+    unit: "% of due operations not issued"
+    reason: >-
+      At least 80 % of the due operations must have been issued, and a whole window must have succeeded after the
+      recovery; with fewer, an outage can hide between two probes.
+    source: docs/measuring.md, silence proves nothing
+
+  - id: normal-service
+    sentence: Every client is served as well after the fault as before it
+    component: clients
+    applies_to: every
+    checker: normal_service
+    bound: 0
+    unit: clients that are worse off
+    reason: >-
+      A platform that stays slow, or keeps failing now and then, has not recovered. Each client is compared with itself
+      on the same machine, so the bound holds on any hardware.
+    source: docs/measuring.md, normal service
+
+  # The bounds of the description
+  - id: $component-writes-within$suffix
+    name: writes-back
+    sentence: Writes succeed again within {bound} after $event
+    case_name: Writes succeed again in time after $event
+    component: $component
+    applies_to: {except: [storm, own-file, restarted, every-pod-replaced, many-switchovers]}
+    needs: {store: true}
+    checker: outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: back_within
+    unit: ms
+    reason: $component.back_within
+
+  - id: $component-logins-within$suffix
+    name: logins-back
+    sentence: Logins succeed again within {bound} after $event
+    case_name: Logins succeed again in time after $event
+    component: $component
+    applies_to: {except: [storm, own-file, restarted, every-pod-replaced, many-switchovers]}
+    needs: {logins: true}
+    checker: outage
+    arguments: {paths: [login]}
+    bound: back_within
+    unit: ms
+    reason: $component.back_within
+
+  - id: $component-applications-within$suffix
+    name: applications-back
+    sentence: Applications write again within {bound} after $event, without a restart
+    case_name: Applications write again in time after $event
+    component: $component
+    applies_to: {except: [storm, own-file, restarted, every-pod-replaced, many-switchovers]}
+    needs: {applications: true}
+    checker: applications
+    bound: back_within
+    unit: ms
+    reason: $component.back_within
+
+  - id: $component-writes-after-a-restart
+    name: writes-back-after-its-end
+    sentence: Writes succeed again within {bound} after the killed leader has been restarted
+    case_name: Writes succeed again in time after a restart in place
+    component: $component
+    applies_to: {tags: [restarted]}
+    checker: after_heal
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: back_within
+    unit: ms after the fault
+    reason: $component.back_within. A kubelet waits longer before each further restart, which does not count.
+
+  - id: $component-logins-after-a-restart
+    sentence: Logins succeed again within {bound} after the killed leader has been restarted
+    case_name: Logins succeed again in time after a restart in place
+    component: $component
+    applies_to: {tags: [restarted]}
+    needs: {logins: true}
+    checker: after_heal
+    arguments: {paths: [login]}
+    bound: back_within
+    unit: ms after the fault
+    reason: $component.back_within
+
+  - id: $component-writes-while-replaced
+    name: writes-never-stop-for-long
+    sentence: Writes never stop for more than {bound} while $event
+    case_name: Writes never stop for long while $event
+    component: $component
+    applies_to: {tags: [every-pod-replaced]}
+    needs: {store: true}
+    checker: each_outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: back_within
+    unit: ms at a time
+    reason: $component.back_within
+
+  - id: $component-logins-while-replaced
+    name: logins-never-stop-for-long
+    sentence: Logins never stop for more than {bound} while $event
+    case_name: Logins never stop for long while $event
+    component: $component
+    applies_to: {tags: [every-pod-replaced]}
+    needs: {logins: true}
+    checker: each_outage
+    arguments: {paths: [login]}
+    bound: back_within
+    unit: ms at a time
+    reason: $component.back_within
+
+  - id: $component-writes-while-handed-over
+    sentence: Writes never stop for more than {bound} while $event
+    case_name: Writes never stop for long while $event
+    component: $component
+    applies_to: {tags: [many-switchovers]}
+    checker: each_outage
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
+    bound: back_within
+    unit: ms at a time
+    reason: $component.back_within
+
+  - id: $component-redundant-within$suffix
+    name: redundant-again
+    sentence: Every server is back in service within {bound} after $event
+    case_name: Every server is back in service in time after $event
+    component: $component
+    applies_to: {tags: [held-then-undone, heals-itself], except: [every-pod-replaced, many-switchovers]}
+    checker: redundancy
+    arguments: {since: $since}
+    bound: redundant_within
+    unit: ms
+    reason: $component.redundant_within. If the fault is held, the time counts from its end.
+
+  - id: $component-loss-is-bounded$suffix
+    name: loss-is-bounded
+    sentence: When $event, only writes acknowledged within {bound} $side that are lost
+    case_name: When $event, only the last writes are lost
+    component: $component
+    applies_to: {except: [storm, second-at-a-stage, every-pod-replaced, many-switchovers]}
+    needs: {may_lose: true}
+    checker: bounded_loss
+    arguments: {stores: under-fault, side: $side, copies: $copies}
+    bound: may_lose
+    unit: ms $side the fault
+    reason: $store.may_lose
+
+  - id: $component-loses-nothing
+    sentence: No store loses an acknowledged write, except one that may lose some
+    component: "{component}"
+    applies_to: {tags: [storm, every-store]}
+    needs: {safe_stores: true}
+    checker: durability
+    arguments: {stores: $safe_stores, copies: $copies}
+    bound: 0
+    unit: writes
+    reason: A drain, or a wave of a storm, may hit any store.
+
+  - id: $name-within-$component$suffix
+    sentence: The path $name answers again within {bound} after $event
+    case_name: The path $name answers again in time after $event
+    component: $name
+    applies_to: {except: [storm, own-file, every-pod-replaced, many-switchovers]}
+    for_each: path
+    checker: outage
+    arguments: {paths: [$path]}
+    bound: back_within
+    unit: ms
+    reason: back_within
+
+  - id: $name-within-$component$suffix-each
+    sentence: The path $name never stops answering for more than {bound}
+    case_name: The path $name never stops answering for long
+    component: $name
+    applies_to: {tags: [storm, own-file, every-pod-replaced, many-switchovers]}
+    for_each: path
+    checker: each_outage
+    arguments: {paths: [$path]}
+    bound: back_within
+    unit: ms at a time
+    reason: back_within
+
+  - id: own-steady-state
+    sentence: The experiment runs to its end, and its steady state holds
+    component: "{component}"
+    applies_to: {tags: [own-file]}
+    checker: steady_state
+    bound: 0
+    unit: probes outside their tolerance
+    reason: A user's own experiment states its expectation itself.
+    source: the experiment's file

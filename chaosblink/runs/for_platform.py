@@ -1,0 +1,155 @@
+"""The experiments of a described platform, and the engine's promises with the bounds of its description."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+from string import Template
+from typing import Any
+
+from chaosblink import methods, scalars
+from chaosblink.clients import stores
+from chaosblink.history import BEHIND, OWN_LOAD, OWN_PATH
+from chaosblink.judgement import kinds, promises
+from chaosblink.judgement.promises import Promise
+from chaosblink.platforms.method_settings import BOUNDS, Description
+from chaosblink.runs import experiment, storm_plan
+from chaosblink.runs.experiment import DEFAULT, Experiment
+
+STORM = "storm"
+STORM_S = 150
+"""The length of a storm that is named as an experiment."""
+
+
+def experiments(description: Description, components: Iterable[str], storm_s: int = 0) -> dict[str, Experiment]:
+    """Return the experiment of each method for each of these components, and a storm through the described stores."""
+    found = [
+        _made(name, component, role, description)
+        for component in components
+        for name, method in methods.shared().items()
+        for role in method.roles(component)
+    ]
+    if hit := list(storm_plan.victims_among(description.components)):
+        slowest = max(description.settings(store, STORM).redundant_within for store in hit)
+        storm = experiment.with_storm_of(
+            _made(STORM, hit[0], "", description, redundant_within=slowest), storm_s or STORM_S
+        )
+        tags = (*hit, STORM)
+        found.append(replace(storm, content=storm.content | {"tags": list(tags)}, tags=tags, rounds=1))
+    return {each.name: each for each in found}
+
+
+def _made(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
+    name, content = methods.new(method, component, role, description, **settings)
+    return replace(
+        experiment.parsed(Path(name), content),
+        called=name,
+        method=method,
+        redis_set=1,
+        only_if_named=methods.shared()[method].only_if_named,
+        back_within_s=description.settings(component, name).back_within,
+    )
+
+
+def promised(chosen: Iterable[Experiment], description: Description, copies: Mapping[str, int]) -> list[Promise]:
+    """Return the promises of these experiments; `copies` is the number of each store's servers."""
+    cases = [_Case(each, description, copies) for each in chosen]
+    found: dict[str, Promise] = {}
+    for entry in promises.of_engine():
+        for case in (each for each in cases if each.is_judged_by(entry)):
+            for promise in case.promises(entry):
+                if found.get(promise.id, promise).bound != promise.bound:  # this experiment has a bound of its own
+                    promise = replace(promise, id=f"{promise.id}-in-{case.name}")
+                found.setdefault(promise.id, promise).experiments.append(case.name)
+    return list(found.values())
+
+
+class _Case:
+    """One experiment on a described platform: what it offers to a promise, and the words and bounds that fill it."""
+
+    def __init__(self, chosen: Experiment, description: Description, copies: Mapping[str, int]) -> None:
+        self.name, self._chosen, self._description, self._copies = chosen.name, chosen, description, copies
+        self._store = BEHIND.get(chosen.component, chosen.component)
+        self._hit = (
+            [tag for tag in chosen.tags if tag in description.components] if chosen.storm_s else [chosen.component]
+        )
+        own_tags = ("own-file", STORM) if chosen.storm_s else ("own-file",)
+        self._labels = (
+            kinds.Labels((chosen.component, *own_tags))
+            if chosen.file.suffix
+            else kinds.Labels(chosen.tags, chosen.method)
+        )
+        self._stores = {name: store for name in description.components if (store := stores.kind(name))}
+        self._safe_stores = [
+            name for name, store in self._stores.items() if not (store.may_lose or self._may_lose(name))
+        ]
+
+    def is_judged_by(self, entry: dict[str, Any]) -> bool:
+        """Return whether a promise applies to this kind of experiment, and the platform has what it needs."""
+        store = self._stores.get(self._store)
+        hit = [self._stores[name] for name in self._hit if name in self._stores] if self._chosen.storm_s else [store]
+        facts = {
+            "store": self._store if store else "",
+            "other_stores": any(name != self._store for name in self._stores),
+            "safe_stores": bool(self._safe_stores),
+            "may_lose": bool(store and self._may_lose(self._store)),
+            "names_servers": all(each and each.names_servers for each in hit),
+            "applications": bool(store and store.stock_clients),
+            "logins": "identity" in self._description.components,
+        }
+        met = (facts[key] == wanted or bool(facts[key]) is wanted for key, wanted in entry.get("needs", {}).items())
+        kind = entry["applies_to"]
+        return all(met) and (kind == kinds.EVERY or bool(kinds.matching(kind, {self.name: self._labels})))
+
+    def promises(self, entry: dict[str, Any]) -> Iterator[Promise]:
+        """Yield the promise of an entry, or one for each path of the user's application."""
+        if entry.get("for_each") != "path":
+            yield self._filled(entry, self._words(), self._bounds())
+            return
+        for name, path in self._description.paths.items():
+            own = {"back_within": scalars.whole_duration(path["back_within"])} if "back_within" in path else {}
+            yield self._filled(entry, self._words(name=name, path=f"{OWN_PATH}{name}/read"), self._bounds() | own)
+        if self._description.has_locustfile:
+            yield self._filled(entry, self._words(name="locustfile", path=OWN_LOAD), self._bounds())
+
+    def _filled(self, entry: dict[str, Any], words: dict[str, Any], bounds: dict[str, int]) -> Promise:
+        fields = {key: value for key, value in entry.items() if key not in promises.OF_ENGINE_ONLY}
+        fields = {"source": "the platform file", **_with_words(fields, words), "experiments": []}
+        if fields["bound"] in BOUNDS:
+            fields["bound"] = 1000 * bounds[fields["bound"]]
+        return Promise(**fields)
+
+    def _may_lose(self, store: str) -> int:
+        return self._description.settings(store, self.name if store == self._store else "").may_lose
+
+    def _bounds(self) -> dict[str, int]:
+        """Return the bounds in seconds. In a storm, the slowest store decides."""
+        hit = [self._description.settings(name, self.name) for name in self._hit]
+        return {key: max(getattr(each, key) for each in hit) for key in BOUNDS} | {
+            "may_lose": self._may_lose(self._store)
+        }
+
+    def _words(self, **more: str) -> dict[str, Any]:
+        chosen, tags = self._chosen, self._labels.tags
+        return more | {
+            "component": STORM if chosen.storm_s else chosen.component,
+            "store": self._store,
+            "event": "the fault" if chosen.file.suffix else kinds.extension(chosen.content)["event"],
+            "suffix": "" if DEFAULT in tags else f"-after-{chosen.name.removeprefix(f'{chosen.component}-')}",
+            "since": "heal" if methods.HELD in tags else "t0",
+            "side": "before" if DEFAULT in tags else "around",
+            "safe_stores": ",".join(self._safe_stores),
+            "copies": dict(self._copies),
+        }
+
+
+def _with_words(value: Any, words: dict[str, Any]) -> Any:
+    """Replace each `$word` in a value. A text that is only one word takes that word's type."""
+    if isinstance(value, dict):
+        return {key: _with_words(each, words) for key, each in value.items()}
+    if isinstance(value, list):
+        return [_with_words(each, words) for each in value]
+    if not isinstance(value, str):
+        return value
+    return words[value[1:]] if value[:1] == "$" and value[1:] in words else Template(value).substitute(words)

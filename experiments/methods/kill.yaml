@@ -1,0 +1,18 @@
+name: ${server}-kill
+event: ${the_server} is killed
+description: SIGKILL for every process of the server at once, as when its machine loses power.
+hits: [leader, follower, server]
+not_for: [identity]
+tags: [kill, one-component]
+leader_tags: [default, leader-goes-once, leader-killed]
+other_tags: [leader-untouched]
+kills: true
+ends: after-the-failover
+steps:
+  - type: action
+    name: kill ${the_server}
+    provider:
+      type: python
+      module: chaosblink.actions
+      func: kill
+      arguments: {victim: "${victim}", ttl: "${ttl}", stays_down: "${stays_down}"}

@@ -1,0 +1,12 @@
+name: ${server}-pod-delete
+event: the pod of ${the_server} is deleted
+description: The pod is deleted as a person or an upgrade would, and its controller creates another one.
+hits: [leader, follower, server]
+tags: [pod, kubernetes, one-component]
+leader_tags: [leader-goes-once, leader-pod-deleted]
+other_tags: [leader-untouched]
+ends: by-itself
+steps:
+  - type: action
+    name: delete the pod
+    provider: {type: python, module: chaosblink.actions, func: pod_delete, arguments: {victim: "${victim}", ttl: "${ttl}"}}

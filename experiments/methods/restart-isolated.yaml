@@ -1,0 +1,27 @@
+name: ${server}-restart-isolated
+event: ${the_server} restarts while it is cut off from all but the clients
+description: >-
+  The leader is cut off and then killed, so that it starts without its peers. It stays alone for a while, because start
+  scripts give up looking for peers only after some time. It must not lead again on its own.
+hits: [leader]
+tags: [partition, kill, one-component, leader-returns]
+ends: after-its-steps
+steps:
+  - type: action
+    name: cut ${the_server} off and kill it
+    provider:
+      type: python
+      module: chaosblink.actions
+      func: isolate
+      arguments: {victim: "${victim}", ttl: "${ttl}", clients: false, restart: true}
+  - type: probe
+    name: another server leads, or no failover comes
+    provider:
+      type: python
+      module: chaosblink.probes
+      func: fails_over
+      arguments: {component: "${component}", within: "${back_within}"}
+  - type: probe
+    name: the killed server has been restarted
+    provider: {type: python, module: chaosblink.probes, func: runs_again}
+    pauses: {after: 30}

@@ -1,0 +1,10 @@
+name: ${server}-restart
+event: ${the_server} restarts in place
+description: SIGKILL for the leader, which restarts at once. It may be back before its peers have replaced it.
+hits: [leader]
+tags: [kill, one-component, leader-goes-once, restarted]
+ends: after-the-restart
+steps:
+  - type: action
+    name: kill ${the_server}
+    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "${victim}", ttl: "${ttl}"}}

@@ -1,0 +1,12 @@
+name: ${server}-stop
+event: ${the_server} is stopped
+description: The server is shut down cleanly, as for maintenance, and started again later.
+hits: [leader, follower, server]
+tags: [stop, one-component]
+leader_tags: [leader-goes-once]
+other_tags: [leader-untouched]
+ends: after-the-failover
+steps:
+  - type: action
+    name: stop ${the_server}
+    provider: {type: python, module: chaosblink.actions, func: stop, arguments: {victim: "${victim}", ttl: "${ttl}"}}

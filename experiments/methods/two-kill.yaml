@@ -1,0 +1,12 @@
+name: ${component}-two-kill
+event: two ${title} servers are killed at once
+description: SIGKILL for two servers at once, drawn by the seed. They stay down for a while.
+ends: after-a-while
+steps:
+  - type: action
+    name: kill two servers
+    provider:
+      type: python
+      module: chaosblink.actions
+      func: kill
+      arguments: {victim: "${component}/any:2", ttl: "${ttl}", stays_down: true}
