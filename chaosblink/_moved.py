@@ -167,6 +167,7 @@ MOVED = {
     "platforms.kubernetes.cert_manager": "blinkchamber.cluster.cert_manager",
     "platforms.kubernetes.generated": "blinkchamber.cluster.generated",
     "platforms.kubernetes.images": "blinkchamber.cluster.images",
+    "platforms.kubernetes.layouts": "blinkchamber.cluster.layouts",
     "platforms.kubernetes.platform_file": "platforms.platform_file",
     "platforms.kubernetes.release": "blinkchamber.cluster.release",
     "platforms.kubernetes.upstream": "blinkchamber.cluster.upstream",

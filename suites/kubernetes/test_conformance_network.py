@@ -13,8 +13,8 @@ from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed, inside
 from chaosblink.platforms import Instance, Target
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.layouts import COMPONENT
 from chaosblink.platforms.kubernetes.listing import ready
+from chaosblink.platforms.kubernetes.names import COMPONENT
 
 pytestmark = pytest.mark.only_on("kubernetes", "NetworkPolicies are objects of Kubernetes")
 

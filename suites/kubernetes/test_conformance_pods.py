@@ -13,7 +13,7 @@ from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.layouts import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT
 
 pytestmark = pytest.mark.only_on("kubernetes", "pods are objects of Kubernetes")
 

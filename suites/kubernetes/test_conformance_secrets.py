@@ -13,7 +13,7 @@ from blinkchamber.conformance.fresh_vault import APPLICATIONS, vault_as
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.execution import output_of
-from chaosblink.platforms.kubernetes.layouts import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT
 
 pytestmark = pytest.mark.only_on("kubernetes", "pods, ConfigMaps and service accounts are objects of Kubernetes")
 

@@ -15,11 +15,10 @@ import pytest
 
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import merged
-from blinkchamber.cluster import chart_names, generated, zitadel
+from blinkchamber.cluster import chart_names, generated, layouts, zitadel
 from blinkchamber.cluster.upstream import UPSTREAM, releases, replaced, values_of
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
-from chaosblink.platforms.kubernetes import layouts
 from tests.chart.conftest import Objects, pod_templates
 from tests.chart.pod_security import refused
 

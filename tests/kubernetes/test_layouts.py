@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from blinkchamber.cluster import layouts
 from blinkchamber.cluster.target import ReleaseTarget
-from chaosblink.platforms.kubernetes import layouts
 from tests.kubernetes.fake_api import pod, workload
 
 NAME, COMPONENT = "app.kubernetes.io/name", "app.kubernetes.io/component"

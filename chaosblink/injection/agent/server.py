@@ -19,11 +19,10 @@ from chaosblink.injection.agent.node import Pod
 from chaosblink.injection.agent.verbs import Verbs
 from chaosblink.injection.guardian import Guardian
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import layouts
 from chaosblink.platforms.kubernetes.agent_client import digest
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.lease import token_digest
-from chaosblink.platforms.kubernetes.names import ALLOWED, LABEL
+from chaosblink.platforms.kubernetes.names import ALLOWED, COMPONENT, LABEL
 from chaosblink.waiting import Timeout
 
 ASK_AGAIN_S = 2.0
@@ -72,8 +71,8 @@ class Permission(RunsToken):
             raise FaultError(str(error)) from None
         if found["metadata"]["uid"] != uid or found["spec"].get("nodeName") != self._node:
             raise FaultError(f"{namespace}/{name} with UID {uid} is not on {self._node}")
-        layout = layouts.of(found["metadata"].get("labels", {}))
-        container = asked.get("container") or layout.container  # a platform file may name any container
+        component = found["metadata"].get("labels", {}).get(COMPONENT, "")
+        container = asked.get("container") or component
         status = found.get("status", {})
         boxes = [box for kind in STATUSES for box in status.get(kind) or []]
         sidecars = [
@@ -81,7 +80,7 @@ class Permission(RunsToken):
             for box in boxes
             if box["name"] != container and box.get("containerID")
         ]
-        pod = Pod(name=name, uid=uid, component=layout.component, namespace=namespace, sidecars=sidecars)
+        pod = Pod(name=name, uid=uid, component=component, namespace=namespace, sidecars=sidecars)
         server: dict[str, Any] = next((box for box in boxes if box["name"] == container), {})
         return replace(pod, server=server.get("name", ""), restarts=server.get("restartCount", 0))
 

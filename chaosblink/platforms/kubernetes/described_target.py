@@ -116,9 +116,6 @@ class DescribedTarget(KubernetesTarget):
             raise PlatformError(f"node {node} has no agent that is ready: run `chaosblink allow` with this file again")
         return super().agent(node)
 
-    def pod_reference(self, instance: Instance) -> dict[str, str]:
-        return super().pod_reference(instance) | {"container": self.member(instance).box}
-
     @cached_property
     def _first_seen(self) -> dict[str, Any]:
         """The services and the numbers of servers, which only the run's first process reads from the cluster."""

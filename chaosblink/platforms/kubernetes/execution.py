@@ -33,17 +33,17 @@ def execute(
     place: tuple[str, str, str],
     command: list[str],
     output: IO[bytes],
-    given: bytes = b"",
+    typed: bytes = b"",
     within: float = ENDS_WITHIN_S,
 ) -> None:
     """Run a command in `place` (namespace, pod, container); PlatformError if it cannot start, fails or does not end.
 
-    `given` is written to its standard input, which is never closed, so the command must know how much to read.
+    `typed` is written to its standard input, which is never closed, so the command must know how much to read.
     `within` is in seconds.
     """
     _, pod, _ = place
     complaint, outcome = b"", b""
-    for printed, complained, ended in _exchange(api, place, command, given, within):
+    for printed, complained, ended in _exchange(api, place, command, typed, within):
         output.write(printed)
         complaint += complained
         outcome += ended
@@ -55,24 +55,24 @@ def execute(
 
 
 def output_of(
-    api: Api, place: tuple[str, str, str], command: list[str], given: bytes = b"", within: float = 20.0
+    api: Api, place: tuple[str, str, str], command: list[str], typed: bytes = b"", within: float = 20.0
 ) -> str:
     """Run a short command like `execute` and return its standard output."""
     output = io.BytesIO()
-    execute(api, place, command, output, given, within)
+    execute(api, place, command, output, typed, within)
     return output.getvalue().decode(errors="replace")
 
 
 def _exchange(
-    api: Api, place: tuple[str, str, str], command: list[str], given: bytes, within: float
+    api: Api, place: tuple[str, str, str], command: list[str], typed: bytes, within: float
 ) -> Iterator[tuple[bytes, bytes, bytes]]:
     """Yield parts of standard output and standard error, and finally the command's status as JSON."""
     namespace, pod, _ = place
-    socket, deadline = api.patiently(lambda: _opened(api, place, command, bool(given))), time.monotonic() + within
+    socket, deadline = api.patiently(lambda: _opened(api, place, command, bool(typed))), time.monotonic() + within
     try:
         with connection(f"the connection to {pod} broke off"):
-            if given:
-                socket.write_stdin(given)
+            if typed:
+                socket.write_stdin(typed)
         while socket.is_open():
             if time.monotonic() > deadline:
                 raise PlatformError(f"{command[0]} in {namespace}/{pod} did not end within {within:g} s")

@@ -77,9 +77,9 @@ def _is_entry(entry: Any, key: str) -> bool:
     return isinstance(entry, dict) and isinstance(entry.get(key) or {}, dict)
 
 
-def _settings(given: dict[str, Any] | None) -> dict[str, Any]:
+def _settings(entry: dict[str, Any] | None) -> dict[str, Any]:
     """Return the settings of a cluster, context or user without the empty ones, and with names as text."""
-    found = {key: value for key, value in (given or {}).items() if value not in (None, "", {}, [])}
+    found = {key: value for key, value in (entry or {}).items() if value not in (None, "", {}, [])}
     return found | {key: str(found[key]) for key in ("cluster", "user") if key in found}
 
 

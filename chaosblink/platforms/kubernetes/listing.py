@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from chaosblink._moved import moved_names
 from chaosblink.instances import Instance
 from chaosblink.platforms.kubernetes.api import Api, Away, Json
-from chaosblink.platforms.kubernetes.layouts import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT
 
 FRESH_S = 0.5
 AWAY_S = 1.0

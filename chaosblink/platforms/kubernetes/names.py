@@ -10,6 +10,7 @@ from chaosblink.instances import PlatformError
 
 NAMESPACE = "chaosblink"
 LABEL, ALLOWED = "chaosblink.io/chaos", "allowed"
+COMPONENT = "app.kubernetes.io/component"
 SUITE_NODE = "chaosblink.io/suite"
 
 

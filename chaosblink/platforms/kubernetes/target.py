@@ -93,12 +93,12 @@ class KubernetesTarget(Target):
         return Credentials(place, self._token)
 
     def pod_reference(self, instance: Instance) -> dict[str, str]:
-        """Return namespace, name and UID of an instance's pod, for agents; PlatformError while there is no pod."""
+        """Return an instance's pod and container, for agents; PlatformError while there is no pod."""
         member = self.member(instance)
         if member.pod is None:
             raise PlatformError(f"{instance.name} is already down: it has no pod")
         uid = str(member.pod["metadata"]["uid"])
-        return {"namespace": member.namespace, "name": instance.name, "uid": uid}
+        return {"namespace": member.namespace, "name": instance.name, "uid": uid, "container": member.box}
 
     def member(self, instance: Instance) -> Member:
         """Return the instance with its pod and workload; without both if the instance does not exist now."""

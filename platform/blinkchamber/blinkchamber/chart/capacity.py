@@ -100,7 +100,7 @@ def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
     """Return a line about the parts that do not fit the machine, except those that `values` enable anyway."""
     chosen = fitting(target, machine)
     missing = [part for part in PARTS if not chosen[part]["enabled"] and not values[part]["enabled"]]
-    has = f"{machine.cores:g} core{'s' * (machine.cores != 1)} and {machine.memory_gib:.0f} GiB of memory"
+    has = f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
     if not missing:
         return f"{has}: room for every part"
     return (

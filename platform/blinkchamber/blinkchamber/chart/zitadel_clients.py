@@ -14,8 +14,8 @@ MODULE = "blinkchamber.clients.zitadel_setup"
 def order(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:
     """Return the fields of the set-up's `Order`, except for the edge and its CA; `secret` reads one by name."""
     env = values["zitadel"]["env"]
-    ours = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
-    return ours | {
+    for_program = {"bcrypt_cost": int(env["BCRYPT_COST"]), "own_page": True} if runs_program(values) else {}
+    return for_program | {
         "users": max(1, int(env["SEED_USERS"])),
         "admin_token": admin_token,
         "user_password": secret("user-password"),

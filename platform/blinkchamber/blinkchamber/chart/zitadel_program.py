@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
-import os
-import re
-import shutil
-import subprocess
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from chaosblink.environment import for_tools, minimal
+from blinkchamber.chart.programs import Program
 from chaosblink.instances import PlatformError
 from chaosblink.products.identity.server import runs_program
 
 HOW_TO_GET = "download a release of version 4 (docs/guides/zitadel.md), and name the file `zitadel` in it"
-ANSWERS_WITHIN_S = 30.0
-"""Seconds for `zitadel --version`, which may have to read 200 MB from a slow disk."""
+PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", HOW_TO_GET)
 
 
 def chosen(values: dict[str, Any]) -> Path | None:
@@ -39,18 +33,4 @@ def refuse_unfit(values: dict[str, Any]) -> None:
 
 def find(path: str) -> Path:
     """Return the program at `path`, or of that name on the PATH; PlatformError unless it is ZITADEL."""
-    found = shutil.which(os.path.expanduser(path), path=for_tools()["PATH"])  # noqa: PTH111 - never raises
-    if not found:
-        raise PlatformError(f"ZITADEL's program is not at {path!r}: {HOW_TO_GET}")
-    said = b""
-    with suppress(OSError, subprocess.SubprocessError):
-        said = subprocess.check_output(
-            [found, "--version"],
-            env=minimal(HOME="/"),
-            stdin=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            timeout=ANSWERS_WITHIN_S,
-        )
-    if not re.match(rb"zitadel version \S", said):
-        raise PlatformError(f"`{found} --version` does not name ZITADEL: {HOW_TO_GET}")
-    return Path(found).resolve()
+    return PROGRAM.find(path)[0]

@@ -114,8 +114,8 @@ class Cluster:
         `command` is `run` or `conformance` and its options. Returns its exit code, and the folder if there is one:
         an incomplete one of a dead Job is downloaded and judged too.
         """
-        ours = self.kind == KIND and not self._exists()
-        if ours:
+        is_new = self.kind == KIND and not self._exists()
+        if is_new:
             self.up(overrides, progress)
         elif overrides:
             raise PlatformError("--set needs a new platform, but this one is up: `chaosblink down` first")
@@ -124,7 +124,7 @@ class Cluster:
             with node_driver(api.cluster, progress) if command[0] == "run" else nullcontext("") as host:
                 return self._run(api, command, progress, host)
         finally:
-            if ours and not keep:
+            if is_new and not keep:
                 with undisturbed():
                     self.down()
                 progress(f"cluster kind-{self.name} removed")

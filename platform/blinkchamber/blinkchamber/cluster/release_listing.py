@@ -7,13 +7,12 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
-from blinkchamber.cluster import chart_names
+from blinkchamber.cluster import chart_names, layouts
+from blinkchamber.cluster.layouts import Layout
 from blinkchamber.cluster.watched import Watched
 from blinkchamber.components import ALL
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.kubernetes import layouts
 from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Away, Json
-from chaosblink.platforms.kubernetes.layouts import Layout
 from chaosblink.platforms.kubernetes.listing import Listing, Member, Workload, ready, why_not_ready
 from chaosblink.platforms.kubernetes.listing import workload as readiness
 

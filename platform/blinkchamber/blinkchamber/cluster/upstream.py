@@ -21,9 +21,9 @@ from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing, of_context
-from chaosblink.platforms.kubernetes.layouts import COMPONENT
 from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.platforms.kubernetes.names import COMPONENT
 from chaosblink.waiting import Timeout, until
 
 UPSTREAM = PLATFORM / "upstream"

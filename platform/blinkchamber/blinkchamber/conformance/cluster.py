@@ -21,7 +21,7 @@ from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes.api import Json
-from chaosblink.platforms.kubernetes.layouts import COMPONENT
+from chaosblink.platforms.kubernetes.names import COMPONENT
 
 WITHIN_S = 15.0
 NAME = "app.kubernetes.io/name"

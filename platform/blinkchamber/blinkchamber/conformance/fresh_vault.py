@@ -65,9 +65,9 @@ def _token(target: Target, role: str) -> str:
 
 def _log_in(target: Target, role: str) -> str:
     address, port = target.endpoint("vault")
-    method, given = _credentials(target, role)
+    method, account = _credentials(target, role)
     with https.client(target, address, port, host=HOST) as client:
-        answer = client.post(f"/v1/auth/{method}/login", json=given).raise_for_status()
+        answer = client.post(f"/v1/auth/{method}/login", json=account).raise_for_status()
     return str(answer.json()["auth"]["client_token"])
 
 

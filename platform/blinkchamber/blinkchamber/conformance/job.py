@@ -169,8 +169,13 @@ def _try(
     listed = VerdictList()
     # conftest.py sets the order. xdist's loadgroup never ends if a dead worker is replaced, so it is not, and the tests
     # that did not run are unknown.
-    given = [f"--platform={target.name}", "--dist=loadgroup", "--no-loadscope-reorder", "--max-worker-restart=0"]
-    code = try_files(files, [*given, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
+    shared_options = [
+        f"--platform={target.name}",
+        "--dist=loadgroup",
+        "--no-loadscope-reorder",
+        "--max-worker-restart=0",
+    ]
+    code = try_files(files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
     verdicts = listed.verdicts(secrets(target), lambda test: command or _again(target, test))
     text = json.dumps([asdict(verdict) for verdict in verdicts], indent=1, ensure_ascii=False)
     (folder / CONFORMANCE).write_text(text + "\n", encoding="utf-8")

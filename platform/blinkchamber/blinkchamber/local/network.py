@@ -182,7 +182,7 @@ def inode(node: str) -> int:
 
 def cut(layout: Layout, instance: Instance, inbound: bool, outbound: bool, clients: bool = True) -> None:
     """Drop and count the frames that cross the bridge to or from an instance; without `clients`, not the host's own."""
-    ways = [("daddr", "saddr")] * inbound + [("saddr", "daddr")] * outbound
+    ways = [way for way, is_cut in ((("daddr", "saddr"), inbound), (("saddr", "daddr"), outbound)) if is_cut]
     rules = []
     for mine, theirs in ways:
         spared = "" if clients else f" ip {theirs} != {host(layout)}"

@@ -72,15 +72,15 @@ def at_hand(name: str, overrides: tuple[str, ...], keep: bool, progress: Callabl
     A pod of the suite uses the platform of its cluster. PlatformError if the run's folder could not be written.
     """
     run_folder.check_parent()
-    ours = not names.in_pod() and not os.path.lexists(state_of(name))
-    if ours:
+    is_new = not names.in_pod() and not os.path.lexists(state_of(name))
+    if is_new:
         bring_up(name, overrides, "auto", progress)
     elif overrides:
         raise PlatformError(f"--set needs a new platform, but {name!r} is up: `chaosblink down` first")
     try:
         yield open_target(name)
     finally:
-        if ours and not keep:
+        if is_new and not keep:
             _remove(name, progress)
 
 

@@ -33,42 +33,52 @@ LOCK = 0x7A697461
 UNFINISHED = "ZITADEL's set-up has begun"
 EVERY_S = 0.5
 """Seconds between the attempts to reach the database and get its lock."""
+WITHIN_S = 600.0
+"""Seconds to wait for the database and for another node's set-up. Then the start fails, and is repeated."""
 
 
-def variables(given: Mapping[str, str]) -> dict[str, str]:
-    """Return ZITADEL's environment. Its own variables in `given` replace ours, except for those in `ALWAYS`."""
+def variables(passed: Mapping[str, str]) -> dict[str, str]:
+    """Return ZITADEL's environment. Its own variables in `passed` replace ours, except for those in `ALWAYS`."""
 
     def secret(name: str) -> str:
-        return Path(given[f"{name}_FILE"]).read_text().strip()
+        return Path(passed[f"{name}_FILE"]).read_text().strip()
 
-    external = urlsplit(given["EXTERNAL_URL"])
-    ours = {
-        "PORT": given.get("PORT", "8080"),
+    external = urlsplit(passed["EXTERNAL_URL"])
+    derived = {
+        "PORT": passed.get("PORT", "8080"),
         "EXTERNALDOMAIN": str(external.hostname),
         "EXTERNALPORT": str(external.port or 443),
         "MASTERKEY": secret("MASTERKEY"),
-        "DATABASE_POSTGRES_HOST": given["DATABASE_HOST"],
-        "DATABASE_POSTGRES_PORT": given.get("DATABASE_PORT", "5432"),
+        "DATABASE_POSTGRES_HOST": passed["DATABASE_HOST"],
+        "DATABASE_POSTGRES_PORT": passed.get("DATABASE_PORT", "5432"),
         "DATABASE_POSTGRES_USER_PASSWORD": secret("DATABASE_PASSWORD"),
         # The pool keeps ZITADEL's size of 10. With the stand-in's 5, a node would update one projection at a time.
-        "DATABASE_POSTGRES_MAXCONNLIFETIME": f"{given.get('DATABASE_MAX_CONN_LIFETIME_S', '60')}s",
-        "CACHES_CONNECTORS_REDIS_ADDR": f"{given['REDIS_HOST']}:{given.get('REDIS_PORT', '6379')}",
+        "DATABASE_POSTGRES_MAXCONNLIFETIME": f"{passed.get('DATABASE_MAX_CONN_LIFETIME_S', '60')}s",
+        "CACHES_CONNECTORS_REDIS_ADDR": f"{passed['REDIS_HOST']}:{passed.get('REDIS_PORT', '6379')}",
         "CACHES_CONNECTORS_REDIS_PASSWORD": secret("REDIS_PASSWORD"),
-        "CACHES_CONNECTORS_REDIS_CLIENTNAME": f"zitadel:{given['INSTANCE']}",
-        "SYSTEMDEFAULTS_PASSWORDHASHER_HASHER_COST": given.get("BCRYPT_COST", "10"),
+        "CACHES_CONNECTORS_REDIS_CLIENTNAME": f"zitadel:{passed['INSTANCE']}",
+        "SYSTEMDEFAULTS_PASSWORDHASHER_HASHER_COST": passed.get("BCRYPT_COST", "10"),
         # The default is a known password. This one has every kind of character that ZITADEL wants, and is not kept.
         "FIRSTINSTANCE_ORG_HUMAN_PASSWORD": f"{secrets.token_urlsafe(24)}Aa1!",
         "FIRSTINSTANCE_ORG_MACHINE_MACHINE_USERNAME": "installer",
         "FIRSTINSTANCE_ORG_MACHINE_MACHINE_NAME": "BlinkChaos installer",
         "FIRSTINSTANCE_ORG_MACHINE_PAT_EXPIRATIONDATE": "9999-01-01T00:00:00Z",
-        "FIRSTINSTANCE_PATPATH": f"{given['DATA']}/admin-token",
+        "FIRSTINSTANCE_PATPATH": f"{passed['DATA']}/admin-token",
     }
     # A node derives the ids that it generates from its private address or, if it has none, from POD_IP.
-    return {**{f"ZITADEL_{name}": text for name, text in ours.items()}, **given, "POD_IP": given["ADDRESS"], **ALWAYS}
+    return {
+        **{f"ZITADEL_{name}": text for name, text in derived.items()},
+        **passed,
+        "POD_IP": passed["ADDRESS"],
+        **ALWAYS,
+    }
 
 
-def set_up(environment: dict[str, str]) -> None:
-    """Set up the database unless its comment says that this version has done so; psycopg.Error if it is unavailable."""
+def set_up(environment: dict[str, str], deadline: float) -> None:
+    """Set up the database unless its comment says that this version has done so; psycopg.Error if it is unavailable.
+
+    Exits if another node still holds the lock at `deadline`, a monotonic time.
+    """
 
     def run(*arguments: str) -> None:
         subprocess.run([PROGRAM, *arguments], env=environment, check=True)
@@ -77,7 +87,7 @@ def set_up(environment: dict[str, str]) -> None:
     with _connect(environment) as database:
         # Polled, because CREATE INDEX CONCURRENTLY would wait for a statement that waits for the lock.
         while _comment(database) != done and not _value(database, f"SELECT pg_try_advisory_lock({LOCK})"):
-            time.sleep(EVERY_S)
+            _pause(deadline, "another node has not finished its set-up")
         found = _comment(database)
         if found == done:
             return
@@ -88,6 +98,13 @@ def set_up(environment: dict[str, str]) -> None:
                 run("setup", "cleanup", *CONFIG)
         run("setup", "--init-projections=true", *SERVING)
         _note(database, done)
+
+
+def _pause(deadline: float, trouble: str) -> None:
+    """Wait for the next attempt, or exit with the trouble if the deadline has passed."""
+    if time.monotonic() >= deadline:
+        sys.exit(f"identity start: {trouble} after {WITHIN_S:g} s")
+    time.sleep(EVERY_S)
 
 
 def _connect(environment: Mapping[str, str]) -> psycopg.Connection:
@@ -113,14 +130,14 @@ def _note(database: psycopg.Connection, text: str) -> None:
 
 def main() -> None:
     """Wait for the database, set it up if necessary, and become ZITADEL."""
-    environment = variables(os.environ)
+    environment, deadline = variables(os.environ), time.monotonic() + WITHIN_S
     while True:
         try:
-            set_up(environment)
+            set_up(environment, deadline)
             break
         except psycopg.Error as error:
             print(f"identity start: waiting for the database: {' '.join(str(error).split())}", file=sys.stderr)
-            time.sleep(EVERY_S)
+            _pause(deadline, "the database is still unavailable")
         except subprocess.CalledProcessError as error:
             sys.exit(f"identity start: `{PROGRAM} {error.cmd[1]}` ended with exit code {error.returncode}")
     os.execvpe(PROGRAM, [PROGRAM, "start", *SERVING], environment)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-COMPONENT = "app.kubernetes.io/component"
+from chaosblink.platforms.kubernetes.names import COMPONENT
+
 NAME = "app.kubernetes.io/name"
 
 

@@ -1,0 +1,46 @@
+"""Finds the program of a product that users install themselves."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from chaosblink.environment import for_tools, minimal
+from chaosblink.instances import PlatformError
+
+ANSWERS_WITHIN_S = 30.0
+"""Seconds for a program to print its version; it may have to read 400 MB from a slow disk."""
+
+
+class Program(NamedTuple):
+    """A product's program: its usual name, the argument that prints its version, and a pattern that finds it there."""
+
+    product: str
+    name: str
+    argument: str
+    pattern: bytes
+    how_to_get: str
+
+    def find(self, path: str = "") -> tuple[Path, str]:
+        """Return the program at `path` or on the PATH, and its version; PlatformError unless it is this product."""
+        found = shutil.which(os.path.expanduser(path) or self.name, path=for_tools()["PATH"])  # noqa: PTH111 - never raises
+        if not found:
+            place = f"at {path!r}" if path else "on the PATH"
+            raise PlatformError(f"{self.product}'s program is not {place}: {self.how_to_get}")
+        said = b""
+        with suppress(OSError, subprocess.SubprocessError):
+            said = subprocess.check_output(
+                [found, self.argument],
+                env=minimal(HOME="/"),
+                stdin=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                timeout=ANSWERS_WITHIN_S,
+            )
+        if not (version := re.match(self.pattern, said)):
+            raise PlatformError(f"`{found} {self.argument}` does not name {self.product}: {self.how_to_get}")
+        return Path(found).resolve(), version[1].decode(errors="replace")
