@@ -7,6 +7,8 @@ from typing import TypeVar
 
 import tenacity
 
+from chaosblink.instances import PlatformError
+
 T = TypeVar("T")
 
 
@@ -30,3 +32,11 @@ def until(condition: Callable[[], T], within: float, what: str, every: float = 0
         attempt = error.last_attempt
         last = repr(attempt.exception()) if attempt.failed else repr(attempt.result())
         raise Timeout(f"{what}: not within {within:g} s (last answer: {last})") from None
+
+
+def require(condition: Callable[[], T], within: float, what: str, every: float = 0.1) -> T:
+    """Wait like `until`, where a missed deadline means that the platform cannot go on: PlatformError."""
+    try:
+        return until(condition, within, what, every)
+    except Timeout as timeout:
+        raise PlatformError(str(timeout)) from None

@@ -7,8 +7,10 @@ import os
 import runpy
 import shutil
 import subprocess
+from contextlib import nullcontext
 from pathlib import Path
 
+import psycopg
 import pytest
 import yaml
 
@@ -109,3 +111,21 @@ def test_the_installer_takes_only_a_release_with_its_checksum(tmp_path: Path) ->
     assert (install("0" * 64), installed.exists()) == (2, False)
     assert install(hashlib.sha256(archive.read_bytes()).hexdigest()) == 0
     assert zitadel_program.find(str(installed)) == installed
+
+
+def test_the_start_gives_up_on_a_database_that_never_answers() -> None:
+    main = runpy.run_path(str(CHART / "files/identity/zitadel.py"))["main"]
+
+    def refuse(*_: object) -> None:
+        raise psycopg.OperationalError("refused")
+
+    main.__globals__.update(variables=dict, set_up=refuse, WITHIN_S=0.05, EVERY_S=0.01)
+    with pytest.raises(SystemExit, match="the database is still unavailable after"):
+        main()
+
+
+def test_the_start_gives_up_on_a_node_that_never_frees_the_lock() -> None:
+    set_up = runpy.run_path(str(CHART / "files/identity/zitadel.py"))["set_up"]
+    set_up.__globals__.update(PROGRAM="true", _connect=nullcontext, _value=lambda *_: False)
+    with pytest.raises(SystemExit, match="another node has not finished"):
+        set_up({"PATH": os.defpath}, deadline=0)

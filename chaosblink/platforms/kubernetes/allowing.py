@@ -15,7 +15,7 @@ from chaosblink.platforms.kubernetes.described_target import DescribedTarget
 from chaosblink.platforms.kubernetes.granting import KEPT, label
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import Timeout, require, until
 
 _opened: dict[str, KubernetesTarget] = {}
 
@@ -53,10 +53,7 @@ def disallow(api: Api, progress: Progress, further: Iterable[Json] = (), labelle
     made += [secret(name, {}) for name in (names.AGENT_TLS, names.RUN_TLS, agent_placement.PULL_SECRET)]
     applier = Applier(api)
     applier.remove([agents])
-    try:
-        until(lambda: not api.pods(names.NAMESPACE, names.AGENT_LABEL), 90, "the agents have ended", every=1.0)
-    except Timeout as timeout:
-        raise PlatformError(str(timeout)) from None
+    require(lambda: not api.pods(names.NAMESPACE, names.AGENT_LABEL), 90, "the agents have ended", every=1.0)
     applier.remove([each for each in (*made, *further) if each is not agents and each["kind"] not in KEPT])
     for namespace in labelled:
         label(api, namespace, None)

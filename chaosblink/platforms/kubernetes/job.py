@@ -6,12 +6,13 @@ from collections.abc import Callable
 from typing import Any
 
 from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.version import commit
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import Timeout, require, until
 
 STARTED_WITHIN_S = 300.0
 """Seconds until the pod's container must run; pulling the image takes most of it."""
@@ -47,6 +48,14 @@ class Job:
         self._follow(say)
         return self._exit_code()
 
+    def run_and_remove(self, say: Say) -> int:
+        """Run like `run`, and remove the Job however that ends."""
+        try:
+            return self.run(say)
+        finally:
+            with undisturbed():
+                self.remove()
+
     def address(self) -> str:
         """Wait until the pod runs and return its address; PlatformError if it cannot start."""
         self._until_started()
@@ -55,10 +64,7 @@ class Job:
     def stop(self) -> None:
         """Ask the command to clean up and end, and wait until its pod is gone."""
         self._applier.remove(self._objects)
-        try:
-            until(lambda: self._pod() is None, ENDED_WITHIN_S, f"{self.name} has ended", every=0.5)
-        except Timeout as timeout:
-            raise PlatformError(str(timeout)) from None
+        require(lambda: self._pod() is None, ENDED_WITHIN_S, f"{self.name} has ended", every=0.5)
 
     def remove(self) -> None:
         """Remove the Job's remaining objects; missing ones are no error."""
@@ -109,17 +115,8 @@ class Job:
 
     def _state_patiently(self) -> dict[str, Any]:
         """Wait until the API answers and return the container's state: the run may have stopped the control plane."""
-        found: list[dict[str, Any]] = []
-
-        def asked() -> bool:
-            found.append(self._state())
-            return True
-
-        try:
-            until(asked, STARTED_WITHIN_S, "the cluster's API answers", every=1.0)
-        except Timeout as timeout:
-            raise PlatformError(str(timeout)) from None
-        return found[-1]
+        [state] = require(lambda: [self._state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0)
+        return state
 
     def _exit_code(self) -> int:
         try:

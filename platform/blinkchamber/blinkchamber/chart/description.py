@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
-
-import yaml
-
+from chaosblink._moved import moved_names
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
-from chaosblink.judgement import promises
 from chaosblink.platforms.interface import Target, entrance
 from chaosblink.products.identity import server as identity
 from chaosblink.products.vault import server as vault
@@ -42,16 +38,4 @@ def _stated(*facts: str) -> dict[str, str]:
     return dict.fromkeys(facts, "yes")
 
 
-def printed(target: Target) -> str:
-    """Return the servers, service and bounds of each component as YAML; it names the files of secrets."""
-    found, known = {}, target.services()
-    timed = [each.on(target.kind) for each in promises.load() if each.checker in ("outage", "redundancy")]
-    for name in dict.fromkeys(each.component for each in target.instances()):
-        entry = {
-            "servers": {each.name: f"{each.address}:{each.port}" for each in target.instances(name)},
-            **asdict(known.get(name, Service())),
-            "bounds": {each.id: f"{each.bound / 1000:g}s" for each in timed if each.component == name and each.bound},
-        }
-        found[name] = {key: value for key, value in entry.items() if value}
-    head = f"# What a run knows about the platform {target.name}. Runs read this from the platform, not from a file."
-    return f"{head}\n{yaml.safe_dump(found, sort_keys=False)}".rstrip()
+__getattr__ = moved_names(__name__, printed="blinkchamber.chart.as_platform_file")

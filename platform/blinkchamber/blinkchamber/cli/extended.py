@@ -103,10 +103,10 @@ def report(run: Path, **options: Any) -> None:
 @click.option("--own", is_flag=True, help="Print the description of the BlinkChamber there [default for a local one].")
 @clear_errors
 def describe(name: str, own: bool, **options: Any) -> None:
-    from blinkchamber.chart import description
+    from blinkchamber.chart import as_platform_file
 
     if own or (_place() == "local" and not any(options.values()) and name in standing()):
-        click.echo(description.printed(open_target(name)))
+        click.echo(as_platform_file.printed(open_target(name)))
     else:
         _engine(cluster_commands.describe, name=name, **options)
 

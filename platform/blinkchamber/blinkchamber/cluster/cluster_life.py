@@ -99,12 +99,7 @@ class Cluster:
                 click.echo(line)
         api = self._opened()
         with node_driver(api.cluster, click.echo) if rolls_back else nullcontext("") as host:
-            job = ReleaseJob(api, arguments, command_options(self.name), host=host)
-            try:
-                return job.run(click.echo)
-            finally:
-                with undisturbed():
-                    job.remove()
+            return ReleaseJob(api, arguments, command_options(self.name), host=host).run_and_remove(click.echo)
 
     def run(
         self, command: list[str], overrides: tuple[str, ...], keep: bool, progress: Progress

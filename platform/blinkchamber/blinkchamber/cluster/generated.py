@@ -10,6 +10,7 @@ from pathlib import Path
 
 from cryptography import x509
 
+from blinkchamber.cluster import chart_names
 from blinkchamber.components import ALL
 from blinkchamber.components.edge import Edge
 from blinkchamber.local import secret_files
@@ -18,13 +19,13 @@ from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
 from chaosblink.components.server import CA as CA_FILE
-from chaosblink.platforms.kubernetes import names as known
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.names import NAMESPACE
 from chaosblink.products.postgresql.server import PASSWORDS
 
 WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
-WEBHOOK = f"{WEBHOOKS}/{known.INJECTOR}"
-SECRET, CA = known.SECRETS, known.CA
+WEBHOOK = f"{WEBHOOKS}/{chart_names.INJECTOR}"
+SECRET, CA = chart_names.SECRETS, chart_names.CA
 TLS = "kubernetes.io/tls"
 """The type of a Secret with a certificate."""
 VALUES = yaml_files.read_yaml(CHART / "values.yaml")
@@ -123,8 +124,8 @@ def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
         made += len(missing)
         if missing:
             put_secret(api, namespace, SECRET, missing)
-    if held_secret(api, *known.VAULT_INIT) is None:  # create it empty, because the Job may only update it
-        put_secret(api, *known.VAULT_INIT, {})
+    if held_secret(api, *chart_names.VAULT_INIT) is None:  # create it empty, because the Job may only update it
+        put_secret(api, *chart_names.VAULT_INIT, {})
     return made
 
 
@@ -137,12 +138,12 @@ def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
     authority = _authority_in_use(api)
     if authority and all(held_secret(api, namespace, name) for namespace, name, _ in CERTIFICATES):
         return authority, False
-    handed_on = renewed and not held_secret(api, *known.VAULT_INIT)
+    handed_on = renewed and not held_secret(api, *chart_names.VAULT_INIT)
     made = Authority("blinkchamber", LIFETIME, handed_on)
     for namespace, name, names in CERTIFICATES:
         put_secret(api, namespace, name, _issue(made, list(names)), TLS)
     if handed_on:
-        put_secret(api, *known.VAULT_INIT, {"ca.pem": made.with_key()})
+        put_secret(api, *chart_names.VAULT_INIT, {"ca.pem": made.with_key()})
     pem = made.certificate().decode()
     for namespace in HOLDERS:
         put_ca(api, namespace, pem)
@@ -205,9 +206,9 @@ def put_webhook_ca(api: Api, bundle: str) -> None:
 
 def bundle_in_use(api: Api) -> str:
     """Return the CAs that are trusted now, as the chart's `tls.caBundle`; empty if there are none."""
-    return base64.b64encode((_ca(api, known.NAMESPACE) or "").encode()).decode()
+    return base64.b64encode((_ca(api, NAMESPACE) or "").encode()).decode()
 
 
 def _metadata(name: str) -> Json:
-    labels = dict([known.PART_OF, ("app.kubernetes.io/managed-by", "chaosblink")])
+    labels = dict([chart_names.PART_OF, ("app.kubernetes.io/managed-by", "chaosblink")])
     return {"name": name, "labels": labels}

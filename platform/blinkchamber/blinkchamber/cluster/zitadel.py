@@ -16,6 +16,7 @@ from chaosblink.platforms.kubernetes import changes, listing
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.platforms.kubernetes.names import COMPONENT
 from chaosblink.waiting import Timeout, until
 
 NAMESPACE = "blinkchamber"
@@ -44,7 +45,7 @@ def set_up(api: Api, values: Json, within: int) -> str:
 def keep_admin_token(api: Api) -> None:
     """Copy the administrator's token from the pod of our chart that has set up a new database, if there is one."""
     for pod in filter(listing.ready, api.pods(ADMINISTRATOR[0])):
-        if pod["metadata"].get("labels", {}).get(listing.COMPONENT) == "identity":
+        if pod["metadata"].get("labels", {}).get(COMPONENT) == "identity":
             place = (ADMINISTRATOR[0], pod["metadata"]["name"], "identity")
             if token := output_of(api, place, ["sh", "-c", "[ ! -e /data/admin-token ] || cat /data/admin-token"]):
                 generated.put_secret(api, *ADMINISTRATOR, {"pat": token.encode()})

@@ -20,13 +20,12 @@ from blinkchamber.conformance.cluster import Kubectl, Where
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
 from chaosblink.components import https
-from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.products.vault.server import HOST
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import require
 
 APPLICATIONS = {"zitadel": (chart_names.APP_ROLE, "identity", chart_names.IDENTITY)}
 """Applications that use Kubernetes auth in a cluster: role in Vault, namespace and name of the service account."""
@@ -107,9 +106,7 @@ def _until_it_answers(kubectl: Kubectl, where: Where) -> None:
         return "Seal Type" in kubectl.tried("exec", "-n", where[0], where[1], "--", "vault", "status").stdout
 
     try:
-        until(answers, UP_WITHIN_S, f"the fresh Vault in {where[0]} answers", every=0.5)
-    except Timeout as timeout:
-        raise PlatformError(str(timeout)) from None
+        require(answers, UP_WITHIN_S, f"the fresh Vault in {where[0]} answers", every=0.5)
     finally:
         del kubectl.done[known:]  # these checks are not part of the procedure
 

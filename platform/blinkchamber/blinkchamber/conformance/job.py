@@ -189,7 +189,9 @@ def _try(
     held = code == 0 and "pass" in words and words <= {"pass", "not run"}
     if not held and words <= {"pass", "not run"}:
         add_failure(folder, "The suites come to their end, and a test passes", f"pytest ended with exit code {code}")
-    return code if code == INTERRUPTED else 0 if held else 1
+    if code == INTERRUPTED:
+        return code
+    return 0 if held else 1
 
 
 def _again(target: Target, test: str) -> str:

@@ -39,7 +39,7 @@ from chaosblink.interrupts import undisturbed
 from chaosblink.ownership import usual_umask
 from chaosblink.products.identity.server import runs_program
 from chaosblink.state import state_root, write_private
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import Timeout, require, until
 
 Progress = Callable[[str], None]
 
@@ -337,7 +337,4 @@ def _end_processes(layout: Layout, state: Path) -> None:
                 os.kill(pid, signal.SIGKILL)
         return not left
 
-    try:
-        until(gone, within=20, what=f"no process of {layout.name} is left", every=0.05)
-    except Timeout as timeout:
-        raise PlatformError(str(timeout)) from None
+    require(gone, within=20, what=f"no process of {layout.name} is left", every=0.05)

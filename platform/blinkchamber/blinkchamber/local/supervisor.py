@@ -22,13 +22,14 @@ from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms.processes import started
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import require, until
 
 
 def configure(layout: Layout, state: Path) -> None:
     """Write supervisord.conf with one program per instance, none of them started.
 
     Each program is a script that execs the instance, because supervisord's syntax cannot express every value.
+    It leaves its pid in `programs/NAME.pid`, for a platform file.
     """
     # the namespace frees the shared memory and semaphores of a killed server, as a pod does
     memory = ["unshare", "--ipc"] if layout.namespaces else []
@@ -38,7 +39,7 @@ def configure(layout: Layout, state: Path) -> None:
         where = [*enter(layout, state, instance), *memory, *becoming(layout, instance)]
         words = [*variables, *_precedence(layout, instance), *where, f"{state}/files/{instance.component}/start.sh"]
         program = state / "programs" / instance.name
-        program.write_text(f"#!/bin/sh\nexec env -i {shlex.join(words)}\n")
+        program.write_text(f'#!/bin/sh\necho $$ >"$0.pid"\nexec env -i {shlex.join(words)}\n')
         program.chmod(0o700)
     template = jinja2.Template(
         (PLATFORM / "local" / "supervisord.conf.j2").read_text(), undefined=jinja2.StrictUndefined
@@ -116,10 +117,7 @@ class Supervisor:
                     os.killpg(found["pid"], signal.SIGKILL)
             return False
 
-        try:
-            until(gone, within=STOPS_WITHIN_S, what=f"{name} has ended", every=0.05)
-        except Timeout as timeout:
-            raise PlatformError(str(timeout)) from None
+        require(gone, within=STOPS_WITHIN_S, what=f"{name} has ended", every=0.05)
 
     def pid(self, name: str) -> int:
         """Return the pid of the program's main process, 0 while it is down."""

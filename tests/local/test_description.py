@@ -1,0 +1,34 @@
+"""`chaosblink describe` prints a local platform in the format that users write."""
+
+from pathlib import Path
+
+import pytest
+
+from blinkchamber.chart.as_platform_file import printed
+from blinkchamber.local.layout import Layout, load_values
+from blinkchamber.local.target import LocalTarget, write_record
+from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.platforms import platform_file
+
+SECRET = "never-printed"
+
+
+def test_the_description_is_a_valid_platform_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CHAOSBLINK_STATE", str(tmp_path))
+    monkeypatch.setenv(TRUSTED_CA, "")
+    (tmp_path / "own").mkdir()
+    write_record(tmp_path / "own", Layout("own", load_values(), "127.18.9", False), "up")
+
+    def secret_file(_target: LocalTarget, name: str) -> Path:
+        (tmp_path / name).write_text(SECRET)
+        return tmp_path / name
+
+    monkeypatch.setattr(LocalTarget, "secret_file", secret_file)
+    text = printed(LocalTarget("own"))
+    (tmp_path / "own.yaml").write_text(text)
+    parts = platform_file.read(tmp_path / "own.yaml")
+    assert set(parts) >= {"postgresql", "redis", "sentinel", "vault", "identity"}
+    assert list(parts["postgresql"].servers) == ["postgresql-0", "postgresql-1", "postgresql-2"]
+    assert f"password: file:{tmp_path}/chaos-password" in text
+    assert "# edge: edge-0 at 127.18.9." in text
+    assert SECRET not in text
