@@ -22,6 +22,7 @@ from chaosblink.clients.workload import usable_paths
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
+from chaosblink.instances import Service
 from chaosblink.judgement import kinds, promises
 from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.methods import CONTROL, Description
@@ -127,9 +128,11 @@ class Experiment:
             return NEEDS_LOCAL
         if self.local_because and target.kind != "local":
             return self.local_because
-        for name in self.tags:
+        for name in (*self.tags, self.component):
             if name in components.KNOWN and not target.instances(name):
                 return target.why_absent(name)
+        if "switchover" in self.faults and not target.services().get(self.component, Service()).value("hand_over"):
+            return f"the platform file has no {self.component}.hand_over"
         return "; ".join(filter(None, (faults.refusal(fault, target) for fault in sorted(self.faults))))
 
 

@@ -33,7 +33,7 @@ def printed(target: Target) -> str:
 def entry(target: Target, component: str) -> Entry:
     """Return a component's entry: its servers, the settings of its clients, and where their account is."""
     product, service = components.entry_of(component), target.services().get(component, Service())
-    settings = {"issuer": f"https://{service.value('host')}", **service.settings}
+    settings = {"issuer": f"https://{service.value('host')}", "master": "set-1", **service.settings}
     keys = [*product.settings, *(("hand_over", *FACTS) if product.has_data else ())]
     files = {name: Path(file) for name, file in service.files.items() if name in _account_of(component)}
     where = _pods(target, component, files) if in_cluster(target) else _processes(target, component, files)
