@@ -59,8 +59,8 @@ packages-remove: ## Remove the packages that were installed here and that nothin
 browser: ## What `packages` installs, and the browser, ssh-keygen and PgBouncer that the tests need
 	scripts/install-packages.sh chromium openssh-client pgbouncer
 
-helm: ## Put the pinned Helm into kind's cache, for the chart's tests; needs micromamba or Go
-	platform/kind/helm.sh || echo "the chart's tests are skipped unless Helm 4 is on PATH" >&2
+helm: ## Unless Helm 4 is on PATH, put the pinned one into kind's cache for the chart's tests; needs micromamba or Go
+	@helm version --short 2>/dev/null | grep -q '^v[4-9]' || platform/kind/helm.sh || echo "the chart's tests will be skipped" >&2
 
 $(TOX):
 	$(PYTHON) -E scripts/install_tox.py $(VENV)

@@ -22,7 +22,7 @@ from defects import catalog, planting
 
 @click.command()
 @click.argument("names", nargs=-1, metavar="[DEFECT]...")
-@click.option("--daily", is_flag=True, help="Plant the three defects of today's date (UTC), as CI does.")
+@click.option("--daily", is_flag=True, help="Plant the three defects of today's date (UTC).")
 @click.option("--list", "listing", is_flag=True, help="List the defects and run nothing.")
 @clear_errors
 def main(names: tuple[str, ...], daily: bool, listing: bool) -> None:
