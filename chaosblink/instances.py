@@ -21,10 +21,15 @@ class Instance:
     address: str
     port: int
     node: str
+    known_as: str = ""
+    """Further names and addresses under which its peers know it, separated by commas."""
+    own_port: int = 0
+    """The port that its peers use, if `port` may be a published one."""
 
     def is_at(self, host: str) -> bool:
-        """Whether `host` means this instance: its address, its name, or a DNS name that begins with its name."""
-        return host == self.address or host.split(".")[0] == self.name
+        """Whether `host` means this instance: one of its addresses or names, or a DNS name that begins with one."""
+        names = {self.name, *filter(None, self.known_as.split(","))}
+        return host == self.address or host in names or host.split(".")[0] in names
 
 
 FACTS = {
@@ -78,9 +83,22 @@ def authority(address: str, port: int) -> str:
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
-def name_at(instances: Iterable[Instance], host: str) -> str:
-    """Return the instance that `host` refers to (see `Instance.is_at`), or the host itself if none matches."""
-    return next((instance.name for instance in instances if instance.is_at(host)), host)
+def instance_at(instances: Iterable[Instance], host: str, port: int = 0) -> Instance | None:
+    """Return the instance that `host` refers to (see `Instance.is_at`); the port tells apart those that share it."""
+    there = [instance for instance in instances if instance.is_at(host)]
+    return min(there, key=lambda instance: instance.port != port, default=None)
+
+
+def name_at(instances: Iterable[Instance], host: str, port: int = 0) -> str:
+    """Return the name of `instance_at`, or the host itself if there is none."""
+    found = instance_at(instances, host, port)
+    return found.name if found else host
+
+
+def reached_at(instances: Iterable[Instance], host: str, port: int) -> tuple[str, int]:
+    """Return where this machine reaches a server that a peer has named, which differs if its port is published."""
+    found = instance_at(instances, host, port)
+    return (found.address, found.port) if found and port == found.own_port and host != found.address else (host, port)
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,13 +14,25 @@ from chaosblink.platforms import NAME_A_FILE, PlatformError
 
 @click.command()
 @name_option
+@click.option("--compose", "project", default="", metavar="PROJECT", help="Describe a running Compose project.")
+@click.option("--container", "containers", multiple=True, metavar="NAME", help="Describe this container (repeatable).")
+@click.option("--engine", type=click.Choice(["docker", "podman"]), help="[default: the first that answers]")
+@click.option("--ssh", default="", metavar="HOST", help="The machine that runs the containers [default: this one].")
 @clear_errors
-def describe(name: str) -> None:
-    """Print a first file for --platform with the PostgreSQL, Redis, Vault and identity servers of a cluster.
+def describe(name: str, project: str, containers: tuple[str, ...], engine: str | None, ssh: str) -> None:
+    """Print a first file for --platform with the servers of a Compose project, of containers or of a cluster.
 
-    It changes nothing and needs the right to list pods and services in all namespaces. If it may also list Secrets and
-    EndpointSlices, it guesses less. It prints the names and keys of Secrets, never their values.
+    It changes nothing, and prints where accounts are, never a password. In a cluster it needs the right to list pods
+    and services in all namespaces. If it may also list Secrets and EndpointSlices, it guesses less.
     """
+    where = {key: value for key, value in (("engine", engine), ("ssh", ssh)) if value}
+    if project or containers:
+        from chaosblink.platforms.hosts import inventory
+
+        click.echo(inventory.described(project, containers, where))
+        return
+    if where:
+        raise PlatformError("name the containers with --compose PROJECT or --container NAME")
     from chaosblink.platforms.kubernetes.api import connect
     from chaosblink.platforms.kubernetes.inventory import described
 
@@ -35,7 +47,7 @@ def check(name: str, file: Path | None) -> None:
     """Try a platform file without any fault, as every run does first.
 
     Every server must answer, writes must reach the leader, and the scratch data must be removable. Each problem gets
-    one line with its remedy (exit code 2). The clients run in the cluster, so `chaosblink allow` comes first.
+    one line with its remedy (exit code 2). In a cluster, `chaosblink allow` comes first.
     """
     if not file:
         raise PlatformError("name the file with --platform FILE; `chaosblink describe` prints a first one")

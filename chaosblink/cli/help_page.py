@@ -19,7 +19,7 @@ OTHERS = "Other commands"
 SUBJECTS = {
     "Common options": ("--list", "--rounds", "--all", "--seed"),
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
-    "Which platform": ("--platform", "--name", "--context"),
+    "Which platform": ("--platform", "--yes", "--name", "--context"),
     "What fails the run": ("--confirm", "--strict", "--slow-machine"),
     "Earlier runs": ("--baseline", "--history"),
 }

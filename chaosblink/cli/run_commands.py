@@ -53,9 +53,12 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
 @platform_option
 @_options_of_a_run
 @click.option("--list", "listing", is_flag=True, help="List the experiments and run nothing.")
+@click.option(
+    "--yes", is_flag=True, help="With --platform, outside a cluster: break the listed servers without asking."
+)
 @earlier_options
 @clear_errors
-def run(name: str, file: Path | None, listing: bool, **choices: Any) -> None:
+def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) -> None:
     """Run experiments on the platform and write the report.
 
     An EXPERIMENT is a name (`--list` shows all) or a file of your own: .yaml, .yml or .json. Without one, the default
@@ -76,7 +79,7 @@ def run(name: str, file: Path | None, listing: bool, **choices: Any) -> None:
     options, earlier = read_choices(choices)
     if options.variables or options.var_files:
         raise PlatformError(NO_VARIABLES)
-    sys.exit(from_file.run(name, file, options, progress(), earlier))
+    sys.exit(from_file.run(name, file, options, progress(), earlier, yes))
 
 
 def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:

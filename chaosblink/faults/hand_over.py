@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 import time
+from typing import Any
 
 from chaosblink import components
 from chaosblink.faults.effect import Effect, Victim
@@ -18,18 +19,23 @@ class HandOver(PodFault):
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Run the command and wait for its end. The caller checks which server leads afterwards."""
-        [victim] = victims
-        kind = victim.place["component"]
-        component = components.of(self._target, kind)
-        command = way_to_hand_over(self._target, kind)
-        leader = next(each for each in component.instances() if each.name == victim.instance)
-        follower = next(each.name for each in component.instances() if each != leader and component.healthy(each))
-        words = [word.replace("{leader}", leader.name).replace("{follower}", follower) for word in shlex.split(command)]
-        asked = time.monotonic_ns()
-        self._target.output_of(leader, words, within=ENDS_WITHIN_S)
-        proof = {"instance": victim.instance, "signalled": asked, "command_ended": time.monotonic_ns()}
-        return Effect("switchover", victims, asked, {"victims": [proof]})
+        return handed_over(self._target, victims)
 
     def residue(self, victims: list[Victim]) -> list[str]:  # noqa: ARG002
         """Return nothing: no process is held and no packet dropped."""
         return []
+
+
+def handed_over(target: Any, victims: list[Victim]) -> Effect:
+    """Run the command beside the leader, with the target's `output_of`."""
+    [victim] = victims
+    kind = victim.place["component"]
+    component = components.of(target, kind)
+    command = way_to_hand_over(target, kind)
+    leader = next(each for each in component.instances() if each.name == victim.instance)
+    follower = next(each.name for each in component.instances() if each != leader and component.healthy(each))
+    words = [word.replace("{leader}", leader.name).replace("{follower}", follower) for word in shlex.split(command)]
+    asked = time.monotonic_ns()
+    target.output_of(leader, words, within=ENDS_WITHIN_S)
+    proof = {"instance": victim.instance, "signalled": asked, "command_ended": time.monotonic_ns()}
+    return Effect("switchover", victims, asked, {"victims": [proof]})

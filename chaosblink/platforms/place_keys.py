@@ -51,9 +51,10 @@ class Place(NamedTuple):
 _OUTSIDE = {"service": text(ADDRESS, "the address and port that applications use, as in 127.0.0.1:5432")}
 _SSH = {"ssh_config": FILE}
 _SUDO: dict[str, Schema] = {"sudo": {"type": "boolean", "description": "true or false"}}
+_PID_FILE = text(r"/[^\x00-\x1f]+", "the absolute path of the file with the server's pid, or a list of such paths")
 _BY_COMMANDS = {
     "unit": text(r"[\w{][\w@:.{}\\-]*", "a systemd unit, as in patroni"),
-    "pid_file": text(r"/[^\x00-\x1f]+", "the absolute path of the file with the server's process id"),
+    "pid_file": _PID_FILE | {"type": ["string", "array"], "items": _PID_FILE, "minItems": 1},
     "start": COMMAND,
     "stop": COMMAND,
 }

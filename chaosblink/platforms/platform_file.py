@@ -249,7 +249,7 @@ def read(path: Path) -> Parts:
     content = scalars.as_written(yaml_files.read_yaml(path, written=True))
     entries = [each for name, each in content.items() if name != LOCUSTFILE] if isinstance(content, dict) else []
     if not entries or not all(isinstance(each, dict) for each in entries):
-        raise FileError(f"{path} is not a platform file: `chaosblink describe --context NAME` prints a first one")
+        raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")
     content = {str(name): _with_types(entry) for name, entry in content.items()}
     if wrong := next(_nested(content), "") or next(schemas.problems(content, schema(content)), ""):
         raise FileError(f"{path}: {wrong}")
@@ -270,7 +270,7 @@ def _nested(content: dict[str, Any]) -> Iterator[str]:
         for key, value in content[kind].items():
             if key == ACCOUNT and not _all_sources(value):  # the schema's message would show a password
                 yield f"{kind}.{ACCOUNT}: each value takes {SOURCE['description']}, as in {{password: env:PGPASSWORD}}"
-            if isinstance(value, dict | list) and key not in ("keys", ACCOUNT, *PLACES):
+            if isinstance(value, dict | list) and key not in ("keys", ACCOUNT, "pid_file", *PLACES):
                 yield f"{kind}.{key}: it takes one line of text, no list or mapping"
 
 
@@ -313,6 +313,6 @@ def _unmanaged(part: Part) -> Iterator[str]:
         yield f"{part.kind}.{commands[0]} is not used with a unit; remove one of them"
     if "unit" not in part.given and not {"pid_file", "start"} <= {*commands}:
         yield f"{part.kind}: add the servers' systemd `unit`, or their `pid_file` and a `start` command"
-    told_apart = "{name}" in part.given.get("unit", part.given.get("pid_file", ""))
+    told_apart = "{name}" in str(part.given.get("unit", part.given.get("pid_file")))
     if part.place == PROCESSES and len(part.servers) > 1 and not told_apart:
         yield f"{part.kind}: write {{name}} in its unit or pid_file, where the servers differ"

@@ -1,4 +1,7 @@
-"""`run`, `check` and `rollback` with `--platform FILE`: each starts a Job, in which the same command does the work."""
+"""`run`, `check` and `rollback` with `--platform FILE`.
+
+In a cluster each starts a Job, in which the same command does the work. For other servers it is done here.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +16,14 @@ import click
 
 from chaosblink import components, text_files
 from chaosblink.history import BEHIND
+from chaosblink.injection.driver import undo_all
+from chaosblink.injection.guardian import Guardian
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.methods import Description
-from chaosblink.platforms import open_target, platform_file
+from chaosblink.platforms import in_cluster, open_target, platform_file
+from chaosblink.platforms.hosts import consent
+from chaosblink.platforms.hosts.target import POSSIBLE, HostsTarget
 from chaosblink.platforms.kubernetes import described, described_rights, names
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
@@ -39,6 +46,7 @@ from chaosblink.runs.jobs import Progress
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import brought_back, check_options, on
 
+FileTarget = DescribedTarget | HostsTarget
 AROUND_FAULT_S = 60
 """Seconds that a round is assumed to need before its fault and after the recovery."""
 
@@ -47,16 +55,17 @@ def table(file: Path) -> str:
     """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run."""
     parts = platform_file.read(file)
     possible, rows = _catalogue(parts), {}
-    for name, each in possible.items():
-        note = " (default)" * (DEFAULT in each.tags)
-        note += "".join(f" (needs allow --also {RIGHTS[fault]})" for fault in each.faults if fault in RIGHTS)
-        rows[name] = _lacking(each, parts) or each.title + note
-    rows = dict(sorted(rows.items(), key=lambda row: bool(_lacking(possible[row[0]], parts))))
+    hosts = None if parts.in_cluster else HostsTarget.of(file, parts)
+    refused = {name: _lacking(each, parts) or (hosts and _refused(each, hosts)) for name, each in possible.items()}
+    for name, each in sorted(possible.items(), key=lambda row: bool(refused[row[0]])):
+        notes = ["(default)"] if DEFAULT in each.tags else []
+        notes += [f"(needs allow --also {RIGHTS[fault]})" for fault in each.faults if fault in RIGHTS and not hosts]
+        rows[name] = refused[name] or " ".join([each.title, *notes])
     rows |= {each.name: _only_ours(each) for each in experiment.every(lambda _: None) if each.name not in rows}
     return "\n".join(f"{name:{max(map(len, rows))}}  {text}" for name, text in rows.items())
 
 
-def run(name: str, file: Path, options: Options, progress: Progress, earlier: Earlier) -> int:
+def run(name: str, file: Path, options: Options, progress: Progress, earlier: Earlier, yes: bool = False) -> int:
     """Run the chosen experiments, or the kills of the leaders, and return the exit code of `chaosblink run`."""
     parts, options = platform_file.read(file), options.settled()
     check_options(options, earlier)
@@ -65,8 +74,10 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
     if len(not_run) == len(chosen):
         why = "; ".join(dict.fromkeys(not_run.values())) or "the platform file describes no store and no identity"
         raise PlatformError(f"nothing can be run: {why}; add an entry to {file}")
+    if not parts.in_cluster:
+        return _from_here(file, parts, chosen, options, progress, earlier, yes)
     if names.in_pod():
-        return _in_pod(name, chosen, not_run, options, progress)
+        return _tried_and_run(_target(name), chosen, options, progress, Earlier())
     files = dict(_files(chosen, parts, file))
     api = connect(name)
     selected, granted = _allowed(api, parts, file)
@@ -86,10 +97,16 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
 def check(name: str, file: Path, progress: Progress) -> int:
     """Try the file without a fault, and return the exit code of `chaosblink check`."""
     parts = platform_file.read(file)
+    if not parts.in_cluster:
+        with _in_use(file, parts, progress) as target:
+            _try(target, progress)
+            for fault in POSSIBLE:
+                if why := target.cannot(fault):
+                    progress(f"warning: {why}")
+        return 0
     if names.in_pod():
-        default = [each for each in _chosen(parts, Options()) if not _lacking(each, parts)]
-        with _checked(name, progress, _length_s(default, parts, rounds=1)):
-            return 0
+        _try(_target(name), progress)
+        return 0
     files = dict(_files([], parts, file)) | {GRANTED: b""}
     api = connect(name)
     selected = _allowed(api, parts, file)[0]
@@ -99,6 +116,10 @@ def check(name: str, file: Path, progress: Progress) -> int:
 def rollback(name: str, file: Path) -> int:
     """Undo what a killed run or check has left, and return the exit code of `chaosblink rollback`."""
     parts = platform_file.read(file)
+    if not parts.in_cluster:
+        with HostsTarget.of(file, _usable(parts)).in_use({}) as target:
+            leftovers.roll_back(target, click.echo)
+        return 0
     if names.in_pod():
         leftovers.roll_back(_target(name), click.echo)
         return 0
@@ -108,6 +129,49 @@ def rollback(name: str, file: Path) -> int:
     return _finished(
         DescribedJob(api, _usable(parts), [], selected, "", "rollback", {GRANTED: " ".join(granted).encode()})
     )
+
+
+def _from_here(
+    file: Path,
+    parts: Parts,
+    chosen: list[Experiment],
+    options: Options,
+    progress: Progress,
+    earlier: Earlier,
+    yes: bool,
+) -> int:
+    """Run experiments on servers outside a cluster, once the user has agreed."""
+    run_folder.check_parent()
+    with _in_use(file, parts, progress) as target:
+        consent.obtain(target, yes)
+        refused = {each.name: _lacking(each, parts) or _refused(each, target) for each in chosen}
+        for name, why in refused.items():
+            if why and (options.experiments or all(refused.values())):
+                raise PlatformError(f"{name} cannot be run: {why}")
+        return _tried_and_run(target, chosen, options, progress, earlier)
+
+
+@contextmanager
+def _in_use(file: Path, parts: Parts, progress: Progress) -> Iterator[HostsTarget]:
+    """Hold the servers of a file, undo what an earlier run has left, and find every server and account."""
+    with HostsTarget.of(file, _usable(parts, progress)).in_use(dict(_files([], parts, file))) as target:
+        for undone in undo_all(target):
+            progress(f"a fault of an earlier run was undone: {undone}")
+        Guardian(target.state, lambda: target).forget()
+        target.check_found()
+        target.services()
+        yield target
+
+
+def _refused(chosen: Experiment, target: HostsTarget) -> str:
+    """Return why these servers do not allow an experiment; empty if they do."""
+    return next(filter(None, map(target.cannot, sorted(chosen.faults))), "")
+
+
+def _try(target: FileTarget, progress: Progress) -> None:
+    default = [each for each in _chosen(target.parts, Options()) if not _lacking(each, target.parts)]
+    with _checked(target, progress, _length_s(default, target.parts, rounds=1)):
+        return
 
 
 def _finished(job: DescribedJob) -> int:
@@ -210,27 +274,28 @@ def _length_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int
 
 
 @contextmanager
-def _checked(
-    name: str, progress: Progress, run_s: int
-) -> Iterator[tuple[DescribedTarget, dict[str, preflight.Checked]]]:
+def _checked(target: FileTarget, progress: Progress, run_s: int) -> Iterator[dict[str, preflight.Checked]]:
     """Check the platform for a run of this length, and keep its credentials valid until the block ends."""
-    target = _target(name)
     with scratch.renewed(target):
         with target.hold():
             checked = preflight.tried(target, progress, run_s)
-        yield target, checked
+        yield checked
 
 
-def _in_pod(name: str, chosen: list[Experiment], not_run: dict[str, str], options: Options, progress: Progress) -> int:
+def _tried_and_run(
+    target: FileTarget, chosen: list[Experiment], options: Options, progress: Progress, earlier: Earlier
+) -> int:
     """Try every account, then run the rounds and judge them."""
-    possible, parts = [each for each in chosen if each.name not in not_run], _target(name).parts
-    with _checked(name, progress, _length_s(possible, parts, options.rounds)) as (target, checked):
+    parts = target.parts
+    possible, place = [each for each in chosen if not _lacking(each, parts)], next(iter(parts.values())).place
+    versions = {"kubernetes": target.version()} if in_cluster(target) else {}
+    with _checked(target, progress, _length_s(possible, parts, options.rounds)) as checked:
         target.promised = for_platform.promised(possible, Description(parts.given), target.copies)
         target.checked = {
-            "target": f"kubernetes/{target.name}",  # runs are compared only if their targets are equal
+            "target": f"{place}/{target.name}",  # runs are compared only if their targets are equal
             "described": True,
-            "versions": {kind: each.version for kind, each in checked.items()} | {"kubernetes": target.version()},
+            "versions": {kind: each.version for kind, each in checked.items()} | versions,
             "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
             "warnings": [line for each in checked.values() for line in each.warnings],
         }
-        return on(target, chosen, options, progress, Earlier())
+        return on(target, chosen, options, progress, earlier)

@@ -86,6 +86,12 @@ def connection(what_fails: str) -> Iterator[None]:
         raise Away(f"{what_fails}: {_first_line(error)}") from None
 
 
+OTHER_PLACES = (
+    "servers may also be containers (`chaosblink describe --compose PROJECT`), machines over ssh, "
+    "or processes on this machine (docs/guides/your-servers.md)"
+)
+
+
 class Api:
     """The API of one cluster; `cluster` is the name that users see."""
 
@@ -338,4 +344,4 @@ def context_of(name: str) -> str:
 def _contexts() -> str:
     """List the contexts, also if none is current (then `list_kube_config_contexts` would fail)."""
     found = kubeconfig.contexts()
-    return "there is no kubeconfig" if found is None else f"there are {', '.join(found) or 'none'}"
+    return f"there is no kubeconfig; {OTHER_PLACES}" if found is None else f"there are {', '.join(found) or 'none'}"

@@ -1,0 +1,336 @@
+"""Faults of containers, machines and processes. A timer on the victim's own host is armed first, and undoes each.
+
+A fault is dated by this machine's clock alone: it happens between the sending of its command and the answer.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import secrets
+import socket
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from dataclasses import replace
+from typing import Any, NamedTuple, TypeVar
+
+from chaosblink import faults
+from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, bracket
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.platforms.holding import HOLDER
+from chaosblink.platforms.hosts import rules
+from chaosblink.platforms.hosts.process import own_network_id
+from chaosblink.platforms.hosts.server import HostedServer
+from chaosblink.platforms.hosts.shell import Shell, assigned, script
+from chaosblink.platforms.hosts.target import HostsTarget, server_of
+from chaosblink.waiting import Timeout, until
+
+EFFECT_S = 15.0
+"""Seconds for a signal to act, and for a partition to drop its first packet."""
+SHUTDOWN_S = 120.0
+"""More than systemd's default of 90 s for an orderly shutdown."""
+UNDOING_S = 150.0
+"""The script waits for a minute, perhaps after the timer has done the same."""
+T = TypeVar("T")
+
+
+class Hit(NamedTuple):
+    """The earliest and latest moment (ns) of the first effect on one victim, and the evidence."""
+
+    earliest: int
+    latest: int
+    proof: dict[str, Any]
+
+
+class HostedFault:
+    """What all these faults share. A victim's `place` holds everything that undoing needs, even without the file."""
+
+    name: str
+
+    def __init__(self, target: HostsTarget) -> None:
+        self._target, self.ttl = target, 1.0
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
+        from chaosblink.platforms.selectors import resolve  # imports client libraries that a guardian does not need
+
+        return [self.victim(instance) for instance in resolve(self._target, selector, seed)]
+
+    def victim(self, instance: Instance) -> Victim:
+        """Return an instance's current life; FaultError if it is down."""
+        server = self._target.server(instance)
+        if (life := server.lifetime()) is None:
+            raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.described()}")
+        place = {"component": instance.component, "server": server.name, "entry": server.entry}
+        return Victim(instance.name, life.pid, life.started, {}, place | {"token": secrets.token_hex(4)})
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Arm every timer, then hit all victims at the same time."""
+        with ExitStack() as connections:
+            shells = _each(victims, lambda victim: self._armed(victim, connections))
+            ready = dict(zip((victim.instance for victim in victims), shells, strict=True))
+            asked = time.monotonic_ns()
+            hits = _each(victims, lambda victim: self._hit(victim, ready[victim.instance]))
+        t0 = min(hit.earliest for hit in hits)
+        proof = {
+            "asked": asked,
+            "signalled": t0,
+            "victims": [victim.life | hit.proof for victim, hit in zip(victims, hits, strict=True)],
+            "bracket": bracket(t0, max(hit.latest for hit in hits)),
+            "agents": sorted({str(_server(victim).host) for victim in victims}),
+        }
+        return Effect(self.name, victims, t0, proof)
+
+    def revert(self, effect: Effect) -> None:
+        """Do what the timer would do, and end it."""
+        _each(effect.victims, self._undo)
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        said = _each(victims, lambda victim: self._run(victim, "left"))
+        return [
+            f"{one.instance}: {line}" for one, text in zip(victims, said, strict=True) for line in text.splitlines()
+        ]
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:  # noqa: ARG002
+        """Do what takes time before the fault."""
+        shell.run("aim")
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        raise NotImplementedError
+
+    def _armed(self, victim: Victim, connections: ExitStack) -> Shell:
+        server, own = _server(victim), self._definitions(victim)
+        shell = connections.enter_context(server.connect())
+        shell.run(f'{own}{assigned(everything=server.functions() + own)}arm {math.ceil(self.ttl)} "$everything"')
+        self._prepare(victim, shell)
+        return shell
+
+    def _undo(self, victim: Victim) -> None:
+        self._run(victim, "undo", UNDOING_S)
+
+    def _run(self, victim: Victim, command: str, within: float = 60.0) -> str:
+        return _server(victim).shell.run(f"{self._definitions(victim)}{command}", within)
+
+    def _definitions(self, victim: Victim) -> str:
+        return assigned(token=victim.place["token"], fault=self.name)
+
+
+class Kill(HostedFault):
+    """SIGKILL for every process of the server."""
+
+    name = "kill"
+
+    def __init__(self, target: HostsTarget, stays_down: bool = False) -> None:
+        """Without `stays_down`, the server is started again as soon as its death is proven."""
+        super().__init__(target)
+        self._stays_down = stays_down
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        effect = super().inject(victims)
+        if not self._stays_down:
+            _each(victims, self._undo)
+        return effect
+
+    def revert(self, effect: Effect) -> None:
+        """Start the victims; FaultError also if one ran while it was held down."""
+        held = effect.victims if self._stays_down and effect.t0 else []
+        escaped = [each.instance for each in held if self._run(each, "if has_escaped; then echo yes; fi")]
+        super().revert(effect)
+        if escaped:
+            remedy = "if a supervisor restarts it, give the entry a `stop` command that prevents that"
+            raise FaultError(f"kill: {', '.join(escaped)} restarted although it should stay down; {remedy}")
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        if self._stays_down:
+            shell.run("hold")
+        super()._prepare(victim, shell)
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        earliest, latest = _timed(shell, "kill_all")
+        if self._stays_down:
+            shell.run("keep_down", SHUTDOWN_S)
+        _prove(shell, "is_down" if self._stays_down else "has_died", f"{victim.instance} is gone")
+        return Hit(earliest, latest, {"gone_at": earliest, "held_down": self._stays_down})
+
+    def _undo(self, victim: Victim) -> None:
+        super()._undo(victim)
+        self._target.relocate(victim.instance)
+
+
+class Stop(Kill):
+    """An orderly shutdown. It takes effect at some moment between the request and the server's end."""
+
+    name = "stop"
+
+    def __init__(self, target: HostsTarget) -> None:
+        super().__init__(target, stays_down=True)
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        earliest, _ = _timed(shell, "stop", SHUTDOWN_S)
+        _prove(shell, "is_down", f"{victim.instance} has stopped", SHUTDOWN_S)
+        return Hit(earliest, latest := time.monotonic_ns(), {"gone_at": latest})
+
+
+class Pause(HostedFault):
+    """A container is paused, and other servers' processes get SIGSTOP."""
+
+    name = "pause"
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        earliest, latest = _timed(shell, "freeze")
+        _prove(shell, "is_frozen", f"{victim.instance} is frozen")
+        return Hit(earliest, latest, {"frozen_at": earliest})
+
+
+class Isolate(HostedFault):
+    """A partition, proven by the counters of its rules. The connection that undoes it is never cut."""
+
+    name = "isolate"
+
+    def __init__(self, target: HostsTarget, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
+        """`clients=False`: the run's own clients can still reach the victim."""
+        if not (inbound or outbound):
+            raise FaultError("isolate: inbound and outbound cannot both be false")
+        super().__init__(target)
+        self._cut = {"inbound": inbound, "outbound": outbound, "clients": clients}
+        self._directions = [way for way, cut in ((rules.INBOUND, inbound), (rules.OUTBOUND, outbound)) if cut]
+
+    def victim(self, instance: Instance) -> Victim:
+        found = super().victim(instance)
+        return replace(found, place=found.place | {"network": self._target.network(instance.name)})
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        effect = super().inject(victims)
+        return replace(effect, proof=effect.proof | self._cut | {"cut": effect.t0})
+
+    def _definitions(self, victim: Victim) -> str:
+        variables = super()._definitions(victim) + assigned(**victim.place["network"])
+        return variables + assigned(firewall=variables + script("firewall")) + script("partition")
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        by_process = victim.place["network"].get("cuts") == "processes"
+        cut = self._process_cut(victim, shell) if by_process else self._network_cut(victim, shell)
+        shell.enter("in_network")
+        shell.run(f'{self._definitions(victim)}{assigned(**cut.variables())}eval "$firewall"')
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        earliest, _ = _timed(shell, "cut_off")
+
+        def dropped() -> int:
+            nonlocal earliest
+            question = time.monotonic_ns()
+            if not (count := int(shell.run("dropped"))):
+                earliest = question
+            return count
+
+        count = until(dropped, EFFECT_S, f"a packet of {victim.instance} is dropped", every=0.01)
+        latest = time.monotonic_ns()
+        if not self._cut["clients"]:
+            _check_reached(self._instance(victim))
+        return Hit(earliest, latest, {"dropped": count, "first_drop_after": earliest, "first_drop_before": latest})
+
+    def _network_cut(self, victim: Victim, shell: Shell) -> rules.NetworkCut:
+        node, ssh_port = self._instance(victim).node, 0
+        ports = [self._target.server(each).entry["port"] for each in self._target.instances() if each.node == node]
+        if victim.place["network"].get("cuts") == "machine":
+            if not (connection := shell.run('echo "$connection"').split()):
+                raise FaultError(f"{shell.host} does not set SSH_CONNECTION, so the partition might cut ssh")
+            ssh_port = int(connection[3])
+        return rules.NetworkCut(victim.place["token"], self._directions, self._clients(victim, shell), ports, ssh_port)
+
+    def _process_cut(self, victim: Victim, shell: Shell) -> rules.ProcessCut:
+        """Put the server's processes into a control group, and on this machine those of the run too."""
+        is_here = victim.place["network"]["id"] == own_network_id()
+        run = int(os.environ.get(HOLDER, str(os.getpid())).split()[0])
+        roots = {"run": str(run)} if is_here and not self._cut["clients"] else {}
+        paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in (roots | {"server": "$(roots)"}).items()]
+        members = [{*map(int, shell.run(f'{assigned(group=path)}members "$group"').split())} for path in paths]
+        sockets = rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
+        *friends, server = (
+            rules.Group(path, [each for each in sockets if each.pids & pids])
+            for path, pids in zip(paths, members, strict=True)
+        )
+        clients = [] if is_here else self._clients(victim, shell)
+        return rules.ProcessCut(victim.place["token"], self._directions, server, friends, clients)
+
+    def _clients(self, victim: Victim, shell: Shell) -> list[str]:
+        """Return the addresses from which the victim may see the run's clients; none if they are cut off too."""
+        if self._cut["clients"]:
+            return []
+        by_ssh = shell.run('echo "$connection"').split()[:1]
+        addresses = [_source_towards(self._instance(victim)), *by_ssh, *_server(victim).gateways()]
+        return sorted({address.partition("%")[0] for address in addresses})
+
+    def _instance(self, victim: Victim) -> Instance:
+        return next(each for each in self._target.instances() if each.name == victim.instance)
+
+
+class Switchover(HostedFault):
+    """The entry's `hand_over` command runs in the leader's container or on its machine. Nothing needs undoing."""
+
+    name = "switchover"
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        from chaosblink.faults.hand_over import handed_over
+
+        return handed_over(self._target, victims)
+
+    def revert(self, effect: Effect) -> None:
+        """Do nothing: the new leader stays."""
+
+    def residue(self, victims: list[Victim]) -> list[str]:  # noqa: ARG002
+        return []
+
+
+FAULTS: dict[str, type[HostedFault]] = {each.name: each for each in (Kill, Stop, Pause, Isolate, Switchover)}
+
+
+class HostsDriver(faults.Driver):
+    """Makes the faults of servers outside a cluster."""
+
+    def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
+        if name not in FAULTS:
+            raise FaultError(self.target.cannot(name))
+        fault = faults.made(name, FAULTS[name], self.target, arguments)
+        assert isinstance(fault, HostedFault)
+        fault.ttl = ttl
+        return fault
+
+
+def _server(victim: Victim) -> HostedServer:
+    return server_of(victim.place["server"], victim.place["entry"])
+
+
+def _each(victims: list[Victim], act: Callable[[Victim], T]) -> list[T]:
+    try:
+        with ThreadPoolExecutor(len(victims) or 1) as pool:
+            return list(pool.map(act, victims))
+    except (PlatformError, Timeout) as error:
+        raise FaultError(str(error)) from None
+
+
+def _timed(shell: Shell, command: str, within: float = 60.0) -> tuple[int, int]:
+    sent = time.monotonic_ns()
+    shell.run(command, within)
+    return sent, time.monotonic_ns()
+
+
+def _prove(shell: Shell, condition: str, what: str, within: float = EFFECT_S) -> None:
+    until(lambda: shell.succeeds(condition), within, what, every=0.05)
+
+
+def _source_towards(instance: Instance) -> str:
+    """Return this machine's address on the route to an instance. No packet is sent."""
+    with socket.socket(socket.AF_INET6 if ":" in instance.address else socket.AF_INET, socket.SOCK_DGRAM) as unsent:
+        unsent.connect((instance.address, instance.port))
+        return str(unsent.getsockname()[0])
+
+
+def _check_reached(instance: Instance) -> None:
+    try:
+        socket.create_connection((instance.address, instance.port), timeout=5).close()
+    except OSError:
+        why = "it sees them under an address that the suite does not know"
+        raise FaultError(f"the partition also cuts {instance.name} off from the run's clients: {why}") from None

@@ -1,0 +1,1 @@
+"""Servers outside a cluster: containers, machines over ssh, and processes on this machine."""

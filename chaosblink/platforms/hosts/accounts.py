@@ -1,0 +1,63 @@
+"""Reads the accounts of servers outside a cluster: from variables, from files, or from a container's environment."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from chaosblink.environment import CALLERS
+from chaosblink.instances import PlatformError, Service, authority
+from chaosblink.platforms.hosts import engine
+from chaosblink.platforms.hosts.container import Container
+from chaosblink.platforms.hosts.server import HostedServer, resolved, split_address
+from chaosblink.platforms.hosts.shell import Failed
+from chaosblink.platforms.platform_file import ACCOUNT, Part
+
+
+def service_of(part: Part, server: HostedServer, private: Path) -> Service:
+    """Return how clients reach an entry's servers, and write its secrets to files in a private folder."""
+    sources = part.given.get(ACCOUNT, {})
+    read = {name: _value(f"{part.kind}.{ACCOUNT}.{name}", source, server) for name, source in sources.items()}
+    values = part.entry.values(part.given, {}, read)
+    values |= {key: authority(*_located(written)) for key, written in part.endpoints.items()}
+    needed = part.entry.needed(values) if sources or part.entry.needs_account else ()
+    for name in (each for each in needed if each not in values):
+        key = name if name in part.entry.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
+        raise PlatformError(f"{part.kind}: its clients need a {name}; add `{key}` to the entry")
+    if not part.service:
+        return part.for_clients(values, ("", 0), "", private)
+    return part.for_clients(values, _located(part.service), split_address(part.service)[0], private)
+
+
+def _located(written: str) -> tuple[str, int]:
+    host, port = split_address(written)
+    return resolved(host), port
+
+
+def _value(key: str, source: str, server: HostedServer) -> str:
+    kind, _, name = source.partition(":")
+    if kind == "env":
+        if name not in CALLERS:
+            raise PlatformError(f"{key}: the variable {name} is not set; export it")
+        return CALLERS[name]
+    if kind == "file":
+        try:
+            return Path(server.entry["directory"], Path(name).expanduser()).read_text(encoding="utf-8").rstrip("\r\n")
+        except (OSError, UnicodeError, RuntimeError) as error:
+            raise PlatformError(
+                f"{key}: {name} cannot be read: {getattr(error, 'strerror', 'it is no text')}"
+            ) from None
+    assert isinstance(server, Container)
+    return _of_container(key, name, server)
+
+
+def _of_container(key: str, name: str, container: Container) -> str:
+    """Return a variable's value; as in the usual images, one that ends in `_FILE` names a file with the value."""
+    variables = engine.variables(container.inspected())
+    if name not in variables:
+        raise PlatformError(f"{key}: {container.name} has no variable {name}; write env:VARIABLE or file:PATH")
+    if not name.endswith("_FILE"):
+        return variables[name]
+    try:
+        return container.output_of(["cat", "--", variables[name]])
+    except Failed:
+        raise PlatformError(f"{key}: the file in {name} cannot be read in {container.name}; write file:PATH") from None

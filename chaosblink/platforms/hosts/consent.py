@@ -1,0 +1,33 @@
+"""Lists the servers that a run may break, and asks before the first fault."""
+
+from __future__ import annotations
+
+import json
+import sys
+
+import click
+
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.platforms.place_keys import CONTAINERS, MACHINES
+from chaosblink.state import write_private
+
+BY_PLACE = {
+    CONTAINERS: "To cut off a container, a helper may join its network with NET_ADMIN and borrow the host's nft.",
+    MACHINES: "To cut off a machine, all its TCP except ssh is dropped, also that of other programs.",
+}
+
+
+def obtain(target: HostsTarget, yes: bool) -> None:
+    """Raise PlatformError unless the user agrees now, or has agreed to the same servers and commands before."""
+    servers = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
+    servers += [f"{kind}: to hand over: {part.hand_over}" for kind, part in target.parts.items() if part.hand_over]
+    file = target.state / "allowed.json"
+    if file.exists() and set(servers) <= set(json.loads(file.read_text(encoding="utf-8"))):
+        return
+    places = {part.place for part in target.parts.values()}
+    click.echo("Runs with this file kill, freeze, stop and cut off these servers, which can lose data:")
+    click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
+    if not yes and not (sys.stdin.isatty() and click.confirm("Allow this?")):
+        raise PlatformError("nothing was changed; --yes allows it")
+    write_private(file, json.dumps(servers).encode())

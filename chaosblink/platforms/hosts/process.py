@@ -1,0 +1,102 @@
+"""A server that is a systemd unit or has a file with its pid, on a machine behind ssh or on this one."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+from chaosblink.instances import Lifetime, PlatformError
+from chaosblink.platforms.hosts.server import HostedServer, Location, resolved
+from chaosblink.platforms.hosts.shell import Host, assigned, script
+from chaosblink.platforms.place_keys import MACHINES, PROCESSES
+
+
+def own_network_id() -> str:
+    """Return the `id` that `Process.network` has for a server in the network of this process."""
+    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+    return f"{boot}/{Path('/proc/self/ns/net').readlink()}"
+
+
+class Process(HostedServer):
+    """A server on this machine. `{name}` in its unit, pid files and commands stands for its name."""
+
+    @property
+    def host(self) -> Host:
+        return Host(sudo=self.entry.get("sudo", False))
+
+    @property
+    def short_name(self) -> str:
+        """The name without the user of an ssh destination."""
+        return self.name.rpartition("@")[2]
+
+    def functions(self) -> str:
+        if "unit" in self.entry:
+            own = assigned(unit=self._unit) + script("unit")
+        else:
+            words = {"start_words": self._command("start"), "stop_words": self._command("stop")}
+            own = assigned(pid_files="\n".join(self._pid_files), **words) + script("pid_file")
+        directory = "." if self.host.destination else self.entry["directory"]
+        return assigned(directory=directory) + script("timer") + script("process") + own
+
+    def locate(self) -> Location:
+        address = self.written_address(PROCESSES)
+        assert address, "the file's schema demands it"
+        return Location(*address)
+
+    def lifetime(self) -> Lifetime | None:
+        told = self.shell.run("life || :").split()
+        return Lifetime(int(told[0]), float(told[1])) if told else None
+
+    def described(self) -> str:
+        where = f"on {self.host}{', as root' if self.host.sudo else ''}"
+        if "unit" in self.entry:
+            return f"the unit {self._unit} {where}"
+        commands = "".join(f"; {key}: {self._command(key)}" for key in ("start", "stop") if key in self.entry)
+        return f"the processes of {' and '.join(self._pid_files)} {where}{commands}"
+
+    def cannot(self, fault: str) -> str:
+        needs_root = fault == "isolate" or "unit" in self.entry
+        if needs_root and self.shell.run("id -u") != "0":
+            return f"{fault} needs root on {self.host}: add `sudo: true`"
+        return ""
+
+    def network(self) -> dict[str, str]:
+        if not (tool := self.firewall_tool()):
+            raise PlatformError(f"isolate needs nft or iptables on {self.host}")
+        return {"tool": tool, "id": self.shell.run("identity").split()[0]}
+
+    def check_process_cut(self, tool: str) -> None:
+        """Raise PlatformError unless the server can be cut off alone, without the rest of its machine."""
+        if tool != "nft" or not self.shell.succeeds('has ss && [ -w "$(cgroups)/cgroup.procs" ]'):
+            raise PlatformError(
+                f"isolate needs nft, ss and cgroup v2 on {self.host}, because servers share its network"
+            )
+
+    @property
+    def _unit(self) -> str:
+        return self._named(self.entry["unit"]).removesuffix(".service") + ".service"
+
+    @property
+    def _pid_files(self) -> list[str]:
+        files = self.entry["pid_file"]
+        return [self._named(file) for file in ([files] if isinstance(files, str) else files)]
+
+    def _command(self, key: str) -> str:
+        return shlex.join(self._named(word) for word in shlex.split(self.entry.get(key, "")))
+
+    def _named(self, text: str) -> str:
+        return text.replace("{name}", self.short_name)
+
+
+class Machine(Process):
+    """A server on the machine that its name leads to with `ssh`."""
+
+    @property
+    def host(self) -> Host:
+        return Host(self.name, self.entry.get("ssh_config", ""), self.entry.get("sudo", False))
+
+    def locate(self) -> Location:
+        _, *names = self.shell.run("identity").split()
+        hostname = self.host.hostname()
+        address = self.written_address(MACHINES) or (resolved(hostname), self.entry["port"])
+        return Location(*address, (self.short_name, hostname, *names))

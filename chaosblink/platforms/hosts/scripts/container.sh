@@ -1,0 +1,48 @@
+# A server that is a container. Needs $engine and $container; $way and $image say how to get into its network.
+# shellcheck shell=sh disable=SC2154
+
+inspected() { "$engine" container inspect --format "$1" "$container" 2>/dev/null; }
+
+is_up() { case $(inspected '{{.State.Status}}') in running | paused) ;; *) false ;; esac }
+is_down() { case $(inspected '{{.State.Status}}') in exited | stopped) ;; *) false ;; esac }
+has_died() { is_down; }
+aim() { :; }
+
+# Docker and Podman suspend the restart policy of a container that was killed or stopped on request.
+hold() { :; }
+release() { :; }
+is_held() { false; }
+kill_all() { "$engine" kill "$container"; }
+keep_down() { :; }
+stop() { "$engine" stop -t 30 "$container"; }
+start() { "$engine" start "$container"; }
+
+freeze() { "$engine" pause "$container"; }
+is_frozen() { [ "$(inspected '{{.State.Status}}')" = paused ]; }
+is_partly_frozen() { is_frozen; }
+thaw() { "$engine" unpause "$container" || ! is_frozen; }
+
+inside() { "$engine" exec "$container" "$@"; }
+
+# An engine in a virtual machine tells pids of that machine, which mean other processes here.
+pid_here() {
+  told=$(inspected '{{.State.Pid}} {{.Id}}') &&
+    grep -qs "${told#* }" "/proc/${told% *}/cgroup" "/proc/${told% *}/mountinfo" && echo "${told% *}"
+}
+
+beside() {
+  "$engine" run --rm -i --pull never --no-healthcheck --label chaosblink=partition --network "container:$container" \
+    --user 0 --cap-add NET_ADMIN --cap-add NET_RAW "$@"
+}
+
+in_network() {
+  case $way in
+    nsenter) pid=$(pid_here) && nsenter -t "$pid" -n "$@" ;;
+    unshare) pid=$(pid_here) && "$engine" unshare nsenter -t "$pid" -n "$@" ;;
+    image) beside --entrypoint env "$image" "$@" ;;
+    host) beside --cap-add SYS_CHROOT --security-opt label=disable -v /:/host:ro --entrypoint chroot "$image" /host "$@" ;;
+  esac
+}
+
+# The rules end with the container's network.
+has_network() { ! is_down; }

@@ -1,0 +1,81 @@
+# Undoes a fault on its own host, on request or when its time to live ends.
+# Needs $token, $fault, and the functions undo_FAULT and left_FAULT; the latter prints a line for each trace.
+# shellcheck shell=sh disable=SC2154
+
+has() { command -v "$1" >/dev/null 2>&1; }
+
+# The folder exists from before the fault until it is undone.
+folder() { echo "/tmp/chaosblink-$token"; }
+
+# Run a command in a session of its own. A shell's `&` would make it ignore SIGINT, so that is the second choice.
+detach() {
+  setsid -f "$@" </dev/null >/dev/null 2>&1 9>&- || (setsid "$@" </dev/null >/dev/null 2>&1 9>&- &)
+}
+
+seconds_since_boot() {
+  read -r since_boot _ </proc/uptime
+  echo "${since_boot%.*}"
+}
+
+# within SECONDS COMMAND...: wait until the command succeeds.
+within() (
+  deadline=$(($(seconds_since_boot) + $1))
+  shift
+  until "$@"; do
+    [ "$(seconds_since_boot)" -le "$deadline" ] || exit 1
+    sleep 0.2 2>/dev/null || sleep 1
+  done
+)
+
+# arm SECONDS FUNCTIONS: start the timer, which gets this text to define everything again.
+arm() {
+  mkdir -m 700 "$(folder)" || return
+  printf '%s\ntimer %s\n' "$2" "$1" >"$(folder)/timer" || return
+  # systemd may end a login's processes with its connection, but not those of another scope.
+  if [ "$(id -u)" = 0 ] && [ -d /run/systemd/system ] && systemd-run --quiet --scope true >/dev/null 2>&1; then
+    detach systemd-run --quiet --scope sh "$(folder)/timer"
+  else
+    detach sh "$(folder)/timer"
+  fi
+  within 10 test -e "$(folder)/armed" || { echo "the timer that undoes the fault did not start; it needs setsid" && false; }
+}
+
+is_armed() { [ -d "$(folder)" ]; }
+
+timer() {
+  ends=$(($(seconds_since_boot) + $1))
+  : >"$(folder)/armed"
+  while is_armed && [ "$(seconds_since_boot)" -le "$ends" ]; do sleep 1; done
+  for _ in 1 2 3 4 5 6 7 8 9 10; do
+    if ! is_armed || undo; then return; fi
+    sleep 5
+  done
+}
+
+is_clean() { [ -z "$("left_$fault" 2>&1)" ]; }
+
+# The lock keeps the timer and the run from starting one server twice.
+undo() (
+  if is_armed && has flock; then exec 9<"$(folder)" && flock 9; fi
+  if is_armed; then : >"$(folder)/undoing"; fi
+  "undo_$fault" 9>&-
+  within 60 is_clean || { "left_$fault"; exit 1; }
+  rm -rf "$(folder)"
+)
+
+left() {
+  "left_$fault"
+  if is_armed; then echo "the timer is still armed"; fi
+}
+
+has_escaped() { is_armed && [ ! -e "$(folder)/undoing" ] && is_up; }
+
+undo_kill() { release && { is_up || start; }; }
+left_kill() {
+  is_up || echo "it is down"
+  if is_held; then echo "it is held down"; fi
+}
+undo_stop() { undo_kill; }
+left_stop() { left_kill; }
+undo_pause() { thaw; }
+left_pause() { if is_partly_frozen; then echo "it is frozen"; fi; }

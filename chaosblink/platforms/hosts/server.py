@@ -1,0 +1,111 @@
+"""One server of a platform file, and the shell on its host in which the functions of `scripts` act on it."""
+
+from __future__ import annotations
+
+import shlex
+import socket
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from chaosblink.instances import Lifetime, PlatformError
+from chaosblink.platforms.hosts.shell import ANSWER_S, Host, Shell, assigned, script
+
+
+class Location(NamedTuple):
+    """Where this machine reaches a server, and the names and addresses under which its peers may know it."""
+
+    address: str
+    port: int
+    known_as: tuple[str, ...] = ()
+
+
+def split_address(written: str) -> tuple[str, int]:
+    """Return the host and port of `db:5432` or `[::1]:5432`."""
+    host, _, port = written.rpartition(":")
+    return host.strip("[]"), int(port)
+
+
+def resolved(host: str) -> str:
+    """Return a host's address, IPv4 if it has one, so that no measurement waits for a name server."""
+    try:
+        return str(min(socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))[4][0])
+    except (OSError, UnicodeError) as error:
+        raise PlatformError(f"{host} has no address here ({error}); write ADDRESS:PORT in the platform file") from None
+
+
+class HostedServer:
+    """A server outside a cluster. A subclass says how it is found, and which scripts break it."""
+
+    def __init__(self, name: str, entry: dict[str, Any]) -> None:
+        """`entry` is its entry of the platform file, with `port`, `directory` and absolute paths filled in."""
+        self.name, self.entry = name, entry
+        self._shell: Shell | None = None
+
+    @property
+    def host(self) -> Host:
+        """The host on which commands act on the server."""
+        raise NotImplementedError
+
+    def functions(self) -> str:
+        """Return the shell text that defines the server's variables and functions."""
+        raise NotImplementedError
+
+    def locate(self) -> Location:
+        """Return where the server is now; PlatformError if it does not exist."""
+        raise NotImplementedError
+
+    def lifetime(self) -> Lifetime | None:
+        """Return the current life with the pid on its own host; None while it is down."""
+        raise NotImplementedError
+
+    def described(self) -> str:
+        """Return what a user agrees to before the first fault: the server, and every command that may run."""
+        raise NotImplementedError
+
+    def cannot(self, fault: str) -> str:
+        """Return why `kill`, `stop`, `pause` or `isolate` is impossible; empty if it is possible."""
+        raise NotImplementedError
+
+    def network(self) -> dict[str, str]:
+        """Return the variables with which `in_network` and the firewall work; PlatformError if nothing does."""
+        raise NotImplementedError
+
+    def gateways(self) -> list[str]:
+        """Return further addresses from which the run's connections may seem to come."""
+        return []
+
+    def written_address(self, place: str) -> tuple[str, int] | None:
+        """Return the address and port that the file gives for this server, if it does."""
+        if not isinstance(self.entry[place], dict):
+            return None
+        host, port = split_address(self.entry[place][self.name])
+        return resolved(host), port
+
+    def connect(self) -> Shell:
+        """Return a new shell on the host that knows the server's functions."""
+        shell = Shell(self.host)
+        shell.run(f"connection=${{1-}}\n{self.functions()}")
+        return shell
+
+    @property
+    def shell(self) -> Shell:
+        """The shell for questions; it connects again after a lost connection."""
+        if self._shell is None or not self._shell.is_open:
+            self._shell = self.connect()
+        return self._shell
+
+    def output_of(self, words: list[str], within: float = ANSWER_S) -> str:
+        """Run a command in the container or on the machine of the server."""
+        return self.shell.run(f"inside {shlex.join(words)}", within)
+
+    def firewall_tool(self, **way: str) -> str:
+        """Return `nft` or `iptables`, whichever may change the server's network in this way; empty if neither."""
+        with suppress(PlatformError), self.connect() as shell:
+            shell.enter(f"{assigned(**way)}in_network".replace("\n", "; "))
+            return shell.run(f"{script('firewall')}\nfind_tool")
+        return ""
+
+    def close(self) -> None:
+        """End the connection."""
+        if self._shell:
+            self._shell.close()

@@ -1,0 +1,186 @@
+"""The one way to run a command on any host: a POSIX shell that reads from a pipe, here or behind the user's `ssh`.
+
+Commands travel on the shell's input, so they appear in no process list, and the time of one is known to a round trip.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+import select
+import shlex
+import subprocess
+import threading
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+
+from chaosblink.environment import CALLERS, LANGUAGE
+from chaosblink.instances import PlatformError
+
+ANSWER_S = 60.0
+"""Seconds for a command that waits for nothing, and for the connection before it."""
+SSH_OPTIONS = (
+    "BatchMode=yes",
+    "ConnectTimeout=15",
+    "ServerAliveInterval=5",
+    "ClearAllForwardings=yes",
+    "RemoteCommand=none",
+)
+"""Everything else comes from the user's own configuration."""
+
+
+class Failed(PlatformError):
+    """A command has ended with an error; its host still answers."""
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """This machine, or the one that `ssh DESTINATION` reaches. With `sudo`, commands run as root."""
+
+    destination: str = ""
+    ssh_config: str = ""
+    sudo: bool = False
+
+    def __str__(self) -> str:
+        return self.destination or "this machine"
+
+    def command(self) -> list[str]:
+        """Return the command that starts a shell there. Over ssh, its first argument describes the connection."""
+        shell = ["sudo", "-n", "sh"] if self.sudo else ["sh"]
+        if not self.destination:
+            return shell
+        return [*self._ssh(), "-T", "--", self.destination, " ".join([*shell, '-s -- "$SSH_CONNECTION"'])]
+
+    def hostname(self) -> str:
+        """Return the name or address that ssh connects to, which the user's configuration may give an alias."""
+        if not self.destination:
+            return "127.0.0.1"
+        with Shell(Host()) as here:
+            settings = here.run(shlex.join([*self._ssh(), "-T", "-G", "--", self.destination]))
+        return next(line.split()[1] for line in settings.splitlines() if line.startswith("hostname "))
+
+    def _ssh(self) -> list[str]:
+        config = ["-F", self.ssh_config] if self.ssh_config else []
+        return ["ssh", *config, *(f"-o{option}" for option in SSH_OPTIONS)]
+
+
+@cache
+def script(name: str) -> str:
+    """Return the shell functions in a file of the folder `scripts`."""
+    return (Path(__file__).with_name("scripts") / f"{name}.sh").read_text(encoding="utf-8")
+
+
+def assigned(**variables: object) -> str:
+    """Return shell assignments in which every value stays text."""
+    return "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
+
+
+class Shell:
+    """A running shell. Its variables and functions last from one command to the next, and it ends with this process."""
+
+    def __init__(self, host: Host) -> None:
+        """Connect; PlatformError with the words of ssh or sudo if that fails."""
+        self.host, self._turn, self._end = host, threading.Lock(), f"end-{secrets.token_hex(8)}"
+        environment = {name: value for name, value in CALLERS.items() if not name.startswith("CHAOSBLINK_")}
+        try:
+            self._process = subprocess.Popen(
+                host.command(),
+                bufsize=0,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                env=environment | {"PATH": os.environ.get("PATH", os.defpath)},
+                start_new_session=True,  # Ctrl-C must not end the connection that undoes a fault
+            )
+        except FileNotFoundError as error:
+            raise PlatformError(f"{error.filename} is not installed here, and {host} needs it") from None
+        self._prepare()
+
+    def __enter__(self) -> Shell:
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self.close()
+
+    @property
+    def is_open(self) -> bool:
+        return self._process.poll() is None
+
+    def run(self, command: str, within: float = ANSWER_S) -> str:
+        """Return a command's output; Failed if it ends with an error, PlatformError if the connection is lost."""
+        return self._exchange(f"{{ {command}\n}} </dev/null 2>&1; printf '\\n%s %s\\n' {self._end} $?\n", within)
+
+    def succeeds(self, command: str) -> bool:
+        """Return whether a command ends without an error."""
+        try:
+            self.run(command)
+        except Failed:
+            return False
+        return True
+
+    def enter(self, prefix: str) -> None:
+        """Continue in the shell that `PREFIX sh` starts, such as one in a container; PlatformError if there is none."""
+        greeting = shlex.quote(f"printf '\\n%s 0\\n' {self._end}; exec sh")
+        self._exchange(f"{prefix} sh -c {greeting}; exit\n", ANSWER_S)
+        self._prepare()
+
+    def close(self) -> None:
+        """End the shell. What it has detached goes on."""
+        assert self._process.stdin
+        assert self._process.stdout
+        self._process.stdin.close()
+        try:
+            self._process.wait(5)
+        except subprocess.TimeoutExpired:
+            with suppress(PermissionError):  # sudo belongs to root
+                self._process.kill()
+        self._process.stdout.close()
+
+    def _prepare(self) -> None:
+        """Skip what a login prints, and find root's programs too."""
+        self.run(f"{assigned(**LANGUAGE)}export LC_ALL; PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin")
+
+    def _exchange(self, text: str, within: float) -> str:
+        with self._turn:
+            try:
+                self._send(text.encode())
+                output, status = self._answer(within)
+            except BaseException:  # the next command would get this one's answer
+                self.close()
+                raise
+        if status:
+            raise Failed(f"{self.host}: {_last_words(output) or f'a command ended with exit code {status}'}")
+        return output
+
+    def _send(self, data: bytes) -> None:
+        assert self._process.stdin
+        with suppress(BrokenPipeError):  # the output says why
+            while data:
+                data = data[self._process.stdin.write(data) :]
+
+    def _answer(self, within: float) -> tuple[str, int]:
+        assert self._process.stdout
+        received, deadline, end = b"", time.monotonic() + within, f"\n{self._end} ".encode()
+        while end not in received or not received.endswith(b"\n"):
+            if not select.select([self._process.stdout], [], [], max(0.0, deadline - time.monotonic()))[0]:
+                raise PlatformError(f"{self.host} has not answered for {within:g} s")
+            if not (more := self._process.stdout.read(2**16)):
+                raise PlatformError(self._lost(received.decode(errors="replace")))
+            received += more
+        output, _, status = received.rpartition(end)
+        return output.decode(errors="replace").strip(), int(status.split()[0])
+
+    def _lost(self, output: str) -> str:
+        said = f"{self.host}: {_last_words(output) or 'the connection was lost'}"
+        if "sudo" in output:
+            return f"{said}; `sudo -n sh` must work there without a password"
+        if self._process.wait() == 255 and self.host.destination:
+            return f"{said}; `ssh {self.host.destination}` must work without a question, with a key or an agent"
+        return said
+
+
+def _last_words(output: str) -> str:
+    return " ".join(" ".join(output.strip().splitlines()[-3:]).split())[-300:]

@@ -1,0 +1,244 @@
+"""The Target of a platform file whose servers are outside a cluster. The run and its clients stay on this machine."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import shlex
+import shutil
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import asdict, replace
+from functools import cache, cached_property
+from pathlib import Path
+from typing import Any, TypeVar
+
+from chaosblink.environment import DESCRIPTION, forget_network
+from chaosblink.history import OWN_PATH
+from chaosblink.instances import Instance, Lifetime, PlatformError, Service, Services
+from chaosblink.platforms import Target, platform_file
+from chaosblink.platforms.file_place import SUMMARY
+from chaosblink.platforms.hosts import accounts, engine
+from chaosblink.platforms.hosts.container import Container
+from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
+from chaosblink.platforms.hosts.server import HostedServer
+from chaosblink.platforms.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
+from chaosblink.platforms.platform_file import Parts
+from chaosblink.state import state_root, unwritable, write_private
+
+SERVERS: dict[str, type[HostedServer]] = {CONTAINERS: Container, MACHINES: Machine, PROCESSES: Process}
+POSSIBLE = ("kill", "stop", "pause", "isolate")
+RESTART_ALONE = "restart inside a partition"
+"""Not a fault of its own, but a question for `cannot`."""
+T = TypeVar("T")
+
+
+def server_of(name: str, entry: dict[str, Any]) -> HostedServer:
+    """Return a server of a completed entry; a process keeps one connection to it."""
+    return _server_of(name, json.dumps(entry, sort_keys=True))
+
+
+@cache
+def _server_of(name: str, entry_json: str) -> HostedServer:
+    entry = json.loads(entry_json)
+    return SERVERS[place_of(entry)](name, entry)
+
+
+class HostsTarget(Target):
+    """Containers, machines and processes. What a run's first process finds out about them, the others read."""
+
+    kind = "hosts"
+
+    def __init__(self, name: str, state: Path, options: str, content: dict[str, Any], entries: dict[str, Any]) -> None:
+        """`content` is the platform file, and `entries` are its servers' entries as `HostedServer` takes them."""
+        self.name, self.state, self.options, self.settings = name, state, options, content
+        self.parts, self._entries = Parts(content), entries
+        self.copies = {kind: len(part.servers) for kind, part in self.parts.items()}
+        self._shared, self._private = state / "run", state / "accounts"
+        self._in_use = self._holds = False
+        self._known: dict[str, Any] = {}
+
+    @classmethod
+    def of(cls, file: Path, parts: Parts) -> HostsTarget:
+        """Return the platform of a file. Its state belongs to the file's path, so that it outlasts changes."""
+        path, entries = file.resolve(), {}
+        for kind, part in parts.items():
+            entry = part.given | {"port": part.port, "directory": str(path.parent)}
+            if "ssh_config" in entry:
+                entry["ssh_config"] = str(path.parent / Path(entry["ssh_config"]).expanduser())
+            entries[kind] = entry | engine.find(entry) if part.place == CONTAINERS else entry
+        state = state_root() / "servers" / hashlib.sha256(os.fsencode(path)).hexdigest()[:16]
+        return cls(file.stem, state, shlex.join(["--platform", str(file)]), parts.given, entries)
+
+    @classmethod
+    def reopened(cls, summary: Path) -> HostsTarget:
+        """Return the platform that a command has put `in_use`."""
+        target = cls(state=summary.parents[1], **json.loads(summary.read_text(encoding="utf-8")))
+        target._in_use = True
+        return target
+
+    @contextmanager
+    def in_use(self, files: Mapping[str, bytes]) -> Iterator[HostsTarget]:
+        """Hold the platform, and let child processes open it and find the user's `files`. Accounts go afterwards."""
+        if why := unwritable(self.state):
+            raise PlatformError(f"the journal of faults cannot be written: {why}; name a folder in CHAOSBLINK_STATE")
+        self.state.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with self.hold():
+            for folder in (self._shared, self._private):
+                shutil.rmtree(folder, ignore_errors=True)
+                folder.mkdir(mode=0o700)
+            summary = {"name": self.name, "options": self.options, "content": self.settings, "entries": self._entries}
+            for name, content in {**files, SUMMARY: json.dumps(summary).encode()}.items():
+                (self._shared / name).parent.mkdir(parents=True, exist_ok=True)
+                write_private(self._shared / name, content)
+            forget_network()
+            self._in_use, os.environ[DESCRIPTION] = True, str(self._shared / SUMMARY)
+            try:
+                yield self
+            finally:
+                del os.environ[DESCRIPTION]
+                shutil.rmtree(self._private, ignore_errors=True)
+
+    @contextmanager
+    def hold(self) -> Iterator[None]:
+        """Keep other runs off the platform; a command that holds it already may ask again."""
+        if self._holds:
+            yield
+            return
+        with super().hold():
+            self._holds = True
+            try:
+                yield
+            finally:
+                self._holds = False
+
+    @cached_property
+    def servers(self) -> dict[str, tuple[str, HostedServer]]:
+        """Each instance's component and server. An instance has its server's name, unless components share that."""
+        named = [(kind, name, name.rpartition("@")[2]) for kind, part in self.parts.items() for name in part.servers]
+        uses = Counter(short for _, _, short in named)
+        found = {
+            short if uses[short] == 1 else f"{kind}-{short}": (kind, server_of(name, self._entries[kind]))
+            for kind, name, short in named
+        }
+        if len(found) < len(named):
+            raise PlatformError("the platform file names one machine twice in an entry; use aliases from ssh's config")
+        return dict(sorted(found.items()))
+
+    def server(self, instance: Instance) -> HostedServer:
+        """Return the server of an instance."""
+        return self.servers[instance.name][1]
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        located = self._remembered("instances", lambda: self._of_each(self._located))
+        return [Instance(**each) for each in located.values() if component in (None, each["component"])]
+
+    def check_found(self) -> None:
+        """Raise PlatformError unless every server runs, and the file's way to find it works."""
+        lives = self._of_each(lambda name: self.servers[name][1].lifetime())
+        if down := [self.servers[name][1].described().partition(";")[0] for name, life in lives.items() if not life]:
+            raise PlatformError(f"not running: {'; '.join(down)}; start each, or correct the platform file")
+
+    def relocate(self, name: str) -> None:
+        """Look again where an instance is, because a container may get another address when it starts."""
+        if name in self.servers and (known := self._recalled("instances")):
+            self._remember("instances", known | {name: self._located(name)})
+
+    def lifetime(self, instance: Instance) -> Lifetime | None:
+        life = self.server(instance).lifetime()
+        return life and replace(life, pid=0)
+
+    def services(self) -> Services:
+        """Return the services, and give this process and its children the variables that their clients need."""
+        found = {name: Service(**service) for name, service in self._remembered("services", self._services).items()}
+        os.environ.update(platform_file.environment(found))
+        return found
+
+    def lacks(self, component: str) -> list[str]:
+        """Return a line if the file has no such component; its servers are always the same ones."""
+        return [] if component in self.parts else [self.why_absent(component)]
+
+    def why_absent(self, component: str) -> str:
+        return f"the platform file describes no {component}"
+
+    def cannot(self, fault: str) -> str:
+        if fault == "switchover":
+            return ""
+        if fault == RESTART_ALONE:
+            return self.cannot("isolate") or self._cannot_restart_alone()
+        if fault not in POSSIBLE:
+            return f"{fault} is not possible outside a cluster"
+        return self._remembered(f"cannot-{fault}", lambda: self._refusal(fault))
+
+    def network(self, name: str) -> dict[str, str]:
+        """Return how an instance is cut off: the variables of `HostedServer.network`, and a machine's `id`."""
+        return self._remembered("networks", self._networks)[name]
+
+    def output_of(self, instance: Instance, words: list[str], within: float) -> str:
+        """Run a command in the container or on the machine of an instance."""
+        return self.server(instance).output_of(words, within)
+
+    def _located(self, name: str) -> dict[str, Any]:
+        kind, server = self.servers[name]
+        address, port, known_as = server.locate()
+        node = name if isinstance(server, Container) else str(server.host)
+        return asdict(Instance(name, kind, 0, address, port, node, ",".join(known_as), server.entry["port"]))
+
+    def _services(self) -> dict[str, Any]:
+        first = dict(reversed(self.servers.values()))
+        found = {kind: accounts.service_of(part, first[kind], self._private) for kind, part in self.parts.items()}
+        found = platform_file.with_shared_accounts(found)
+        for name, path in self.parts.paths.items():
+            found[OWN_PATH + name] = Service(settings={key: str(value) for key, value in path.items()})
+        return {name: asdict(service) for name, service in found.items()}
+
+    def _refusal(self, fault: str) -> str:
+        reasons = self._of_each(lambda name: self.servers[name][1].cannot(fault))
+        if why := next(filter(None, reasons.values()), ""):
+            return why
+        try:
+            if fault == "isolate":
+                self.network(next(iter(self.servers)))
+        except PlatformError as error:
+            return str(error)
+        return ""
+
+    def _cannot_restart_alone(self) -> str:
+        if all(self.network(name).get("cuts") == "machine" for name in self.servers):
+            return ""
+        return "a restart would end the partition, unless each server has a machine of its own"
+
+    def _networks(self) -> dict[str, dict[str, str]]:
+        """Cut off a whole machine only if neither this run nor another server of the same kind is on it."""
+        found = self._of_each(lambda name: self.servers[name][1].network())
+        sharing = Counter((self.servers[name][0], network.get("id")) for name, network in found.items())
+        for name, (kind, server) in self.servers.items():
+            if isinstance(server, Process):
+                alone = found[name]["id"] != own_network_id() and sharing[kind, found[name]["id"]] == 1
+                found[name]["cuts"] = "machine" if alone else "processes"
+                if not alone:
+                    server.check_process_cut(found[name]["tool"])
+        return found
+
+    def _of_each(self, ask: Callable[[str], T]) -> dict[str, T]:
+        with ThreadPoolExecutor() as pool:
+            return dict(zip(self.servers, pool.map(ask, self.servers), strict=True))
+
+    def _remembered(self, key: str, find: Callable[[], T]) -> T:
+        if (known := self._recalled(key)) is None:
+            self._remember(key, known := find())
+        return known
+
+    def _recalled(self, key: str) -> Any:
+        file = self._shared / f"known-{key}.json"
+        return json.loads(file.read_text(encoding="utf-8")) if self._in_use and file.exists() else self._known.get(key)
+
+    def _remember(self, key: str, value: Any) -> None:
+        self._known[key] = value
+        if self._in_use:
+            draft = self._shared / f"draft-{os.getpid()}-{id(value)}"
+            write_private(draft, json.dumps(value).encode())
+            draft.replace(self._shared / f"known-{key}.json")

@@ -1,0 +1,7 @@
+postgresql:
+  containers: [patroni-db1, patroni-db2, patroni-db3]
+  service: 127.0.0.1:15432  # HAProxy
+  username: postgres
+  dbname: postgres
+  account: {password: "container:PATRONI_SUPERUSER_PASSWORD"}
+  back_within: 60s  # Patroni waits up to 30 s for its leader

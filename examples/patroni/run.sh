@@ -1,0 +1,30 @@
+#!/bin/sh
+# From nothing to a report: builds the image, starts the servers, cuts off the primary, and removes the servers again.
+# Arguments replace the experiment, as in `./run.sh postgresql-primary-kill --rounds 3`.
+# ENGINE chooses docker or podman, and COMPOSE the command of Compose. BASE names another Debian 12 image.
+set -eu
+here=$(dirname "$0")
+if [ -z "${ENGINE:-}" ]; then
+  if docker ps >/dev/null 2>&1; then ENGINE=docker; else ENGINE=podman; fi
+fi
+compose() { ${COMPOSE:-$ENGINE compose} --file "$here/compose.yaml" "$@"; }
+PATRONI_PASSWORD=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
+export PATRONI_PASSWORD
+
+if ! "$ENGINE" image inspect localhost/chaosblink-patroni >/dev/null 2>&1; then
+  "$ENGINE" build --tag localhost/chaosblink-patroni ${BASE:+--build-arg "BASE=$BASE"} --file "$here/Containerfile" "$here"
+fi
+trap 'compose down --timeout 1' EXIT
+trap 'exit 130' INT TERM
+compose up --detach
+
+echo "waiting until both standbys stream"
+tries=90
+until [ "$("$ENGINE" exec patroni-db1 patronictl -c /etc/patroni.yaml list -f tsv 2>/dev/null | grep -cE 'running|streaming')" = 3 ]; do
+  tries=$((tries - 1))
+  [ "$tries" -gt 0 ] || { echo "the servers did not start:" && compose logs --tail 20 && exit 2; }
+  sleep 3
+done
+
+[ $# -gt 0 ] || set -- postgresql-primary-isolate --rounds 1
+chaosblink run --platform "$here/platform.yaml" --yes "$@"
