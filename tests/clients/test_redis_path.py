@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import statistics
+import subprocess
 import time
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 import redis
 import uvloop
 
+from chaosblink.clients.connections import Attempt
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
@@ -20,6 +24,8 @@ from chaosblink.history import Operation, read_operations
 from chaosblink.judgement.checkers.outage import outage
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.route import RedisRoute
+from chaosblink.waiting import until
+from tests.clients.conftest import PASSWORD, free_port
 
 INTERVAL_MS = 10
 
@@ -106,3 +112,35 @@ def test_a_pause_of_about_a_second_is_measured_within_two_intervals(spec: Spec, 
         errors.append(abs(read.ms - (ended - began) / 1e6))
     print(f"errors in ms: {[round(error, 1) for error in errors]}")
     assert statistics.median(errors) <= 2 * INTERVAL_MS
+
+
+def test_writers_leave_a_sentinel_that_is_cut_off_with_its_master(tmp_path: Path, password_file: Path) -> None:
+    """The first Sentinel goes on naming the old master beside it, which has lost its replicas and refuses writes."""
+    old, new, instances = "127.0.0.2", "127.0.0.3", []
+    with ExitStack() as servers:
+        for number, address in enumerate((old, new)):
+            port, asked = free_port(), free_port()
+            settings = {
+                ("redis", port): f'requirepass {PASSWORD}\nsave ""\nmin-replicas-to-write {1 if address == old else 0}',
+                ("sentinel", asked): f"sentinel monitor set-1 {address} {port} 2",
+            }
+            for (kind, listens), text in settings.items():
+                file = tmp_path / f"{kind}-{number}.conf"
+                file.write_text(f"bind {address}\nport {listens}\ndir {tmp_path}\n{text}\n")
+                command = ["redis-server", str(file), *(["--sentinel"] if kind == "sentinel" else [])]
+                servers.callback(servers.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL)).kill)
+                password = PASSWORD if kind == "redis" else None
+                until(redis.Redis(address, listens, password=password).ping, 60, "it answers")
+                instances.append(Instance(f"{kind}-{number}", kind, 0, address, listens, ""))
+        spec = Spec("run", str(tmp_path), [], instances).using(RedisRoute(str(password_file)))
+
+        async def write_twice() -> str:
+            writer, second = path_of(spec, PathSpec("redis-1/persistent", 10, 30_000)), Attempt("2", 0, 0, 30)
+            with pytest.raises(redis.ResponseError, match="NOREPLICAS"):
+                await writer.operate(Attempt("1", 0, 0, 30))
+            await writer.operate(second)
+            await writer.close()
+            return second.server
+
+        with patch("chaosblink.products.redis.writer.ANSWER_WITHIN_S", 30):
+            assert asyncio.run(write_twice()) == "redis-1"

@@ -100,12 +100,19 @@ class MasterOfSet:
         self._asked = 0.0
         self._asking = asyncio.Lock()
         self._links: dict[str, Connection] = {}
-        self._silent: list[str] = []
-        """Names of Sentinels that did not answer, the longest silent first."""
+        self._last: list[str] = []
+        """Names of the Sentinels that are asked last, in that order."""
 
-    def doubt(self) -> None:
-        """Query again before the next operation, because the master failed one."""
+    def doubt(self, address: str = "") -> None:
+        """Query again before the next operation, because the master at this address failed one.
+
+        A Sentinel at the same address is asked last. A partition cuts it off together with that master, which it then
+        names for as long as the partition lasts.
+        """
         self._known = None
+        beside = [sentinel for sentinel in self._sentinels() if sentinel.address == address]
+        if len(beside) == 1:  # an address that several share is only a host that forwards their ports
+            self._ask_last(beside[0])
 
     async def find(self) -> tuple[str, int]:
         """Return the master's address and port; Refused if no Sentinel knows it, so that nothing was sent."""
@@ -147,10 +154,13 @@ class MasterOfSet:
         link = self._links.pop(sentinel.name, None)
         if link is not None:
             await link.disconnect(nowait=True)
-        self._silent = [*(name for name in self._silent if name != sentinel.name), sentinel.name]
+        self._ask_last(sentinel)
+
+    def _ask_last(self, sentinel: Instance) -> None:
+        self._last = [*(name for name in self._last if name != sentinel.name), sentinel.name]
 
     def _turn(self, sentinel: Instance) -> int:
-        return self._silent.index(sentinel.name) if sentinel.name in self._silent else -1
+        return self._last.index(sentinel.name) if sentinel.name in self._last else -1
 
 
 def key(run: str, path: str) -> str:
@@ -192,8 +202,8 @@ class RedisPath:
                 await command(link, "WAIT", "1", "0")  # only the attempt's deadline ends it
             sound = True
         finally:
-            if not sound and self._master:
-                self._master.doubt()
+            if not sound:
+                self._doubt(link.host)
             await self._release(link, sound)
 
     async def close(self) -> None:
@@ -218,15 +228,23 @@ class RedisPath:
             self._kept.drop()
             await link.disconnect(nowait=True)
 
+    def _doubt(self, host: str) -> None:
+        """Look for the master again; `host` is how the Sentinels call the one that has failed."""
+        if self._master:
+            name = self._spec.name_of("redis", host)
+            self._master.doubt(next((one.address for one in self._spec.of("redis") if one.name == name), host))
+
     def _server(self, link: Connection) -> str:
         return self._spec.name_of("redis", link.host) if self._master else ""
 
     async def _connect(self) -> Connection:
         if self._master:
+            host = ""
             try:
-                return await self._dial(*await self._master.find())
+                host, port = await self._master.find()
+                return await self._dial(host, port)
             except BaseException:
-                self._master.doubt()
+                self._doubt(host)
                 raise
         assert self._edges is not None
         *earlier, last = next(self._edges)
