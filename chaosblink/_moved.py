@@ -81,7 +81,7 @@ MOVED = {
     "components.libpq": "products.postgresql.libpq",
     "components.mailfront": "blinkchamber.components.mailfront",
     "components.pgpool": "blinkchamber.components.pgpool",
-    "components.plugins": "plugins",
+    "components.plugins": "blinkchamber._retired_clients",
     "components.postfix": "blinkchamber.components.postfix",
     "components.postgresql": "products.postgresql.server",
     "components.prometheus": "blinkchamber.components.prometheus",

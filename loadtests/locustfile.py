@@ -44,8 +44,8 @@ def _add_arguments(parser: ArgumentParser) -> None:
 @events.init.add_listener
 def _choose_users(environment: Any, **_: Any) -> None:
     """Choose between users who only log in and those of a mix."""
-    ours = LoginUser if environment.parsed_options.mix == "logins" else MixedUser
-    environment.user_classes = [OpenIdUser if "LOGIN_ISSUER" in os.environ else ours]
+    seeded = LoginUser if environment.parsed_options.mix == "logins" else MixedUser
+    environment.user_classes = [OpenIdUser if "LOGIN_ISSUER" in os.environ else seeded]
 
 
 @events.test_start.add_listener

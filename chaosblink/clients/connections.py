@@ -57,7 +57,10 @@ class Path(Protocol):
 
 
 def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) -> tuple[Outcome, str]:
-    """Apply the rule of all protocols: `fail` if nothing was sent or the reason is on the list, else `unknown`."""
+    """Return `fail` if nothing was sent, or if the error makes it `certain` that nothing was written; else `unknown`.
+
+    A write that has failed must be on no server afterwards, while an unknown one may be there or not.
+    """
     if isinstance(error, TimeoutError) and not attempt.sent:
         return "fail", "deadline-before-sending"
     if isinstance(error, Refused):

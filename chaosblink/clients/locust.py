@@ -48,7 +48,7 @@ def own(locustfile: Path, history: Path) -> tuple[list[str], dict[str, str]]:
 
 
 def own_command(*files: Path) -> list[str]:
-    """Return the command line for the user's own locustfile, and any of ours that are loaded after it."""
+    """Return the command line for the user's own locustfile, and the suite's files that are loaded after it."""
     options = ["--headless", "--users", str(USERS), "--spawn-rate", str(USERS), "--only-summary"]
     options += ["--loglevel", "WARNING", "-f", ",".join(map(str, files))]
     return [sys.executable, str(SCRIPT.with_name("own_load.py")), *options]

@@ -21,7 +21,7 @@ class _Installed(Mapping[str, type[Server]]):
     """The classes of the entry points `chaosblink.components`, and the servers of `chaosblink.stores`."""
 
     def __getitem__(self, name: str) -> type[Server]:
-        kind: type[Server] = load("components", name) if name in installed("components") else _server_of_store(name)
+        kind: type[Server] = load("components", name) if name in installed("components") else store_class(name).server
         return kind
 
     def __contains__(self, name: object) -> bool:
@@ -34,11 +34,18 @@ class _Installed(Mapping[str, type[Server]]):
         return sum(1 for _ in self)
 
 
-def _server_of_store(name: str) -> Any:
-    server = getattr(load("stores", name), "server", None)
-    if getattr(server, "name", "") != name:
-        raise PlatformError(f"the store {name} cannot be used: set its `server` to a Server whose name is {name}")
-    return server
+def store_class(name: str) -> Any:
+    """Return the class that an entry point of `chaosblink.stores` names; PlatformError if it is incomplete."""
+    store = load("stores", name)
+    if not (hasattr(store, "server") and hasattr(store, "lacks")):
+        lacking = "make it a subclass of Store, and set its `server`"
+    elif getattr(store.server, "name", "") != name or not (name.isascii() and name.isalpha() and name.islower()):
+        lacking = "give its entry point and its server one name, in lower-case letters"
+    else:
+        lacking = store.lacks()
+    if lacking:
+        raise PlatformError(f"the store {name} cannot be used: {lacking}")
+    return store
 
 
 KNOWN = _Installed()

@@ -140,3 +140,17 @@ def test_the_store_under_fault_has_patient_paths(component, number, wait, expect
     edge = Service(HERE, 1, {"administrator": "yes"}, {"password": ""})
     spec = Spec("run", "", [], [], services={"redis": edge, "vault": edge}, confirmed=wait)
     assert [path.path for path in patient_paths(spec, focus_paths(component, number))] == expected
+
+
+@pytest.mark.parametrize(("rights", "expected"), [("+wait", "patient-direct"), ("-wait", "patient-plain")])
+def test_an_applications_account_gets_the_patient_writer_that_it_allows(
+    lists, redis_server, replica, password_file, rights, expected
+):
+    master = redis.Redis(HERE, redis_server.port, password=PASSWORD)
+    master.execute_command("ACL", "SETUSER", "app", "on", f">{PASSWORD}", "~chaos:*", "+rpush", rights)
+    account = Service(settings={"username": "app"}, files={"password": str(password_file)})
+    servers = [Instance("redis-replica-0", "redis", 0, HERE, replica.port, ""), *lists.instances]
+    described = Spec("run-1", lists.folder, [], servers, services={"redis": account})
+    [path] = patient_paths(described, focus_paths("redis", 1))
+    assert path.path == f"redis-1/{expected}"
+    assert "ok" in {op.outcome for op in write(described, path.path, succeed)}

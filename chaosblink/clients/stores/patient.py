@@ -73,7 +73,7 @@ class AtTheLeader:
         return self._judge.verdict(error, attempt)
 
     async def close(self) -> None:
-        for writer in self._kept.idle():
+        for writer in (self._judge, *self._kept.idle()):
             await _close(writer)
 
     async def _connect(self) -> Path:

@@ -13,11 +13,13 @@ from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.stores.patient import AtTheLeader, Patiently
-from chaosblink.components.entry import Setting
 from chaosblink.components.server import Server
 from chaosblink.history import DIRECT, THROUGH_EDGE, kind_of
 from chaosblink.instances import Instance, PlatformError, Service
 
+METHODS = ("writer", "ids", "clean")
+PATHS = ("persistent", "fresh")
+"""What every store must have, because the promises about outage and loss depend on it."""
 CHECK = "check"
 WRITE_WITHIN_S = 15.0
 Settings = dict[str, str]
@@ -54,17 +56,19 @@ class Store:
     standby_reads = True
     """False if a follower cannot be read, so that `wait` must prove that it has its leader's data."""
 
-    def __init_subclass__(cls) -> None:
-        """Let a platform file set the `options`."""
-        if cls.options and hasattr(cls, "server"):
-            entry = cls.server.entry
-            own = {key: Setting("one line of text", default=default) for key, default in cls.options.items()}
-            cls.server.entry = type(entry.__name__, (entry,), {"settings": {**own, **entry.settings}})
-
     def __init__(self, spec: Spec, store: str) -> None:
         """`store` is its name in the history: the server's name, followed by the set's number if it has sets."""
         self.spec, self.name = spec, store
         self._spec, self._store = spec, store  # the names in earlier releases
+
+    @classmethod
+    def lacks(cls) -> str:
+        """Return what the class still needs to be a store; empty if it is complete."""
+        if methods := [f"the method `{each}`" for each in METHODS if getattr(cls, each) is getattr(Store, each)]:
+            return f"add {' and '.join(methods)}"
+        if paths := [f"the path `{each}`" for each in PATHS if each not in cls.server.intervals]:
+            return f"add {' and '.join(paths)} to its server's `intervals`"
+        return "" if cls.server.leading else "name the role that accepts writes in its server's `leading`"
 
     @property
     def servers(self) -> list[Instance]:

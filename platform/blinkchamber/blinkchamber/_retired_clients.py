@@ -8,7 +8,7 @@ from functools import partial
 from blinkchamber.clients.mail import Mailboxes
 from blinkchamber.clients.videoapp import Uploads
 from blinkchamber.runs.extras import special_paths
-from chaosblink import plugins
+from chaosblink import components, plugins
 from chaosblink.clients import applications, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Service, Services
@@ -23,6 +23,8 @@ NEED_A_LOGIN = ("dovecot",)
 SHIPPED = {"postgresql": Rows, "vault": Secrets, "redis": Lists}
 READERS = {**SHIPPED, "dovecot": Mailboxes, "videoapp": Uploads}
 PATHS = {name: kind.client for name, kind in plugins.every("paths").items()}
+GROUP = "chaosblink.stores"
+installed, store = partial(plugins.installed, "stores"), components.store_class
 SWEEPER = own_sweeper()
 _STOCK = ["postgresql/psycopg_pool", "postgresql/SQLAlchemy", "redis-1/redis-py", "vault/hvac"]
 _STOCK += [f"redis-{number}/redis-py+Sentinel" for number in (1, 2, 3)]
