@@ -93,3 +93,8 @@ def password_file(routes: dict[str, dict[str, Any]], secret: str) -> str:
     """Return the file of a chart's password in a `Spec` that has routes instead of services; empty if it has none."""
     route = {"chaos-password": "postgresql", "redis-password": "redis"}.get(secret, "")
     return str(routes.get(route, {}).get("password_file", ""))
+
+
+def Foreign(target: Any, kind: Any) -> Any:
+    """Return a component of this kind; one class now serves every platform."""
+    return kind(target)

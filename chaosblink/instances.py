@@ -11,6 +11,11 @@ class PlatformError(Exception):
     """The platform cannot do what was requested; the message is one line with the next step. Exit code 2."""
 
 
+def one_line(error: BaseException) -> str:
+    """Return the first line of a client library's error."""
+    return (str(error).strip() or type(error).__name__).splitlines()[0][:300]
+
+
 @dataclass(frozen=True, slots=True)
 class Instance:
     """One server of a component; `node` is the network namespace or Kubernetes node it sits on."""
@@ -58,6 +63,10 @@ class Service:
         if name in self.files:
             return Path(self.files[name]).read_text(encoding="utf-8").strip("\n")
         return self.settings.get(name, default)
+
+    def has(self, name: str) -> bool:
+        """Return whether it has a setting or a secret, without reading that."""
+        return name in self.files or bool(self.settings.get(name))
 
     def states(self, fact: str) -> bool:
         """Return whether the description states one of the `FACTS`."""

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 import click
 import psycopg
 
+from blinkchamber.components.postgresql import Postgresql
 from chaosblink.cli.options import clear_errors
 from chaosblink.injection.timed_faults import switch_over
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.products.postgresql import libpq
-from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.waiting import Timeout, until
 
 EVERY_S = 1.0

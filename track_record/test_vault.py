@@ -8,12 +8,12 @@ from contextlib import suppress
 
 import httpx
 
+from blinkchamber.components.vault import HOST
 from blinkchamber.local.bring_up import set_up_vault
 from chaosblink.components import https
 from chaosblink.instances import Instance
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.register import Access, contradiction
-from chaosblink.products.vault.server import HOST
 from chaosblink.waiting import until
 from track_record.trial import WITHIN_S, Trial
 

@@ -8,9 +8,8 @@ from typing import Any
 from chaosblink._moved import moved_names
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.entry import Entry, Setting
-from chaosblink.components.foreign import Foreign
-from chaosblink.components.server import Bound, Component, Group, Redundancy, Server
-from chaosblink.instances import PlatformError, is_ours
+from chaosblink.components.server import Bound, Component, Redundancy, Server
+from chaosblink.instances import PlatformError
 from chaosblink.plugins import installed, load
 
 LEADING = frozenset({"leader", "primary", "master"})
@@ -73,7 +72,7 @@ def of(target: Deployment, name: str) -> Component:
     """Return the component of that name; PlatformError for an unknown name."""
     if name not in KNOWN:
         raise PlatformError(f"no component is called {name!r}; there are {', '.join(KNOWN)}")
-    return (classes(target).get(name) or KNOWN[name])(target) if is_ours(target) else Foreign(target, KNOWN[name])
+    return (classes(target).get(name) or KNOWN[name])(target)
 
 
 __all__ = [
@@ -81,7 +80,6 @@ __all__ = [
     "LEADING",
     "Bound",
     "Component",
-    "Group",
     "Redundancy",
     "Server",
     "classes",
@@ -89,4 +87,6 @@ __all__ = [
     "entry_of",
     "of",
 ]
-__getattr__ = moved_names(__name__, ALL="blinkchamber.components", NAMES="blinkchamber.components")
+__getattr__ = moved_names(
+    __name__, ALL="blinkchamber.components", NAMES="blinkchamber.components", Group="blinkchamber.components.deployed"
+)

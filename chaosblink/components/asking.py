@@ -3,56 +3,27 @@
 from __future__ import annotations
 
 import asyncio
-import errno
-import re
 import ssl
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 import aiohttp
-from redis.asyncio import Connection as RedisConnection
-from redis.asyncio import SSLConnection
-from redis.asyncio.retry import Retry
-from redis.backoff import NoBackoff
 
-from chaosblink.components.server import Answer, Commands, Http, Known, Line, Page, Question, Sql
-from chaosblink.components.tls import for_redis, trust
+from chaosblink._moved import moved_names
+from chaosblink.components.questions import Answer, Http, Known, Line, Link, Page, Question
+from chaosblink.components.tls import trust
 from chaosblink.instances import Instance, authority
-from chaosblink.products.postgresql.libpq import Connection, connect_async, cut, parameters, secured
 
 if TYPE_CHECKING:
     from chaosblink.components.server import Server
 
+_ANY = Question()
 NO_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-TIMEOUT_S = 5.0
-"""Longer than any caller waits for an answer."""
-NOT_RUNNING = re.compile("Connection refused|the database system is ")
-"""libpq's words for a closed port, and PostgreSQL's while it starts, recovers or shuts down."""
-
-
-class Link(Protocol):
-    """A connection to one instance. `abort` ends a pending query that must not be cancelled; None if it may be."""
-
-    abort: Callable[[], None] | None
-
-    async def reply(self) -> Any:
-        """Query once; any exception means no answer."""
-
-    async def close(self) -> None:
-        """Close the connection; the next query reconnects."""
 
 
 def link(question: Question, instance: Instance, known: Known) -> Link:
     """Return a link for this question to this instance; OSError or PlatformError if a secret cannot be read."""
-    match question:
-        case Http():
-            return HttpLink(question, instance, known)
-        case Sql():
-            return SqlLink(question, instance, known)
-        case Commands():
-            return CommandLink(question, instance, known)
-        case Line():
-            return LineLink(question, instance)
+    return question.link(instance, known)
 
 
 async def reply(asked: Link, within_s: float) -> Any | None:
@@ -71,10 +42,10 @@ async def reply_or_error(asked: Link, within_s: float) -> tuple[Any | None, Base
     return question.result(), None
 
 
-def is_down(error: BaseException | None) -> bool:
+def is_down(error: BaseException | None, question: Question = _ANY) -> bool:
     """Return whether an error proves that the server does not run. One that is slow, full or cut off may still lead."""
     while error is not None:
-        if getattr(error, "errno", None) == errno.ECONNREFUSED or NOT_RUNNING.search(str(error)):
+        if question.proves_down(error):
             return True
         error = error.__cause__ or error.__context__
     return False
@@ -166,67 +137,6 @@ class HttpLink:
             self._client = None
 
 
-class SqlLink:
-    """One query after the other on a kept connection."""
-
-    def __init__(self, question: Sql, instance: Instance, known: Known) -> None:
-        self.abort: Callable[[], None] | None = None
-        self._query = question.query
-        if service := known.services.get(instance.component):
-            account = map(service.value, ("username", "dbname", "password"))
-            own = secured(service.value("sslmode"), service.ca_file)
-        else:
-            account, own = map(str, ("chaos", "chaos", known.secret("chaos-password"))), {}
-        self._parameters = parameters(instance.address, instance.port, *account) | own
-        self._link: Connection | None = None
-
-    async def reply(self) -> list[dict[str, Any]]:
-        """psycopg.Error when there is no answer."""
-        if self._link is None or self._link.closed:
-            self._link = await connect_async(**self._parameters)
-        asked = self._link
-        self.abort = lambda: cut(asked)
-        try:
-            cursor = await asked.execute(self._query)
-            names = [column.name for column in cursor.description or []]
-            return [dict(zip(names, row, strict=True)) for row in await cursor.fetchall()]
-        finally:
-            self.abort = None
-
-    async def close(self) -> None:
-        """Close the kept connection."""
-        if self._link is not None:
-            await self._link.close()
-            self._link = None
-
-
-class CommandLink:
-    """Commands to Redis or a Sentinel on a kept connection."""
-
-    def __init__(self, question: Commands, instance: Instance, known: Known) -> None:
-        self.abort: Callable[[], None] | None = None
-        self._commands, self._instance = question.commands, instance
-        if service := known.services.get(instance.component):
-            self._username, self._password = service.value("username"), service.value("password")
-        else:
-            self._username, self._password = "", known.secret(question.needs[0]) if question.needs else ""
-        self._link: RedisConnection | None = None
-
-    async def reply(self) -> list[Any]:
-        """RedisError or OSError when there is no answer."""
-        if self._link is None:
-            made = connection(self._instance.address, self._instance.port, self._password, TIMEOUT_S, self._username)
-            await made.connect()
-            self._link = made
-        return [await command(self._link, *words) for words in self._commands]
-
-    async def close(self) -> None:
-        """Close the kept connection."""
-        if self._link is not None:
-            await self._link.disconnect(nowait=True)
-            self._link = None
-
-
 class LineLink:
     """Sends a line and reads a line, with a new connection each time, because some servers send only a greeting."""
 
@@ -247,26 +157,8 @@ class LineLink:
         """Do nothing: no connection is kept."""
 
 
-def connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
-    """Return a client without redis-py's own retries, which would blur an outage and could write twice."""
-    secured = for_redis()
-    kind = SSLConnection if secured.pop("ssl", False) else RedisConnection
-    return kind(
-        host=address,
-        port=port,
-        username=username or None,
-        password=password or None,
-        socket_timeout=timeout_s,
-        socket_connect_timeout=min(timeout_s, 1.0),
-        retry=Retry(NoBackoff(), 0),
-        decode_responses=True,
-        protocol=2,
-        driver_info=None,
-        **secured,
-    )
-
-
-async def command(link: RedisConnection, *words: str) -> object:
-    """Send one command and read its reply; RedisError or OSError when the connection or the server refuses."""
-    await link.send_command(*words)
-    return await link.read_response()
+__getattr__ = moved_names(
+    __name__,
+    SqlLink="products.postgresql.link",
+    **dict.fromkeys(("CommandLink", "TIMEOUT_S", "command", "connection"), "products.redis.link"),
+)

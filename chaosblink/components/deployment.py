@@ -5,11 +5,15 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, Protocol
 
-from chaosblink.instances import Instance
+from chaosblink._moved import moved_names
+from chaosblink.instances import Instance, Services
 
 
 class Deployment(Protocol):
-    """A running platform, as far as a component queries it. Every `Target` is one."""
+    """A running platform, as far as a component queries it. Every `Target` is one.
+
+    It may also have `lacks(component)`, with a line for each server that is missing or not ready.
+    """
 
     kind: str
     state: Path
@@ -25,6 +29,9 @@ class Deployment(Protocol):
     def instances(self, component: str | None = None) -> list[Instance]:
         """Return all instances, or those of one component, in order of name."""
 
+    def services(self) -> Services:
+        """Return how clients reach each component, and with which account."""
+
     def endpoint(self, name: str) -> tuple[str, int]:
         """Return the address and port through which clients reach a service."""
 
@@ -35,30 +42,4 @@ class Deployment(Protocol):
         """Return what the instance has logged."""
 
 
-class LocalPlan(Protocol):
-    """A local platform before it starts, as far as the variables of start scripts depend on it. A `Layout` is one."""
-
-    @property
-    def values(self) -> dict[str, Any]:
-        """Return the chart's values with the user's overrides."""
-
-    @property
-    def namespaces(self) -> bool:
-        """Return whether each instance has its own network namespace."""
-
-    @property
-    def network(self) -> str:
-        """Return the clients' network."""
-
-    @property
-    def edges(self) -> list[Instance]:
-        """Return the instances of the edge."""
-
-    def instances(self, component: str | None = None) -> list[Instance]:
-        """Return all instances, or those of one component, in order of name."""
-
-    def listed(self, component: str, stem: str = "") -> str:
-        """Return `name=address name=address` for the instances whose names start with `stem`."""
-
-    def redis_set(self, number: int) -> list[Instance]:
-        """Return the servers of a Redis set, counted from 1."""
+__getattr__ = moved_names(__name__, LocalPlan="blinkchamber.components.deployed")

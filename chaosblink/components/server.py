@@ -1,121 +1,46 @@
-"""The base of all components, and the questions that query a server's state. Nothing here opens a connection."""
+"""The base of all components: their roles, their redundancy and their longest outage."""
 
 from __future__ import annotations
 
 import importlib
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
-from chaosblink import plugins
+from chaosblink._moved import moved_names
+from chaosblink.components import followers
 from chaosblink.components.advice import Advice
-from chaosblink.components.deployment import Deployment, LocalPlan
-from chaosblink.components.entry import CA as CA
-from chaosblink.components.entry import Entry
-from chaosblink.instances import Instance, PlatformError, Service, name_at
+from chaosblink.components.deployment import Deployment
+from chaosblink.components.entry import CA, Entry
+from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Call, Http, Known, Line, Page, Position, Question
+from chaosblink.instances import Instance, PlatformError, Service, Services, one_line
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
     from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
 
-
-@dataclass(frozen=True, slots=True)
-class Answer:
-    """An instance's role, and the leader it sees for each cluster (`vault`, `postgresql`, `set-1`)."""
-
-    role: str
-    views: dict[str, str] = field(default_factory=dict)
-    version: str = ""
-    """Set if the answer includes it."""
-    attached: bool = True
-    """False for a follower that is not connected to a leader."""
-    identity: str = ""
-    """What the server calls itself when it acknowledges a write, if not its name."""
-
-
-class Position(NamedTuple):
-    """How far a server has written or applied the replicated log; `log` is that log's name, if logs have names."""
-
-    offset: int
-    log: str = ""
-
-
-class Page(NamedTuple):
-    """The reply to `Http`."""
-
-    status: int
-    body: bytes
-
-
-@dataclass(frozen=True, slots=True)
-class Http:
-    """GET a path, or POST a `body`; the reply is a `Page` with any status.
-
-    With `host`, it uses TLS and demands a certificate for that name.
-    """
-
-    path: str
-    host: str = ""
-    body: bytes | None = None
-    headers: tuple[tuple[str, str], ...] = ()
-
-    @property
-    def needs(self) -> tuple[str, ...]:
-        """Files that the query needs."""
-        return (CA,) if self.host else ()
-
-
-@dataclass(frozen=True, slots=True)
-class Sql:
-    """A query with the account of the component's service, by default as `chaos`; the reply is a list of dicts."""
-
-    query: bytes
-    needs: tuple[str, ...] = ("chaos-password",)
-
-
-@dataclass(frozen=True, slots=True)
-class Commands:
-    """Commands to a Redis or Sentinel server; the reply is a list with the reply to each."""
-
-    commands: tuple[tuple[str, ...], ...]
-    needs: tuple[str, ...] = ("redis-password",)
-    """The password; empty for a server without one."""
-
-
-@dataclass(frozen=True, slots=True)
-class Line:
-    """Send a line over TCP and read a line. Without text, only read the server's greeting."""
-
-    text: bytes = b""
-    end: bytes = b"\n"
-    """The end of the reply."""
-    needs: tuple[str, ...] = ()
-
-
-Question = Http | Sql | Commands | Line
-Ask = Callable[[Question], Any]
-"""Puts a question to one server and returns the reply, or raises the client library's error."""
-
-
-@dataclass(frozen=True, slots=True)
-class Known:
-    """What queries may need to know about the platform; each value is read on demand."""
-
-    ca_file: Callable[[], str]
-    secret: Callable[[str], str]
-    instances: Callable[[str], Iterable[Instance]]
-    services: Mapping[str, Service] = field(default_factory=dict)
-    """A component without one is queried with the chart's accounts."""
-
-    def name_of(self, component: str, host: str) -> str:
-        """Return the component's instance at this address or host name, or the host itself if there is none."""
-        return name_at(self.instances(component), host)
-
-
-PATIENCE_S = 3.0
-"""Seconds after which a server counts as not answering. A connection through PgPool takes up to 1.2 s on a machine
-with a load of twenty per core."""
+__all__ = [
+    "CA",
+    "PATIENCE_S",
+    "Answer",
+    "Ask",
+    "Bound",
+    "Call",
+    "Component",
+    "Findings",
+    "Http",
+    "Known",
+    "Library",
+    "Line",
+    "Page",
+    "Position",
+    "Question",
+    "Redundancy",
+    "Server",
+]
 
 
 class Redundancy(NamedTuple):
@@ -123,6 +48,13 @@ class Redundancy(NamedTuple):
 
     ok: bool
     why: str
+
+
+class Findings(NamedTuple):
+    """A line for each thing that keeps a component from being redundant, and what to say if there is none."""
+
+    troubles: list[str]
+    summary: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +65,10 @@ class Bound:
     formula: str
     inputs: dict[str, Any]
 
+    def plus(self, term: str, **ms: float) -> Bound:
+        """Return the bound with a further term in its formula, and the inputs that it adds."""
+        return Bound(self.ms + sum(ms.values()), f"{self.formula} + {term}", self.inputs | ms)
+
 
 class Library:
     """Import a client library on demand, because a report must also work where none is installed."""
@@ -142,27 +78,6 @@ class Library:
 
     def __getattr__(self, attribute: str) -> Any:
         return getattr(importlib.import_module(self._name), attribute)
-
-
-@dataclass(frozen=True, slots=True)
-class Group:
-    """A group of like instances, named `stem` plus an ordinal. Locally, their last octets start at `first`."""
-
-    stem: str
-    first: int = 0
-    """0: the layout chooses."""
-    replicas: str = ""
-    """Dotted key of the number of instances in the values; empty: the component's entry in `servers` has it."""
-    env: str = ""
-    """Dotted key of the environment in the values; empty: likewise."""
-    secrets: tuple[str, ...] = ()
-    """Files that the start script finds in $SECRETS."""
-    user: str = ""
-    """System user the start script drops to when it starts as root; empty: the calling user."""
-    room: int = 10
-    """The number of consecutive addresses from `first` on; further ones are 100 above."""
-    databases: str = ""
-    """Dotted key of a list of databases in the values: it also gets their passwords (`NAME-password`)."""
 
 
 class Server:
@@ -179,8 +94,6 @@ class Server:
     """What a platform file may say about it."""
     noun: str = ""
     """One of its instances in a sentence, if its `title` alone does not say that."""
-    groups: tuple[Group, ...] = ()
-    """By default one group, defined by the component's entry in `servers` of the chart's values."""
     question: Question = Line()
     """The query for an instance's state, sent up to 20 times a second by the observer."""
     leading: str = ""
@@ -202,25 +115,15 @@ class Server:
     elected_by: str = ""
     """The component that decides about its failovers; empty if its own servers do."""
     takes_clock_jumps: bool = False
-    """Whether a storm may set its clock ahead. Events are ordered by PostgreSQL's clock, and leases end by Redis's."""
+    """Whether a storm may set its clock ahead. Not if its clock orders events or ends leases."""
     deadline_ms: int = 2000
     """Time for one operation of these clients."""
-    certificate: tuple[str, ...] = ()
-    """Additional names in an instance's certificate; empty if it does not use TLS."""
-    uses_edge: bool = False
-    """Whether its start script gets the addresses of PostgreSQL, Redis and Vault behind the edge."""
 
     def __init_subclass__(cls) -> None:
-        cls.groups = cls.groups or (Group(cls.name, user="nobody"),)
         cls.title = cls.title or cls.name
 
     def __init__(self, target: Deployment) -> None:
         self._target = target
-
-    @classmethod
-    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:  # noqa: ARG003
-        """Return the start script's additional variables on a local platform."""
-        return {}
 
     @classmethod
     def signs(cls) -> Signs:
@@ -241,8 +144,8 @@ class Server:
 
     @classmethod
     def read(cls, reply: Any, instance: Instance, known: Known) -> Answer:  # noqa: ARG003
-        """Interpret the reply; LookupError, TypeError or ValueError if it is invalid."""
-        return Answer("active")
+        """Interpret the reply; LookupError, TypeError or ValueError if it is invalid. An `Answer` stays as it is."""
+        return reply if isinstance(reply, Answer) else Answer("active")
 
     @classmethod
     def understood(cls, reply: Any | None, instance: Instance, known: Known) -> Answer:
@@ -273,29 +176,109 @@ class Server:
         return {}, False
 
     def neighbour(self, name: str) -> Any:
-        """Another component of the same platform, for two modules that cannot import each other."""
-        return plugins.load("components", name)(self._target)
+        """Return another component of the same platform."""
+        from chaosblink import components
+
+        return components.of(self._target, name)
+
+    def services(self) -> Services:
+        """Return the platform's description. A target that was written for an earlier release has none."""
+        return self._target.services() if hasattr(self._target, "services") else {}
+
+    @cached_property
+    def service(self) -> Service:
+        """Its account and settings in the description; what they offer decides how deep its checks go."""
+        return self.services().get(self.name, Service())
+
+    @cached_property
+    def known(self) -> Known:
+        """What its questions may need."""
+        target = self._target
+        return Known(lambda: str(target.ca_file), target.secret, target.instances, self.services())
 
     def instances(self) -> list[Instance]:
         """Its servers, in order of name."""
         return self._target.instances(self.name)
 
+    def ask(self, instance: Instance, question: Question) -> Any:
+        """Return a server's reply over a new connection, or raise the client library's error or TimeoutError."""
+        from chaosblink.components import asking
+
+        return asking.reply_or_raise(question, instance, self.known, PATIENCE_S)
+
     def answer(self, instance: Instance) -> Answer:
         """Query the server's current role and views; the role is "" if it does not answer."""
-        return self.understood(self.reply(instance), instance, self._known)
+        known = self.known
+        try:
+            reply = self.ask(instance, self.asks(known))
+        except PlatformError:
+            raise
+        except Exception as error:  # client libraries raise their own types
+            return Answer("", trouble=f"is silent ({one_line(error)})")
+        answer = self.understood(reply, instance, known)
+        if answer.role not in self.working:
+            status = f" (status:{reply.status})" if isinstance(reply, Page) else ""
+            return replace(answer, trouble=f"is {answer.role or 'not understood'}{status}")
+        return answer if answer.attached else replace(answer, trouble="is detached")
+
+    def answers(self) -> dict[Instance, Answer]:
+        """Query all servers at the same time."""
+        instances = self.instances()
+        with ThreadPoolExecutor() as pool:
+            return dict(zip(instances, pool.map(self._answer_or_own_role, instances), strict=True))
+
+    def _answer_or_own_role(self, instance: Instance) -> Answer:
+        """Respect a subclass that overrides `role` and has no question, as in the first release."""
+        if type(self).role is Server.role:
+            return self.answer(instance)
+        role = self.role(instance)
+        return Answer(role, trouble="" if role in self.working else f"is {role or 'silent'}")
 
     def role(self, instance: Instance) -> str:
         """Query the server's current role; "" if it does not answer."""
         return self.answer(instance).role
 
     def healthy(self, instance: Instance) -> bool:
-        """Whether the server reports that it works."""
-        return self.role(instance) in self.working
+        """Whether the server reports that it works, and as a follower that it has a leader."""
+        return not self._answer_or_own_role(instance).trouble
 
     def redundant(self) -> Redundancy:
-        """Whether every instance works, and one leads if the component needs a leader."""
-        roles = self.roles()
-        return Redundancy(not (why := self.amiss(roles)), why or f"{len(roles)} of {len(roles)} {self.working[0]}")
+        """Whether it can lose a server now."""
+        found = self.examine()
+        return Redundancy(not found.troubles, "; ".join(found.troubles) or found.summary)
+
+    def troubles(self) -> list[str]:
+        """Return a line for each thing that keeps it from being redundant."""
+        return self.examine().troubles
+
+    def examine(self) -> Findings:
+        """Check that all servers are there and work, that one of each set leads, and then the replication."""
+        answers = self.answers()
+        troubles = [f"{one.name} {answer.trouble}" for one, answer in answers.items() if answer.trouble]
+        if not troubles and hasattr(self._target, "lacks"):
+            troubles = self._target.lacks(self.name)
+        if not self.leading:
+            return Findings(troubles, f"{len(answers)} in service")
+        sets, led = self._by_set(list(answers)), {}
+        for number, members in sets.items():
+            leaders = [one for one in members if answers[one].role == self.leading]
+            if len(leaders) == 1:
+                led[leaders[0]] = [one for one in members if one not in leaders]
+            elif all(answers[one].role for one in members):  # without answers, a missing leader is no news
+                where = f" in set {number}" if len(sets) > 1 else ""
+                names = ", ".join(one.name for one in leaders)
+                troubles.append(f"{len(leaders)} servers lead{where}: {names}" if names else f"0 servers lead{where}")
+        return Findings(troubles) if troubles else self.replication(led)
+
+    def _by_set(self, instances: list[Instance]) -> dict[int, list[Instance]]:
+        if not self.has_sets or not instances:
+            return {1: instances}
+        return {one.ordinal + 1: [each for each in instances if each.ordinal == one.ordinal] for one in instances}
+
+    def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
+        """Check that each leader's writes reach its followers; by default by their `position`."""
+        troubles = [line for leader, others in led.items() for line in followers.troubles(self, leader, others)]
+        return Findings(troubles, f"{len(self.instances())} in service")
 
     def hanging(self) -> list[str]:
         """Return what is wrong with the processes that supervise the servers and act when one fails."""
@@ -353,14 +336,23 @@ class Server:
         """Return the complete reply; None if there is none."""
         from chaosblink.components import asking
 
-        known = self._known
-        return asking.reply_once(self.asks(known), instance, known, PATIENCE_S)
+        return asking.reply_once(self.asks(self.known), instance, self.known, PATIENCE_S)
 
     @property
     def _known(self) -> Known:
-        target = self._target
-        return Known(lambda: str(target.ca_file), target.secret, target.instances)
+        """The name of `known` in earlier releases."""
+        return self.known
 
 
 Component = Server
 """The name in earlier releases."""
+
+__getattr__ = moved_names(
+    __name__,
+    Commands="products.redis.question",
+    Sql="products.postgresql.question",
+    Pooler="products.postgresql.pooler",
+    Foreign="_retired",
+    CATCHES_UP_S="components.followers",
+    Group="blinkchamber.components.deployed",
+)

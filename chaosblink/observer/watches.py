@@ -33,7 +33,8 @@ class Watch:
     ) -> None:
         """`hz` questions a second; no answer within `patience_s` is role "". OSError when a secret cannot be read."""
         self._instance, self._kind, self._known, self._recorder = instance, kind, known, recorder
-        self._link = link(kind.asks(known), instance, known)
+        self._question = kind.asks(known)
+        self._link = link(self._question, instance, known)
         self._interval_s, self._patience_s = 1 / hz, patience_s
         self._said: dict[str, tuple[object, int]] = {}
         self._views: set[str] = set()
@@ -54,7 +55,7 @@ class Watch:
     async def _ask(self) -> tuple[Answer, bool]:
         """Return the answer, and whether the server is certainly down."""
         reply, error = await reply_or_error(self._link, self._patience_s)
-        return self._kind.understood(reply, self._instance, self._known), is_down(error)
+        return self._kind.understood(reply, self._instance, self._known), is_down(error, self._question)
 
     def _write(self, asked: int, answer: Answer, down: bool) -> None:
         now = time.monotonic_ns()
@@ -130,6 +131,5 @@ async def _ask(watch: Watch) -> None:
 
 
 def _can_ask(spec: ObserverSpec, instance: Instance) -> bool:
-    # a component that was written against the first release has no question
-    question = getattr(KNOWN.get(instance.component), "question", None)
-    return question is not None and (instance.component in spec.services or all(map(spec.file, question.needs)))
+    kind = KNOWN.get(instance.component)
+    return kind is not None and (instance.component in spec.services or all(map(spec.file, kind.question.needs)))

@@ -14,8 +14,7 @@ from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
-from chaosblink.components.foreign import Foreign, one_line
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.platforms import in_cluster
 from chaosblink.platforms.kubernetes.described import refuse
 from chaosblink.platforms.kubernetes.described_target import DescribedTarget
@@ -77,7 +76,7 @@ def _lines(kind: str, checked: Checked) -> Iterator[str]:
 
 def _servers(target: DescribedTarget, kind: str, run_s: float) -> Checked:
     instances = target.instances(kind)
-    checked, servers = Checked(len(instances)), Foreign(target, components.KNOWN[kind])
+    checked, servers = Checked(len(instances)), components.of(target, kind)
     if in_cluster(target) and (bare := sorted({one.node for one in instances} - set(target.agent_addresses()))):
         checked.problems.append(f"{kind}: no agent is ready on {', '.join(bare)}; run `chaosblink allow` again")
     try:

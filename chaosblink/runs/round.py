@@ -24,9 +24,9 @@ from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion, what_went_wrong
-from chaosblink.components.foreign import one_line
 from chaosblink.history import OWN_LOAD, PATIENT, SESSIONS, Event, read_events, read_operations, write_lines
 from chaosblink.injection.journal import GO, awaited
+from chaosblink.instances import one_line
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import names

@@ -16,8 +16,7 @@ from chaosblink import components
 from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components.foreign import one_line
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, one_line
 from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Target
 from chaosblink.runs import ledger

@@ -7,9 +7,9 @@ import pytest
 from blinkchamber.clients.restore import PORTS
 from blinkchamber.clients.restore_drill import restore_drill
 from blinkchamber.components.backup import Backup
+from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
-from chaosblink.products.postgresql.server import Postgresql
 
 
 @pytest.fixture

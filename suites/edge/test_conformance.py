@@ -14,12 +14,12 @@ import psycopg
 import pytest
 
 from blinkchamber.components.edge import HOST, METRICS_PORT
+from blinkchamber.components.redis import Redis
+from blinkchamber.components.sentinel import Sentinel
+from blinkchamber.components.vault import HOST as VAULT_HOST
 from blinkchamber.conformance.wire import can_speak, version
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target, name_at
-from chaosblink.products.redis.sentinel import Sentinel
-from chaosblink.products.redis.server import Redis
-from chaosblink.products.vault.server import HOST as VAULT_HOST
 
 BACKENDS = ("identity", "vault", "pgpool")
 UNUSED = "MAINT (resolution)"

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from blinkchamber.components.eventrelay import Eventrelay
+from blinkchamber.components.redis import Redis
 from chaosblink.platforms import Target
-from chaosblink.products.redis.server import Redis
 from chaosblink.waiting import until
 
 QUEUES = ("high", "normal", "low")

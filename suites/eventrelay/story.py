@@ -14,6 +14,7 @@ import httpx
 import psycopg
 
 from blinkchamber.clients.routes import login_route
+from blinkchamber.components.identity import HOST
 from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import trust
 from chaosblink.clients.spec import secret
@@ -21,7 +22,6 @@ from chaosblink.components import https
 from chaosblink.platforms import Target
 from chaosblink.products.identity.login import Person
 from chaosblink.products.identity.login_path import log_in, people
-from chaosblink.products.identity.server import HOST
 from chaosblink.waiting import Timeout, until
 
 WATCHED_S = 10.0

@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 
 from blinkchamber.components.eventrelay import CONSUMER, Eventrelay
+from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import inside, inspect
 from chaosblink.platforms import Instance, Target
-from chaosblink.products.redis.server import Redis
 from chaosblink.waiting import until
 from suites.eventrelay import story
 from suites.eventrelay.numbers import by_queue, less, more, number, page, still

@@ -16,15 +16,16 @@ from redis.exceptions import AuthenticationError, ResponseError
 
 from blinkchamber.clients.routes import login_route
 from blinkchamber.components.pgpool import Pgpool
+from blinkchamber.components.postgresql import Postgresql
+from blinkchamber.components.redis import Redis
+from blinkchamber.components.sentinel import Sentinel
 from blinkchamber.conformance.exposure import deployed
 from blinkchamber.conformance.scratch import Process, address
 from blinkchamber.local.layout import pg_bin
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
 from chaosblink.products.identity.login_path import login_once
-from chaosblink.products.postgresql.server import Postgresql
-from chaosblink.products.redis.sentinel import Sentinel
-from chaosblink.products.redis.server import Redis, connection
+from chaosblink.products.redis.server import connection
 from chaosblink.state import write_private
 from chaosblink.waiting import until
 from suites.eventrelay.queues import EVERY_KEY, held, without_relay

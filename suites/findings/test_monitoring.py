@@ -12,13 +12,13 @@ import httpx
 import pytest
 
 from blinkchamber.components.prometheus import Prometheus
+from blinkchamber.components.vault import HOST, Vault
 from blinkchamber.conformance.exposure import deployed
 from blinkchamber.conformance.scratch import Process, ScratchVault, address, vaults
 from blinkchamber.conformance.wire import fires, names, samples
 from chaosblink.components import https
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import Instance, Target
-from chaosblink.products.vault.server import HOST, Vault
 from chaosblink.state import write_private
 from chaosblink.waiting import until
 

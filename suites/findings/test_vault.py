@@ -10,6 +10,7 @@ from pathlib import Path
 import httpx
 import pytest
 
+from blinkchamber.components.vault import HOST, Vault
 from blinkchamber.conformance.exposure import deployed, inside
 from blinkchamber.conformance.fresh_vault import vault_as
 from blinkchamber.conformance.scratch import NOBODY, ScratchVault, Vaults, vaults
@@ -17,7 +18,6 @@ from blinkchamber.conformance.wire import wire
 from blinkchamber.local import preflight
 from chaosblink.components import https
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.products.vault.server import HOST, Vault
 from chaosblink.state import write_private
 from chaosblink.waiting import Timeout, until
 

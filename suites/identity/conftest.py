@@ -7,9 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from blinkchamber.clients.credentials import login_route
+from blinkchamber.components.identity import HOST, is_stand_in
 from chaosblink.clients.spec import secret
 from chaosblink.platforms import Target
-from chaosblink.products.identity.server import HOST, is_stand_in
 
 for name in ("logins", "machines", "refusals", "parties"):
     pytest.register_assert_rewrite(f"suites.identity.contract_{name}")

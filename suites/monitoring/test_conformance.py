@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 from blinkchamber.components.alertmanager import Alertmanager
+from blinkchamber.components.identity import is_stand_in
 from blinkchamber.components.prometheus import Prometheus
 from blinkchamber.components.receiver import Receiver
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
-from chaosblink.products.identity.server import is_stand_in
 from chaosblink.waiting import Timeout, until
 
 WATCHED = (

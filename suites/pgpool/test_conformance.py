@@ -11,9 +11,9 @@ import pytest
 from psycopg.rows import dict_row
 
 from blinkchamber.components.pgpool import UP, Pgpool
+from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Target, name_at
-from chaosblink.products.postgresql.server import Postgresql
 
 NOTICED_WITHIN_S = 1.0
 """If PgPool mistakes an ended session for a dead server, it restarts its children immediately."""

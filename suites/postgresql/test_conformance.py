@@ -9,9 +9,9 @@ import psycopg
 import pytest
 from psycopg import errors
 
+from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target
-from chaosblink.products.postgresql.server import Postgresql
 
 ROLES = {
     # superuser, createdb, createrole, replication

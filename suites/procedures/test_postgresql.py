@@ -6,9 +6,9 @@ import secrets
 
 import pytest
 
+from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.conformance.cluster import Kubectl, Where, executing, with_secret
 from chaosblink.platforms import Target
-from chaosblink.products.postgresql.server import Postgresql
 
 pytestmark = pytest.mark.only_on("kubernetes", "the owner's commands are kubectl's and Helm's")
 

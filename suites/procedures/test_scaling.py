@@ -6,12 +6,12 @@ import pytest
 
 from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.release import NAMESPACE, Release
+from blinkchamber.components.identity import Identity
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
 from blinkchamber.helm import Helm
 from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
-from chaosblink.products.identity.server import Identity
 from chaosblink.waiting import until
 
 pytestmark = pytest.mark.only_on("kubernetes", "the owner's commands are kubectl's and Helm's")

@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 from redis.exceptions import AuthenticationError, ReadOnlyError, ResponseError
 
+from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target, name_at
-from chaosblink.products.redis.server import Redis, connection
+from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
 
 DISTURBED = 3

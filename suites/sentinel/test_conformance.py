@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
+from blinkchamber.components.redis import Redis
+from blinkchamber.components.sentinel import Sentinel
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target, name_at
-from chaosblink.products.redis.sentinel import Sentinel
-from chaosblink.products.redis.server import Redis
 from chaosblink.waiting import Timeout, until
 
 DOWN = {"s_down", "o_down", "disconnected"}

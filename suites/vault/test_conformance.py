@@ -9,12 +9,12 @@ import ssl
 import httpx
 import pytest
 
+from blinkchamber.components.vault import HOST, Vault, is_hashicorp
 from blinkchamber.conformance.exposure import deployed, held, inside
 from blinkchamber.conformance.fresh_vault import vault_as
 from blinkchamber.conformance.wire import can_speak, version
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target
-from chaosblink.products.vault.server import HOST, Vault, is_hashicorp
 from chaosblink.waiting import until
 
 DENIED_TO_CHAOS = [

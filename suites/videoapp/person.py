@@ -8,10 +8,10 @@ from urllib.parse import urlsplit
 
 import httpx
 
+from blinkchamber.components.identity import HOST as IDENTITY
 from blinkchamber.components.videoapp import HOST as APP
 from chaosblink.components import https
 from chaosblink.platforms import Target
-from chaosblink.products.identity.server import HOST as IDENTITY
 
 
 class Person:

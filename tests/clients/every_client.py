@@ -41,6 +41,7 @@ class Platform:
     """A minimal target for clients; each server and each entrance is at `address`."""
 
     kind, name = "local", "recorded"
+    component_classes = ALL
 
     def __init__(self, folder: Path, address: str) -> None:
         self.state, self.ca_file, self._address = folder, folder / "ca.crt", address

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.components import edge
+from blinkchamber.components import edge, postgresql, vault
 from chaosblink import components
+from chaosblink.components.server import Answer
 from chaosblink.platforms import Instance, PlatformError
-from chaosblink.products.postgresql import server as postgresql
-from chaosblink.products.vault import server as vault
+from chaosblink.products.vault.server import TAKEOVER_MS, _voters
 from tests.faults.process_target import ProcessTarget
 
 HAPROXY = Path(__file__).parents[2] / "platform" / "chart" / "files" / "edge" / "haproxy.cfg"
@@ -39,7 +39,7 @@ def _state(**changes: object) -> dict:
 
 
 def test_three_healthy_voters_are_redundant() -> None:
-    assert vault._voters(_state(), ["vault-0", "vault-1", "vault-2"]).ok
+    assert _voters(_state(), ["vault-0", "vault-1", "vault-2"]).ok
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_three_healthy_voters_are_redundant() -> None:
     ],
 )
 def test_less_is_not_redundant(changes: dict, why: str) -> None:
-    answer = vault._voters(_state(**changes), ["vault-0", "vault-1", "vault-2"])
+    answer = _voters(_state(**changes), ["vault-0", "vault-1", "vault-2"])
     assert not answer.ok
     assert why in answer.why
 
@@ -61,16 +61,21 @@ def test_while_one_postgresql_server_is_awaited_the_others_are_not_asked(target:
     roles, asked = {"postgresql-0": "primary", "postgresql-1": "standby", "postgresql-2": ""}, []
     target.instances = lambda *_: [Instance(name, "postgresql", 0, "127.0.0.1", 1, "") for name in roles]
     servers = postgresql.Postgresql(target)
-    servers.role = lambda instance: asked.append(instance.name) or roles[instance.name]
-    assert [servers.redundant().why for _ in range(2)] == ["postgresql-2 does not answer"] * 2
-    assert asked == [*roles, "postgresql-2"]
+
+    def answer(instance: Instance) -> Answer:
+        asked.append(instance.name)
+        return Answer(roles[instance.name], trouble="" if roles[instance.name] else "is silent")
+
+    servers.answer = answer
+    assert [servers.redundant().why for _ in range(2)] == ["postgresql-2 is silent"] * 2
+    assert sorted(asked) == [*roles, "postgresql-2"]
     roles["postgresql-2"] = "primary"
-    assert servers.redundant().why.endswith(": postgresql-0, postgresql-2")
+    assert servers.redundant().why == "2 servers lead: postgresql-0, postgresql-2"
 
 
 def test_the_vault_bound_is_two_election_cycles_and_the_way_to_the_client(target: ProcessTarget) -> None:
     bound = vault.Vault(target).bound()
-    assert bound.ms == 2 * 1000 + 2 * 2 * 1000 + vault.TAKEOVER_MS + edge.follow_ms(target)
+    assert bound.ms == 2 * 1000 + 2 * 2 * 1000 + TAKEOVER_MS + edge.follow_ms(target)
     assert bound.ms <= 8000
 
 

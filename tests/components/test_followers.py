@@ -1,4 +1,4 @@
-"""On another's platform, a follower is in service only if it gets new writes. All servers are real, on loopback."""
+"""A follower is in service only if it gets new writes. All servers are real, on loopback."""
 
 import asyncio
 import json
@@ -19,11 +19,10 @@ import redis
 from blinkchamber.local import preflight
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components import KNOWN, foreign, tls
+from chaosblink.components import KNOWN, followers, of, tls
 from chaosblink.components.asking import reply_or_raise
-from chaosblink.components.foreign import Foreign
 from chaosblink.components.server import Known
-from chaosblink.instances import Instance, Service
+from chaosblink.instances import Instance, PlatformError, Service
 from chaosblink.observer.watches import Watch
 from chaosblink.products.postgresql.applications import sqlalchemy_client
 from chaosblink.products.postgresql.route import PostgresqlRoute
@@ -47,14 +46,14 @@ def start(stack, command):
 
 def described(kind, port, **account):
     """Return the two servers of a kind as a platform file describes them, and what is known about them."""
-    instances = [Instance(f"{kind}-{n}", kind, n, address, port, "") for n, address in enumerate((LEADER, FOLLOWER))]
+    instances = [Instance(f"{kind}-{n}", kind, 0, address, port, "") for n, address in enumerate((LEADER, FOLLOWER))]
     services = {kind: Service(LEADER, port, account)}
     target = SimpleNamespace(instances=lambda _: instances, secret=str, services=lambda: services, lacks=lambda _: [])
-    return Foreign(target, KNOWN[kind]), Known(str, str, target.instances, services)
+    return of(target, kind), Known(str, str, target.instances, services)
 
 
 def left_behind(servers, monkeypatch):
-    monkeypatch.setattr(foreign, "CATCHES_UP_S", 1)
+    monkeypatch.setattr(followers, "CATCHES_UP_S", 1)
     return servers.troubles() == [f"{servers.name}-1 receives no new writes from {servers.name}-0 within 1 s"]
 
 
@@ -109,6 +108,35 @@ def test_a_standby_that_is_attached_but_gets_no_row_is_not(postgresql, monkeypat
         assert left_behind(servers, monkeypatch)
     finally:
         sql(FOLLOWER, "SELECT pg_wal_replay_resume()")
+
+
+def test_an_administrator_deepens_the_check_of_any_postgresql(postgresql):
+    account = {"username": "app", "dbname": "postgres", "admin_username": "owner", "admin_password": "none"}
+    servers, _ = described("postgresql", postgresql[1], **account)
+    assert servers.redundant() == (True, "2 in service")
+    with pytest.raises(PlatformError, match=r"did not report its settings.*repmgr\.conf"):
+        servers.bound()
+    servers, _ = described("postgresql", postgresql[1], **account, standbys="synchronous")
+    assert "synchronous_standby_names does not name the standbys" in servers.troubles()
+
+
+def test_a_synchronous_standby_must_stream_through_a_slot(postgresql):
+    sql, port, _, _ = postgresql
+    account = {"dbname": "postgres", "admin_username": "owner", "admin_password": "none", "standbys": "synchronous"}
+    servers, _ = described("postgresql", port, username="app", **account)
+    reload = "SELECT pg_reload_conf()"
+    upstream = f"host={LEADER} port={port} user=owner application_name=postgresql-1"
+    sql(FOLLOWER, f"ALTER SYSTEM SET primary_conninfo = '{upstream}'", reload)
+    sql(LEADER, "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (\"postgresql-1\")'", reload)
+    try:
+        until(lambda: servers.troubles() == ["postgresql-1 streams without a slot"], 60, "only the slot is missing")
+        sql(LEADER, "SELECT pg_create_physical_replication_slot('one')")
+        sql(FOLLOWER, "ALTER SYSTEM SET primary_slot_name = 'one'", reload)
+        until(
+            lambda: servers.redundant() == (True, "primary postgresql-0, 1 standbys streaming through slots"), 60, "ok"
+        )
+    finally:
+        sql(LEADER, "ALTER SYSTEM RESET synchronous_standby_names", reload)
 
 
 def observed(instance, known):
@@ -200,7 +228,8 @@ def test_a_vault_standby_is_in_service_once_it_has_applied_the_leaders_log(tmp_p
             client = httpx.Client(base_url=f"http://{address}:{port}/v1/sys", timeout=60, trust_env=False)
             bao[address] = stack.enter_context(closing(client))
         until(lambda: all(each.get("/seal-status") for each in bao.values()), 60, "both answer")
-        key = bao[LEADER].post("/init", json={"secret_shares": 1, "secret_threshold": 1}).json()["keys"][0]
+        made = bao[LEADER].post("/init", json={"secret_shares": 1, "secret_threshold": 1}).json()
+        key = made["keys"][0]
         bao[LEADER].post("/unseal", json={"key": key})
         join = {"leader_api_addr": f"http://{LEADER}:{port}"}
         until(lambda: bao[FOLLOWER].post("/storage/raft/join", json=join).is_success, 60, "it joins", every=0.5)
@@ -208,3 +237,19 @@ def test_a_vault_standby_is_in_service_once_it_has_applied_the_leaders_log(tmp_p
         until(lambda: not servers.troubles(), 60, "both are in service", every=0.5)
         leader = servers.instances()[0]
         assert KNOWN["vault"].position(lambda asked: reply_or_raise(asked, leader, known, 30), known).offset > 0
+        assert servers.version()[0].isdigit()
+        voters_need_an_administrator(bao[LEADER], port, made["root_token"])
+
+
+def voters_need_an_administrator(bao, port, root):
+    """The servers' Raft ids are random here, so they are matched by address."""
+    bao.headers["X-Vault-Token"], role = root, f"http://{LEADER}:{port}/v1/auth/approle/role/check"
+    bao.post("/policy/check", json={"policy": 'path "sys/storage/raft/autopilot/state" {capabilities = ["read"]}'})
+    bao.post("/auth/approle", json={"type": "approle"}).raise_for_status()
+    bao.post(role, json={"policies": "check"}).raise_for_status()
+    ids = bao.get(f"{role}/role-id").json()["data"] | bao.post(f"{role}/secret-id").json()["data"]
+    by_role, _ = described("vault", port, role_id=ids["role_id"], secret_id=ids["secret_id"])
+    until(lambda: by_role.redundant().why.startswith("2 voters"), 60, "both vote", every=0.5)
+    assert described("vault", port, admin_token=root)[0].redundant().ok
+    refused, _ = described("vault", port, admin_token="wrong")
+    assert refused.troubles() == ["vault-0 did not report its voters (status:403)"]

@@ -101,7 +101,7 @@ def test_a_paused_replica_has_no_role_and_breaks_redundancy(redis_set: ProcessTa
         assert redis.role(redis_set.named("redis-replica-0")) == ""
         answer = redis.redundant()
         assert not answer.ok
-        assert "set 1" in answer.why
+        assert answer.why.startswith("redis-replica-0 is silent")
     finally:
         pause.revert(effect)
     until(lambda: redis.redundant().ok, 20, "redis is redundant")

@@ -10,7 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from chaosblink.components import foreign
+from chaosblink.components import server as base
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql.store import Postgresql
 from chaosblink.waiting import until
@@ -138,7 +138,7 @@ def test_the_sessions_of_other_applications_count(check, own):
 @pytest.fixture
 def listener(shop, monkeypatch):
     """A port that accepts connections and never answers; yields the socket and an entry for it."""
-    monkeypatch.setattr(foreign, "PATIENCE_S", 0.5)
+    monkeypatch.setattr(base, "PATIENCE_S", 0.5)
     shop.secret("app", "username", "password", "dbname")
     with socket.create_server((LEADER, 0)) as server:
         port = server.getsockname()[1]

@@ -18,6 +18,7 @@ from typing import Any, cast
 
 import psutil
 
+from blinkchamber.components import ALL
 from blinkchamber.local.target import LocalTarget
 from chaosblink.injection import guardian
 from chaosblink.platforms import Instance, Lifetime, PlatformError, Target
@@ -33,6 +34,7 @@ class ProcessTarget:
 
     kind = "local"
     name = "faults-test"
+    component_classes = ALL
     hold = LocalTarget.hold
 
     def __init__(self, state: Path) -> None:

@@ -1,40 +1,20 @@
-"""Identity: ZITADEL (or its stand-in); every node ready, reached through the edge."""
+"""Identity: the nodes of an OpenID provider, which are all alike."""
 
 from __future__ import annotations
 
 import os
-import re
-from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from blinkchamber.components import edge
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Bound, Group, Http, Known, Library, Page, Server
+from chaosblink._moved import moved_names
+from chaosblink.components.server import Answer, Http, Known, Page, Server
 from chaosblink.components.signs import Signs
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance, Service
 from chaosblink.products.identity.entry import IdentityEntry
 from chaosblink.products.identity.signs import SIGNS
 
-if TYPE_CHECKING:
-    import httpx
-
-    from chaosblink.components import https
-else:
-    httpx, https = Library("httpx"), Library("chaosblink.components.https")
-
 HOST = "identity.blinkchamber.test"
-
-
-def runs_program(values: dict[str, Any]) -> bool:
-    """Return whether the chart's identity nodes run ZITADEL's own program."""
-    zitadel = values.get("zitadel", {})
-    return bool(zitadel.get("program") and zitadel.get("enabled", True))
-
-
-def is_stand_in(values: dict[str, Any]) -> bool:
-    """Return whether the stand-in serves logins, and not ZITADEL from our chart or from its own."""
-    return bool(values.get("zitadel", {}).get("enabled", True)) and not runs_program(values)
+"""The name in the nodes' certificates if their service has neither an issuer nor a host."""
 
 
 def discovery(issuer: str) -> str:
@@ -43,15 +23,13 @@ def discovery(issuer: str) -> str:
 
 
 class Identity(Server):
-    """Queried for readiness; it answers 412 while its database is unavailable."""
+    """Queried for the issuer's configuration, or without an issuer for ZITADEL's readiness."""
 
     name = "identity"
     noun = "identity node"
     port = 8080
     entry = IdentityEntry
-    groups = (Group("identity", 20, "zitadel.replicaCount", "zitadel.env"),)
     question = Http("/debug/ready")
-    uses_edge = True
 
     @classmethod
     def signs(cls) -> Signs:
@@ -59,48 +37,21 @@ class Identity(Server):
 
     @classmethod
     def asks(cls, known: Known) -> Http:
-        """Over TLS with `tls.everywhere`. Any other OpenID provider is asked for its configuration."""
+        """Use TLS if the service has a CA for its issuer, or if all servers of the platform use it."""
         service = known.services.get(cls.name, Service())
         if service.value("issuer"):
             issuer = urlsplit(service.value("issuer"))
             headers = (("host", issuer.netloc), ("x-forwarded-proto", issuer.scheme))
-            return Http(discovery(issuer.geturl()), (issuer.hostname or "") * bool(service.ca_file), None, headers)
-        return Http(cls.question.path, HOST if os.environ.get(TRUSTED_CA) else "")
-
-    @classmethod
-    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Its public host name, and the product if it is not the stand-in."""
-        product = {"IDENTITY_PRODUCT": "zitadel"} if runs_program(layout.values) else {}
-        return {"EXTERNAL_URL": f"https://{HOST}"} | product
+            certified = issuer.hostname if service.ca_file else ""
+            return Http(discovery(issuer.geturl()), certified or "", None, headers)
+        return Http(cls.question.path, service.value("host", HOST) if os.environ.get(TRUSTED_CA) else "")
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
         """active when ready, waiting when up but not ready."""
         return Answer("active" if reply.status == 200 else "waiting")
 
-    def client(self, instance: Instance | None = None) -> httpx.Client:
-        """An HTTP client through the edge, or of one node."""
-        if instance and not os.environ.get(TRUSTED_CA):
-            plain = https.plain(instance.address, instance.port)
-            plain.headers["Host"] = HOST  # ZITADEL finds its instance by it
-            return plain
-        place = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
-        return https.client(self._target, *place, host=HOST)
 
-    def version_of(self, instance: Instance) -> str:
-        """Read from its metrics. The stand-in must never be mistaken for it."""
-        try:
-            with self.client(instance) as asked:
-                metrics = asked.get("/debug/metrics").raise_for_status().text
-        except httpx.HTTPError:
-            return ""
-        cost = re.search(r"^zitadel_standin_bcrypt_cost ([0-9.]+)", metrics, re.MULTILINE)
-        if cost:
-            return f"ZITADEL stand-in, bcrypt cost {float(cost[1]):g}"
-        told = re.search(r'^target_info\{.*\bservice_version="([\w.+:-]+)"', metrics, re.MULTILINE)
-        return f"ZITADEL {told[1]}" if told else "ZITADEL, version not told"
-
-    def bound(self) -> Bound:
-        """The longest time for which the edge may route to a dead node: until its health checks have failed."""
-        leaves = edge.leave_ms(self._target)
-        return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})
+__getattr__ = moved_names(
+    __name__, **dict.fromkeys(("is_stand_in", "runs_program"), "blinkchamber.components.identity")
+)

@@ -10,8 +10,7 @@ from typing import Any
 import psycopg
 
 from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
-from chaosblink.components.foreign import one_line
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, one_line
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from chaosblink.components.advice import Advice
-from chaosblink.components.server import Server, Sql
+from chaosblink.components.server import Server
 from chaosblink.components.signs import Signs
 from chaosblink.products.postgresql.advice import ADVICE
 from chaosblink.products.postgresql.entry import PoolerEntry
+from chaosblink.products.postgresql.question import Sql
 
 
 class Pooler(Server):

@@ -13,8 +13,7 @@ from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.stores.store import Settings, Store, Write
-from chaosblink.components.foreign import one_line
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql import server as postgresql

@@ -1,16 +1,16 @@
-"""Redis Sentinel: every Sentinel knows all others and all agree on each set's master."""
+"""Redis Sentinel: each names the master of every set."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
 from chaosblink.components.advice import Advice
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Commands, Group, Known, Library, Redundancy, Server
+from chaosblink.components.server import Answer, Findings, Known, Library, Server
 from chaosblink.components.signs import Signs
 from chaosblink.instances import Instance, Service
 from chaosblink.products.redis.advice import ADVICE
 from chaosblink.products.redis.entry import SentinelEntry
+from chaosblink.products.redis.question import Commands
 from chaosblink.products.redis.server import Redis, connection, version
 from chaosblink.products.redis.signs import SENTINEL
 
@@ -28,7 +28,6 @@ class Sentinel(Server):
     title = "Sentinel"
     port = 26379
     entry = SentinelEntry
-    groups = (Group("sentinel", 80, "redis.sentinel.replicaCount", "redis.sentinel.env", ("redis-password",), "redis"),)
     question = Commands((), needs=())
 
     @classmethod
@@ -38,12 +37,6 @@ class Sentinel(Server):
     @classmethod
     def advice(cls) -> Advice:
         return ADVICE
-
-    @classmethod
-    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """The initial master of each set."""
-        masters = [i for i in layout.instances("redis") if i.name.startswith("redis-master")]
-        return {"MASTERS": " ".join(f"set-{i.ordinal + 1}={i.address}" for i in masters)}
 
     @classmethod
     def asks(cls, known: Known) -> Commands:
@@ -60,30 +53,43 @@ class Sentinel(Server):
         return Answer("active", dict(zip(sets, seen, strict=True)))
 
     def healthy(self, instance: Instance) -> bool:
-        """Whether it answers and considers no master down."""
+        """With an administrator, it must also consider no master down."""
+        if not self._redis.has_administrator:
+            return super().healthy(instance)
         masters = self.masters(instance)
         return bool(masters) and all(master["flags"] == "master" for master in masters.values())
 
-    def redundant(self) -> Redundancy:
-        """Each Sentinel knows all its peers and sees the real master of every set as up."""
-        real = {f"set-{number}": masters for number, masters in Redis(self._target).masters().items()}
-        everyone = self.instances()
-        faults = []
+    def examine(self) -> Findings:
+        """With an administrator, they must also agree."""
+        found = super().examine()
+        return self.agreement(self._redis.masters()) if self._redis.has_administrator and not found.troubles else found
+
+    def agreement(self, real: dict[int, list[Instance]]) -> Findings:
+        """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
+        everyone, troubles = self.instances(), []
         for instance in everyone:
             seen = self.masters(instance)
-            for name, masters in real.items():
-                if fault := _disagrees(seen.get(name), masters, len(everyone) - 1):
-                    faults.append(f"{instance.name}, {name}: {fault}")
-        return Redundancy(not faults, "; ".join(faults) or f"{len(everyone)} Sentinels agree")
+            for number, masters in real.items():
+                name = self.service.value("master") or f"set-{number}"
+                if why := _disagrees(seen.get(name), masters, len(everyone) - 1):
+                    troubles.append(f"{instance.name}, {name}: {why}")
+        return Findings(troubles, f"{len(everyone)} Sentinels agree")
+
+    @property
+    def _redis(self) -> Redis:
+        servers: Redis = self.neighbour("redis")
+        return servers
 
     def client(self, instance: Instance | None = None) -> redis.Redis:
         """A client of one Sentinel, the first by default."""
         chosen = instance or self.instances()[0]
-        return connection(chosen.address, chosen.port, password=None)
+        return connection(
+            chosen.address, chosen.port, self.service.value("password") or None, self.service.value("username")
+        )
 
     def version_of(self, instance: Instance) -> str:
         """Return the version that the Sentinel reports."""
-        return version(self.client(instance))
+        return version(self, instance)
 
     def masters(self, instance: Instance) -> dict[str, dict[str, str]]:
         """Return the unparsed fields of SENTINEL MASTERS by set; empty when the Sentinel does not answer.
@@ -92,7 +98,8 @@ class Sentinel(Server):
         """
         try:
             with self.client(instance) as asked:
-                masters = {master["name"]: master for master in _asked(asked, "SENTINEL MASTERS")}
+                watched, named = _asked(asked, "SENTINEL MASTERS"), self.service.value("master")
+                masters = {master["name"]: master for master in watched if named in ("", master["name"])}
                 for name, master in masters.items():
                     replicas = _asked(asked, "SENTINEL REPLICAS", name)
                     master["without-data"] = " ".join(r["ip"] for r in replicas if r.get("slave-priority") == "0")

@@ -15,9 +15,9 @@ from redis.exceptions import RedisError, ResponseError
 
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.components.asking import command, connection
 from chaosblink.history import PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance
+from chaosblink.products.redis.link import command, connection
 from chaosblink.products.redis.route import RedisRoute
 
 CODES = {

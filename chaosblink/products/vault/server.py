@@ -4,21 +4,20 @@ from __future__ import annotations
 
 import json
 import re
-from typing import TYPE_CHECKING, Any, ClassVar
+from dataclasses import replace
+from typing import Any, ClassVar
 from urllib.parse import urlsplit
 
-from blinkchamber.components import edge
+from chaosblink._moved import moved_names
 from chaosblink.components.advice import Advice
-from chaosblink.components.deployment import Deployment, LocalPlan
+from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import (
-    PATIENCE_S,
     Answer,
     Ask,
     Bound,
-    Group,
+    Findings,
     Http,
     Known,
-    Library,
     Page,
     Position,
     Redundancy,
@@ -26,35 +25,22 @@ from chaosblink.components.server import (
 )
 from chaosblink.components.signs import Signs
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
-from chaosblink.instances import Instance, PlatformError, authority
+from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.products.vault.advice import ADVICE
-from chaosblink.products.vault.entry import VaultEntry
+from chaosblink.products.vault.entry import ADMIN_TOKEN, VaultEntry
 from chaosblink.products.vault.signs import SIGNS
 
-if TYPE_CHECKING:
-    import httpx
-    import hvac
-
-    from chaosblink.components import https
-else:
-    httpx, hvac, https = Library("httpx"), Library("hvac"), Library("chaosblink.components.https")
-
 HOST = "vault.blinkchamber.test"
-
-
-def is_hashicorp(values: dict[str, Any]) -> bool:
-    """Return whether a platform with these values runs HashiCorp Vault in place of OpenBao."""
-    return bool(values.get("vault", {}).get("product") == "vault")
+"""The name in the servers' certificates if nothing describes them, as in the specs of earlier releases."""
 
 
 class Vault(Server):
-    """Querying the leader needs no token; querying the voters needs the role `chaos`."""
+    """Querying the leader needs no token; querying the voters needs an administrator's token or an AppRole."""
 
     name = "vault"
     title = "Vault"
     port = 8200
     entry = VaultEntry
-    groups = (Group("vault", 30, "vault.server.ha.replicas", "vault.env", ("seal-key",)),)
     question = Http("/v1/sys/leader", HOST)
     leading = "leader"
     working = ("leader", "standby")
@@ -65,7 +51,6 @@ class Vault(Server):
         FIRST_WRITE: ("enabling active operation", "post-unseal setup complete"),
         REJOINING: (r"pipelining replication: .*Voter {old} ",),
     }
-    certificate = (HOST,)
     takes_clock_jumps = True
 
     def __init__(self, target: Deployment) -> None:
@@ -81,15 +66,12 @@ class Vault(Server):
         return ADVICE
 
     @classmethod
-    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Which product runs."""
-        return {"VAULT_PRODUCT": "vault" if is_hashicorp(layout.values) else "openbao"}
-
-    @classmethod
     def asks(cls, known: Known) -> Http:
         """Under the name in its certificates; in plain text if its service has no CA."""
         service = known.services.get(cls.name)
-        return Http(cls.question.path, service.value("host") * bool(service.ca_file)) if service else cls.question
+        if service is None:
+            return cls.question
+        return Http(cls.question.path, service.value("host") if service.ca_file else "")
 
     @classmethod
     def read(cls, reply: Page, _instance: Instance, known: Known) -> Answer:
@@ -109,70 +91,61 @@ class Vault(Server):
         index = json.loads(ask(cls.asks(known)).body).get("raft_applied_index")
         return None if index is None else Position(int(index))
 
-    def redundant(self) -> Redundancy:
-        """One leader, every server unsealed, and every server a voter Raft's autopilot calls healthy."""
-        roles = self.roles()
-        if why := self.amiss(roles):
-            return Redundancy(False, why)
-        leader = next(instance for instance in self.instances() if roles[instance.name] == self.leading)
+    def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
+        """With an administrator, every server must be a voter that Raft's autopilot calls healthy."""
+        if not self.service.has(ADMIN_TOKEN) and not self.service.has("role_id"):
+            return super().replication(led)
+        [leader] = led
         try:
-            return _voters(self._autopilot(leader), list(roles))
-        except (hvac.exceptions.VaultError, OSError) as error:  # requests' errors are OSErrors
+            state = self._request(leader, "sys/storage/raft/autopilot/state", self._admin_token(leader))["data"]
+        except Exception as error:  # the HTTP client raises its own types
             self._token = ""
-            return Redundancy(False, f"{leader.name} did not report its voters: {type(error).__name__}")
-
-    def client(self, instance: Instance | None = None) -> hvac.Client:
-        """An hvac client without a token, through the edge or of one server."""
-        address, port = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
-        # hvac takes a token from VAULT_TOKEN or ~/.vault-token and a certificate from VAULT_CLIENT_CERT for None
-        opened = hvac.Client(
-            f"https://{authority(address, port)}",
-            token="",
-            cert=(),
-            verify=str(self._target.ca_file),
-            timeout=PATIENCE_S,
-        )
-        opened.session.trust_env = False
-        opened.session.headers["Host"] = HOST
-        opened.session.mount("https://", https.Named(HOST))
-        return opened
-
-    def version(self) -> str:
-        """With the product's name, unless another chart has installed it."""
-        values = self._target.settings
-        if not self.instances() or not values.get("vault", {}).get("enabled", True):
-            return super().version()
-        return f"{'HashiCorp Vault' if is_hashicorp(values) else 'OpenBao'} {super().version()}"
+            return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
+        ids = {
+            self.known.name_of(self.name, _host(server)): key for key, server in (state.get("servers") or {}).items()
+        }
+        found = _voters(state, [ids.get(each.name, each.name) for each in self.instances()])
+        return Findings([] if found.ok else [found.why], found.why)
 
     def version_of(self, instance: Instance) -> str:
         """Return the version from its health endpoint, which reports it in any state."""
         try:
-            with https.client(self._target, instance.address, instance.port, host=HOST) as asked:
-                return str(asked.get("/v1/sys/health").json().get("version", ""))
-        except (httpx.HTTPError, ValueError):
+            reply = self.ask(instance, replace(self.asks(self.known), path="/v1/sys/health"))
+            return str(json.loads(reply.body).get("version", ""))
+        except Exception:  # the HTTP client raises its own types
             return ""
 
     def bound(self) -> Bound:
-        """Add up detection (one to two heartbeat timeouts, at random), two elections (randomised likewise), takeover,
-        and the edge's check. Source of the random range: hashicorp/raft, `randomTimeout`."""
+        """Add up detection (one to two heartbeat timeouts, at random), two elections (likewise) and takeover.
+
+        It needs the servers' logs. Source of the random range: hashicorp/raft, `randomTimeout`.
+        """
         heartbeat, election = (_raft_timeout(self._target, name) for name in ("HeartbeatTimeout", "ElectionTimeout"))
-        follows = edge.follow_ms(self._target)
         return Bound(
-            2 * heartbeat + 2 * 2 * election + TAKEOVER_MS + follows,
-            "2 x heartbeat timeout + 2 elections x 2 x election timeout + takeover + edge check",
-            {"heartbeat_ms": heartbeat, "election_ms": election, "takeover_ms": TAKEOVER_MS, "edge_ms": follows},
+            2 * heartbeat + 2 * 2 * election + TAKEOVER_MS,
+            "2 x heartbeat timeout + 2 elections x 2 x election timeout + takeover",
+            {"heartbeat_ms": heartbeat, "election_ms": election, "takeover_ms": TAKEOVER_MS},
         )
 
-    def _autopilot(self, leader: Instance) -> dict[str, Any]:
-        asked = self.client(leader)
+    def _admin_token(self, leader: Instance) -> str:
+        self._token = self._token or self.service.value(ADMIN_TOKEN)
         if not self._token:
-            login = asked.auth.approle.login(
-                role_id=self._target.secret("chaos-role-id"), secret_id=self._target.secret("chaos-secret-id")
-            )
-            self._token = login["auth"]["client_token"]
-        asked.token = self._token
-        answer = asked.read("sys/storage/raft/autopilot/state")
-        return answer["data"] if answer else {}
+            role = json.dumps({name: self.service.value(name) for name in ("role_id", "secret_id")}).encode()
+            self._token = self._request(leader, "auth/approle/login", body=role)["auth"]["client_token"]
+        return self._token
+
+    def _request(self, server: Instance, path: str, token: str = "", body: bytes | None = None) -> Any:
+        """Return a server's JSON; ValueError with the status if it refuses."""
+        headers = (("x-vault-token", token),) if token else ()
+        reply = self.ask(server, Http(f"/v1/{path}", self.asks(self.known).host, body, headers))
+        if reply.status != 200:
+            raise ValueError(f"status:{reply.status}")
+        return json.loads(reply.body)
+
+
+def _host(server: dict[str, Any]) -> str:
+    """Return the host of a server in autopilot's state, whose ids need not be the servers' names."""
+    return urlsplit(f"//{server.get('address', '')}").hostname or ""
 
 
 def _voters(state: dict[str, Any], expected: list[str]) -> Redundancy:
@@ -204,3 +177,6 @@ def _raft_timeout(target: Deployment, name: str) -> float:
         timeout, lease = (int(number) for number in logged[-1])
         found.append((timeout / 3 if timeout == 6 * lease else timeout) / 1e6)
     return max(found)
+
+
+__getattr__ = moved_names(__name__, is_hashicorp="blinkchamber.components.vault")

@@ -123,7 +123,7 @@ def test_only_a_403_is_a_refusal(
         return status, {"auth": {"client_token": "x"}} if status == 200 else {"errors": ["the-token is bad"]}
 
     cluster.api.acts["POST", "/v1/auth/kubernetes/login"] = answer
-    monkeypatch.setattr("chaosblink.products.vault.server.Vault.client", lambda _: hvac.Client(cluster.api.address))
+    monkeypatch.setattr("blinkchamber.components.vault.Vault.client", lambda _: hvac.Client(cluster.api.address))
     if admitted is None:
         with pytest.raises(PlatformError, match="neither accepted nor refused") as raised:
             token_revoke.admits(target, "the-token")

@@ -14,10 +14,10 @@ from itertools import combinations, pairwise
 import psycopg
 import pytest
 
+from blinkchamber.components.postgresql import Postgresql
 from chaosblink.injection.timed_faults import switch_over
 from chaosblink.instances import Instance
 from chaosblink.platforms import open_target
-from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 
 from blinkchamber.components.receiver import Receiver
+from blinkchamber.components.vault import Vault
 from chaosblink.platforms import open_target
-from chaosblink.products.vault.server import Vault
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
 

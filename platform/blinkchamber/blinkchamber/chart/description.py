@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+from blinkchamber.components import identity, vault
 from chaosblink._moved import moved_names
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
 from chaosblink.platforms.interface import Target, entrance
-from chaosblink.products.identity import server as identity
-from chaosblink.products.vault import server as vault
 
 
 def services(target: Target) -> Services:

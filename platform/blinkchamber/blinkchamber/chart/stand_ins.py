@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from blinkchamber.components.identity import is_stand_in
+from blinkchamber.components.vault import is_hashicorp
 from chaosblink.platforms import Target
-from chaosblink.products.identity.server import is_stand_in
-from chaosblink.products.vault.server import is_hashicorp
 
 STAND_INS = {
     "Vault": "OpenBao (same API and Raft, MPL)",

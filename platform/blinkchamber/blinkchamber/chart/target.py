@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any
 
 from blinkchamber.chart import capacity, description, stand_ins
 from blinkchamber.components import ALL
+from blinkchamber.components.identity import runs_program
 from chaosblink.instances import Services
 from chaosblink.platforms.interface import Target
-from chaosblink.products.identity.server import runs_program
 
 if TYPE_CHECKING:
     from chaosblink.clients.extras import Extras

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart.programs import Program
-from chaosblink.products.vault.server import is_hashicorp
+from blinkchamber.components.vault import is_hashicorp
 
 HOW_TO_GET = (
     "download it yourself (licence BUSL-1.1) from HashiCorp or with `micromamba create -p DIR -c conda-forge vault`, "

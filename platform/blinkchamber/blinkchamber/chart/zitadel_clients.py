@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from chaosblink.products.identity.server import runs_program
+from blinkchamber.components.identity import runs_program
 
 MODULE = "blinkchamber.clients.zitadel_setup"
 

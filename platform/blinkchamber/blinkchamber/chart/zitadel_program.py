@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart.programs import Program
+from blinkchamber.components.identity import runs_program
 from chaosblink.instances import PlatformError
-from chaosblink.products.identity.server import runs_program
 
 HOW_TO_GET = "download a release of version 4 (docs/guides/zitadel.md), and name the file `zitadel` in it"
 PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", HOW_TO_GET)

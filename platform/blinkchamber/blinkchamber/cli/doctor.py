@@ -19,13 +19,13 @@ import click
 import psutil
 
 from blinkchamber.chart import capacity, vault_program
+from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.local import network, preflight
 from blinkchamber.local.layout import pg_bin
 from blinkchamber.local.target import read_record, standing
 from chaosblink.environment import for_tools
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms import DEFAULT_NAME, PlatformError
-from chaosblink.products.vault.server import is_hashicorp
 from chaosblink.state import nearest, state_root
 
 LOCAL, PARTITIONS, KIND = "local platform", "partitions", "kind cluster"

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import httpx
 
+from blinkchamber.components.identity import runs_program
+from blinkchamber.components.vault import HOST
 from chaosblink.components import https
 from chaosblink.platforms import Target, entrance, in_cluster
 from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.products.identity.server import runs_program
-from chaosblink.products.vault.server import HOST
 from chaosblink.state import write_private
 
 PATH = "secret/data/zitadel/login-client"

@@ -10,11 +10,11 @@ from dataclasses import replace
 import psycopg
 
 from blinkchamber.components.backup import Backup
+from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.local.target import LocalTarget
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
-from chaosblink.products.postgresql.server import Postgresql
 from chaosblink.waiting import Timeout, until
 
 PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}

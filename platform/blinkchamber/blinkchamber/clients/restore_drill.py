@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 from blinkchamber.clients.restore import Backups
+from blinkchamber.components.postgresql import Postgresql
+from blinkchamber.components.redis import Redis
+from blinkchamber.components.vault import Vault
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
-from chaosblink.products.postgresql.server import Postgresql
-from chaosblink.products.redis.server import Redis
-from chaosblink.products.vault.server import Vault
 
 MARKS = 200
 NAME = "restore-drill"

@@ -17,12 +17,11 @@ import bcrypt
 import httpx
 
 from blinkchamber.clients.credentials import PATH
+from blinkchamber.components import identity, vault
 from chaosblink.components import https
 from chaosblink.instances import PlatformError
-from chaosblink.products.identity import server as identity
 from chaosblink.products.identity.login import Answer, LoginFailed, Person, Request, login, value_of
 from chaosblink.products.identity.sessions import introspect
-from chaosblink.products.vault import server as vault
 from chaosblink.waiting import Timeout, until
 
 T = TypeVar("T")

@@ -13,6 +13,7 @@ from cryptography import x509
 from blinkchamber.cluster import chart_names
 from blinkchamber.components import ALL
 from blinkchamber.components.edge import Edge
+from blinkchamber.components.postgresql import PASSWORDS
 from blinkchamber.local import secret_files
 from blinkchamber.local.certificates import Authority
 from blinkchamber.local.layout import EDGE_HOST, IDENTITY_HOST, VAULT_HOST
@@ -21,7 +22,6 @@ from chaosblink import yaml_files
 from chaosblink.components.server import CA as CA_FILE
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.names import NAMESPACE
-from chaosblink.products.postgresql.server import PASSWORDS
 
 WEBHOOKS = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"
 WEBHOOK = f"{WEBHOOKS}/{chart_names.INJECTOR}"

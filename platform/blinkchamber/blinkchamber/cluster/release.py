@@ -19,6 +19,8 @@ from blinkchamber.cluster import cert_manager, chart_names, generated, zitadel
 from blinkchamber.cluster.chart_names import is_kind
 from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
 from blinkchamber.cluster.values import settle
+from blinkchamber.components.identity import runs_program
+from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.locations import CHART
 from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
@@ -27,8 +29,6 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
 from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.products.identity.server import runs_program
-from chaosblink.products.vault.server import is_hashicorp
 from chaosblink.waiting import Timeout, until
 
 Progress = Callable[[str], None]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import threading
 import time
 from functools import cached_property
 from pathlib import Path
@@ -42,6 +43,16 @@ def open_release(name: str) -> KubernetesTarget:
     return allowing.opened(name, guarded)
 
 
+_writing = threading.Lock()
+
+
+def _keep(path: Path, content: bytes) -> None:
+    """Write a private file only if it has changed, because threads that query servers read it at the same time."""
+    with _writing:
+        if not path.exists() or path.read_bytes() != content:
+            write_private(path, content)
+
+
 class ReleaseTarget(ChartTarget, KubernetesTarget):
     """The pods of the Helm release."""
 
@@ -77,7 +88,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         if names.in_pod():
             return names.mounted("ca", "ca.crt")
         path = self.state / "ca.crt"
-        path.write_text(self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"])
+        _keep(path, self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
         return path
 
     @property
@@ -104,7 +115,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
             self._lacks(name)
         path = self.state / "secrets" / name
         path.parent.mkdir(mode=0o700, exist_ok=True)
-        write_private(path, held[name])
+        _keep(path, held[name])
         return path
 
     def every_secret(self) -> dict[str, bytes]:

@@ -2,22 +2,38 @@
 
 from __future__ import annotations
 
+import importlib
 from collections.abc import Iterator, Mapping
+from functools import cache
 
+from blinkchamber.components.deployed import Deployed
 from blinkchamber.locations import CHART
 from chaosblink.components import KNOWN, Server
+from chaosblink.instances import PlatformError
 
 NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component."""
+OF_THE_ENGINE = ("identity", "postgresql", "redis", "sentinel", "vault")
+"""The engine's products. For each, the module of its name here has a subclass that knows our chart."""
 
 
-class _Deployed(Mapping[str, type[Server]]):
+@cache
+def _deployed(kind: type[Server]) -> type[Deployed]:
+    """Give a plain `Server` the chart's defaults."""
+    return kind if issubclass(kind, Deployed) else type(kind.__name__, (kind, Deployed), {})
+
+
+class _Components(Mapping[str, type[Deployed]]):
     """Imports a component only when it is needed."""
 
-    def __getitem__(self, name: str) -> type[Server]:
+    def __getitem__(self, name: str) -> type[Deployed]:
         if name not in NAMES:
             raise KeyError(name)
-        return KNOWN[name]
+        if name in OF_THE_ENGINE:
+            return _deployed(getattr(importlib.import_module(f"{__name__}.{name}"), name.title()))
+        if name not in KNOWN:
+            raise PlatformError(f"{name} has a start script: name its class in the entry point chaosblink.components")
+        return _deployed(KNOWN[name])
 
     def __iter__(self) -> Iterator[str]:
         return iter(NAMES)
@@ -25,8 +41,8 @@ class _Deployed(Mapping[str, type[Server]]):
     def __len__(self) -> int:
         return len(NAMES)
 
-    def __or__(self, more: Mapping[str, type[Server]]) -> dict[str, type[Server]]:
-        return {**self, **more}
+    def __or__(self, more: Mapping[str, type[Server]]) -> dict[str, type[Deployed]]:
+        return {**self, **{name: _deployed(kind) for name, kind in more.items()}}
 
 
-ALL = _Deployed()
+ALL = _Components()

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from chaosblink.components.server import Answer, Http, Known, Page, Redundancy, Server
+from blinkchamber.components.deployed import Deployed
+from chaosblink.components.server import Answer, Http, Known, Page, Redundancy
 from chaosblink.instances import Instance
 
 
-class Alertmanager(Server):
+class Alertmanager(Deployed):
     """Queried for the peers it knows."""
 
     name = "alertmanager"

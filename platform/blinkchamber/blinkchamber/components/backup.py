@@ -5,18 +5,19 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Group, Known, Server, Sql
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.postgresql import pg_bin
+from blinkchamber.components.vault import Vault
+from chaosblink.components.server import Answer, Known
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.server import pg_bin
-from chaosblink.products.vault.server import Vault
+from chaosblink.products.postgresql.question import Sql
 from chaosblink.waiting import Timeout, until
 
 PAUSED_S = 15.0
 """Longer than a backup takes here."""
 
 
-class Backup(Server):
+class Backup(Deployed):
     """Queried over SQL whether it is still a standby."""
 
     name = "backup"

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Group, Http, Server
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.server import Http
 from chaosblink.instances import Instance
 
 
-class Canary(Server):
+class Canary(Deployed):
     """Queried for a page that triggers no login."""
 
     name = "canary"

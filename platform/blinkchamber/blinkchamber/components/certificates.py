@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from chaosblink.components.server import Group, Http, Server
+from blinkchamber.components.deployed import Deployed, Group
+from chaosblink.components.server import Http
 
 
-class Certificates(Server):
+class Certificates(Deployed):
     """Runs as the user who started the platform, because it writes to every server's folder."""
 
     name = "certificates"

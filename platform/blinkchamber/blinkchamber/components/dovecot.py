@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Group, Known, Line, Server
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.server import Answer, Known, Line
 from chaosblink.instances import Instance
 
 
-class Dovecot(Server):
+class Dovecot(Deployed):
     """Its greeting shows that mail can be read."""
 
     name = "dovecot"

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from chaosblink.components.deployment import Deployment, LocalPlan
-from chaosblink.components.server import Group, Http, Library, Server
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.deployment import Deployment
+from chaosblink.components.server import Http, Library
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ METRICS_PORT = 8404
 HOST = "identity.blinkchamber.test"
 
 
-class Edge(Server):
+class Edge(Deployed):
     """Queried for a page over TLS; the servers behind it are checked by their own components."""
 
     name = "edge"

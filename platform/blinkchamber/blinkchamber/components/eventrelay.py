@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Bound, Group, Http, Known, Page, Redundancy, Server
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.server import Answer, Bound, Http, Known, Page, Redundancy
 from chaosblink.instances import Instance, PlatformError
 
 CONSUMER = "consumer"
@@ -16,7 +16,7 @@ DELIVERY_MS = 500.0
 """Time to process the batches that queued up; a transaction of 100 events takes 10 to 20 ms."""
 
 
-class Eventrelay(Server):
+class Eventrelay(Deployed):
     """Asked for its status over HTTP."""
 
     name = "eventrelay"

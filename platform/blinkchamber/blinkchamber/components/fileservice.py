@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Bound, Group, Http, Known, Page, Server
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.server import Answer, Bound, Http, Known, Page
 from chaosblink.instances import Instance
 
 REMOUNT_MS = 12_000.0
 """Restart, at most 5 s until the volume is free, file system check, and mount."""
 
 
-class Fileservice(Server):
+class Fileservice(Deployed):
     """Queried without its key, which it must reject."""
 
     name = "fileservice"

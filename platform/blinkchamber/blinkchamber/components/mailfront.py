@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from chaosblink.components.server import Answer, Group, Http, Known, Page, Server
+from blinkchamber.components.deployed import Deployed, Group
+from chaosblink.components.server import Answer, Http, Known, Page
 from chaosblink.instances import Instance
 
 HOST = "mail.blinkchamber.test"
@@ -10,7 +11,7 @@ SUBMISSION, STARTTLS, IMAP, POP3 = 465, 587, 993, 995
 """Its other ports."""
 
 
-class Mailfront(Server):
+class Mailfront(Deployed):
     """Queried for a page that nginx serves itself."""
 
     name = "mailfront"

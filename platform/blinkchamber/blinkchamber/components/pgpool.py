@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any
 
-from chaosblink.components.deployment import Deployment, LocalPlan
-from chaosblink.components.server import Answer, Group, Known, Redundancy, Server, Sql
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.postgresql import DATABASES, PASSWORDS, Postgresql
+from chaosblink.components.deployment import Deployment
+from chaosblink.components.server import Answer, Known, Redundancy
 from chaosblink.instances import Instance, name_at
-from chaosblink.products.postgresql.server import DATABASES, PASSWORDS, Postgresql
+from chaosblink.products.postgresql.question import Sql
 
 if TYPE_CHECKING:
     import psycopg
@@ -18,7 +20,7 @@ UP = ("up", "waiting")
 """`waiting` is a backend that is up and has no client yet (PgPool-II manual, SHOW POOL_NODES)."""
 
 
-class Pgpool(Server):
+class Pgpool(Deployed):
     """Queried over SQL for the state of its backends."""
 
     name = "pgpool"

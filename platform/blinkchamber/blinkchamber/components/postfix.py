@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Group, Known, Line, Server
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.server import Answer, Known, Line
 from chaosblink.instances import Instance
 
 
-class Postfix(Server):
+class Postfix(Deployed):
     """Its greeting shows that it accepts mail."""
 
     name = "postfix"

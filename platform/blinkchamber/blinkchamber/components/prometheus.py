@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Http, Known, Library, Page, Server
+from blinkchamber.components.deployed import Deployed, LocalPlan
+from chaosblink.components.server import Answer, Http, Known, Library, Page
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:
@@ -16,7 +16,7 @@ else:
     httpx = Library("httpx")
 
 
-class Prometheus(Server):
+class Prometheus(Deployed):
     """Asked for its version over HTTP."""
 
     name = "prometheus"

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Any
 
-from chaosblink.components.server import Http, Library, Server
+from blinkchamber.components.deployed import Deployed
+from chaosblink.components.server import Http, Library
 from chaosblink.instances import PlatformError
 
 if TYPE_CHECKING:
@@ -14,7 +15,7 @@ else:
     httpx = Library("httpx")
 
 
-class Receiver(Server):
+class Receiver(Deployed):
     """Queried over HTTP for the alerts that arrived."""
 
     name = "receiver"

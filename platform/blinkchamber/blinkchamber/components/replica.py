@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from chaosblink.components.server import Bound, Line, Redundancy, Server
+from blinkchamber.components.deployed import Deployed
+from chaosblink.components.server import Bound, Line, Redundancy
 
 
-class Replica(Server):
+class Replica(Deployed):
     """Queried for NBD's greeting."""
 
     name = "replica"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, ClassVar
 
 from blinkchamber.components import edge
-from chaosblink.components.server import Answer, Bound, Group, Http, Known, Library, Page, Server
+from blinkchamber.components.deployed import Deployed, Group
+from chaosblink.components.server import Answer, Bound, Http, Known, Library, Page
 from chaosblink.instances import Instance
 
 if TYPE_CHECKING:
@@ -18,7 +19,7 @@ else:
 HOST = "app.blinkchamber.test"
 
 
-class Videoapp(Server):
+class Videoapp(Deployed):
     """Queried whether its database is available."""
 
     name = "videoapp"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 
-from chaosblink.components.deployment import LocalPlan
-from chaosblink.components.server import Answer, Bound, Group, Http, Known, Page, Redundancy, Server
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.server import Answer, Bound, Http, Known, Page, Redundancy
 from chaosblink.instances import Instance
 
 PING_S, GIVEN_UP_S = 2.0, 8.0
@@ -14,7 +14,7 @@ CUT_MS = 2000.0
 """Time to finish a pending ping, cut the connection and complete the waiting writes."""
 
 
-class Volume(Server):
+class Volume(Deployed):
     """Queried for the state of its replicas, in Longhorn's terms: RW, WO (rebuilding), ERR."""
 
     name = "volume"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import struct
 
-from chaosblink.components.server import Answer, Group, Known, Line, Server
+from blinkchamber.components.deployed import Deployed, Group
+from chaosblink.components.server import Answer, Known, Line
 from chaosblink.instances import Instance
 
 BEGIN_REQUEST, PARAMS, STDIN = 1, 4, 5
@@ -22,7 +23,7 @@ def _request(**parameters: str) -> bytes:
     return _record(BEGIN_REQUEST, responder) + _record(PARAMS, pairs) + _record(PARAMS) + _record(STDIN)
 
 
-class Webmail(Server):
+class Webmail(Deployed):
     """Queried with php-fpm's ping, which a worker answers."""
 
     name = "webmail"

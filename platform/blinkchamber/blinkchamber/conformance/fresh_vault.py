@@ -16,6 +16,7 @@ from blinkchamber import helm
 from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.cluster.values import merged
+from blinkchamber.components.vault import HOST
 from blinkchamber.conformance.cluster import Kubectl, Where
 from blinkchamber.locations import CHART
 from chaosblink import yaml_files
@@ -24,7 +25,6 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Json
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.products.vault.server import HOST
 from chaosblink.waiting import require
 
 APPLICATIONS = {"zitadel": (chart_names.APP_ROLE, "identity", chart_names.IDENTITY)}

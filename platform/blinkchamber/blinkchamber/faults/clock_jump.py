@@ -8,10 +8,10 @@ import time
 from collections.abc import Callable
 from functools import partial
 
+from blinkchamber.components.clocks import CLOCKS
 from blinkchamber.faults import vdso
 from blinkchamber.local.target import LocalTarget
 from chaosblink import components
-from chaosblink.components.clocks import CLOCKS
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.platforms import Instance, processes
 from chaosblink.waiting import until

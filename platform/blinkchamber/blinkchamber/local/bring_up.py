@@ -18,6 +18,7 @@ import psutil
 
 from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import laid_over
+from blinkchamber.components.identity import runs_program
 from blinkchamber.local import network, preflight, secret_files, unpacked, zitadel
 from blinkchamber.local.certificates import Authority
 from blinkchamber.local.layout import COMPONENTS, Layout, environment, hosts, run_as
@@ -37,7 +38,6 @@ from blinkchamber.locations import CHART
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.ownership import usual_umask
-from chaosblink.products.identity.server import runs_program
 from chaosblink.state import state_root, write_private
 from chaosblink.waiting import Timeout, require, until
 

@@ -10,11 +10,12 @@ from typing import Any
 
 from blinkchamber import components
 from blinkchamber.chart.chart_values import complete, overridden
+from blinkchamber.components.deployed import Group
+from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.local import network, unpacked
-from chaosblink.components import Group, Server
+from chaosblink.components import Server
 from chaosblink.environment import minimal
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.products.postgresql.server import pg_bin
 
 __all__ = ["enter", "environment", "hosts", "pg_bin", "run_as", "through_the_edge"]
 

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart import zitadel_clients, zitadel_program
+from blinkchamber.components.identity import runs_program
 from blinkchamber.local.layout import run_as
 from blinkchamber.local.target import LocalTarget
 from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
-from chaosblink.products.identity.server import runs_program
 from chaosblink.state import write_private
 
 

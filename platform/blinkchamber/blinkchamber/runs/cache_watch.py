@@ -11,10 +11,10 @@ from typing import Any
 
 import redis
 
+from blinkchamber.components.identity import runs_program
+from blinkchamber.components.redis import Redis
 from chaosblink.history import CACHE_USE, Event, write_lines
 from chaosblink.platforms import Target
-from chaosblink.products.identity.server import runs_program
-from chaosblink.products.redis.server import Redis
 
 PROMISE = "zitadel-uses-its-cache"
 """The promise that is judged by this recording, and only in runs that have it."""

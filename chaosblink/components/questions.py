@@ -1,0 +1,145 @@
+"""The questions that query a server's state, and their answers. Nothing here opens a connection."""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple, Protocol
+
+from chaosblink.components.entry import CA
+from chaosblink.instances import Instance, Service, name_at
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """An instance's role, and the leader it sees for each cluster, by the component's name or as `set-1`."""
+
+    role: str
+    views: dict[str, str] = field(default_factory=dict)
+    version: str = ""
+    """Set if the answer includes it."""
+    attached: bool = True
+    """False for a follower that is not connected to a leader."""
+    identity: str = ""
+    """What the server calls itself when it acknowledges a write, if not its name."""
+    trouble: str = field(default="", compare=False)
+    """Why it is not in service, to follow its name in a sentence; `Server.answer` sets it."""
+
+
+class Position(NamedTuple):
+    """How far a server has written or applied the replicated log; `log` is that log's name, if logs have names."""
+
+    offset: int
+    log: str = ""
+
+
+class Page(NamedTuple):
+    """The reply to `Http`."""
+
+    status: int
+    body: bytes
+
+
+class Link(Protocol):
+    """A connection to one instance. `abort` ends a pending query that must not be cancelled; None if it may be."""
+
+    abort: Callable[[], None] | None
+
+    async def reply(self) -> Any:
+        """Query once; any exception means no answer."""
+
+    async def close(self) -> None:
+        """Close the connection; the next query reconnects."""
+
+
+class Question:
+    """A query in some protocol. A product with a protocol of its own has a subclass with its own `link`."""
+
+    needs: tuple[str, ...] = ()
+    """The files that it needs if the component has no service: the platform's CA, or secrets."""
+
+    def link(self, instance: Instance, known: Known) -> Link:
+        """Return a link to this instance; OSError or PlatformError if a secret cannot be read."""
+        raise NotImplementedError
+
+    def proves_down(self, error: BaseException) -> bool:
+        """Return whether an error proves that the server does not run, and not only that it is slow or cut off."""
+        return getattr(error, "errno", None) == errno.ECONNREFUSED or "Connection refused" in str(error)
+
+
+@dataclass(frozen=True, slots=True)
+class Http(Question):
+    """GET a path, or POST a `body`; the reply is a `Page` with any status.
+
+    With `host`, it uses TLS and demands a certificate for that name.
+    """
+
+    path: str
+    host: str = ""
+    body: bytes | None = None
+    headers: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def needs(self) -> tuple[str, ...]:  # type: ignore[override]
+        """Files that the query needs."""
+        return (CA,) if self.host else ()
+
+    def link(self, instance: Instance, known: Known) -> Link:
+        from chaosblink.components.asking import HttpLink
+
+        return HttpLink(self, instance, known)
+
+
+@dataclass(frozen=True, slots=True)
+class Line(Question):
+    """Send a line over TCP and read a line. Without text, only read the server's greeting."""
+
+    text: bytes = b""
+    end: bytes = b"\n"
+    """The end of the reply."""
+    needs: tuple[str, ...] = ()
+
+    def link(self, instance: Instance, _known: Known) -> Link:
+        from chaosblink.components.asking import LineLink
+
+        return LineLink(self, instance)
+
+
+@dataclass(frozen=True, slots=True)
+class Call(Question):
+    """Ask with the product's own driver. Both functions may block and raise; they run in a thread of their own."""
+
+    connect: Callable[[Instance, Service, float], Any]
+    """Returns a client of this one server that times out after these seconds. It is kept, and closed after an error."""
+    ask: Callable[[Any], Any]
+    """Takes that client, and returns an `Answer` or whatever the component's `read` takes."""
+
+    def link(self, instance: Instance, known: Known) -> Link:
+        from chaosblink.components.calling import CallLink
+
+        return CallLink(self, instance, known.services.get(instance.component, Service()))
+
+
+Ask = Callable[[Question], Any]
+"""Puts a question to one server and returns the reply, or raises the client library's error."""
+
+
+@dataclass(frozen=True, slots=True)
+class Known:
+    """What queries may need to know about the platform; each value is read on demand."""
+
+    ca_file: Callable[[], str]
+    secret: Callable[[str], str]
+    instances: Callable[[str], Iterable[Instance]]
+    services: Mapping[str, Service] = field(default_factory=dict)
+    """A component without one is queried with the secrets that its question `needs`."""
+
+    def name_of(self, component: str, host: str) -> str:
+        """Return the component's instance at this address or host name, or the host itself if there is none."""
+        return name_at(self.instances(component), host)
+
+
+PATIENCE_S = 3.0
+"""Seconds after which a server counts as not answering. A connection through a pooler takes up to 1.2 s on a machine
+with a load of twenty per core."""

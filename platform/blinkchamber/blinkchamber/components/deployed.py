@@ -1,0 +1,108 @@
+"""What a component needs beyond `Server` because our chart deploys it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, ClassVar, Protocol
+
+from chaosblink.components.entry import CA
+from chaosblink.components.server import Server
+from chaosblink.instances import Instance, Service, Services
+
+
+@dataclass(frozen=True, slots=True)
+class Group:
+    """A group of like instances, named `stem` plus an ordinal. Locally, their last octets start at `first`."""
+
+    stem: str
+    first: int = 0
+    """0: the layout chooses."""
+    replicas: str = ""
+    """Dotted key of the number of instances in the values; empty: the component's entry in `servers` has it."""
+    env: str = ""
+    """Dotted key of the environment in the values; empty: likewise."""
+    secrets: tuple[str, ...] = ()
+    """Files that the start script finds in $SECRETS."""
+    user: str = ""
+    """System user the start script drops to when it starts as root; empty: the calling user."""
+    room: int = 10
+    """The number of consecutive addresses from `first` on; further ones are 100 above."""
+    databases: str = ""
+    """Dotted key of a list of databases in the values: it also gets their passwords (`NAME-password`)."""
+
+
+class LocalPlan(Protocol):
+    """A local platform before it starts, as far as the variables of start scripts depend on it. A `Layout` is one."""
+
+    @property
+    def values(self) -> dict[str, Any]:
+        """Return the chart's values with the user's overrides."""
+
+    @property
+    def namespaces(self) -> bool:
+        """Return whether each instance has its own network namespace."""
+
+    @property
+    def network(self) -> str:
+        """Return the clients' network."""
+
+    @property
+    def edges(self) -> list[Instance]:
+        """Return the instances of the edge."""
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        """Return all instances, or those of one component, in order of name."""
+
+    def listed(self, component: str, stem: str = "") -> str:
+        """Return `name=address name=address` for the instances whose names start with `stem`."""
+
+    def redis_set(self, number: int) -> list[Instance]:
+        """Return the servers of a Redis set, counted from 1."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Account(Service):
+    """A service whose `files` are the names of the platform's secrets.
+
+    Each is read only when it is needed, because some do not exist yet while the platform comes up.
+    """
+
+    target: Any = None
+
+    def value(self, name: str, default: str = "") -> str:
+        return self.target.secret(self.files[name]) if name in self.files else self.settings.get(name, default)
+
+    @property
+    def ca_file(self) -> str:
+        return str(self.target.ca_file) if CA in self.files else ""
+
+
+class Deployed(Server):
+    """A component of the chart. Without `settings` or `secrets`, its question names the secret that it needs."""
+
+    name = ""
+    groups: tuple[Group, ...] = ()
+    """By default one group, defined by the component's entry in `servers` of the chart's values."""
+    certificate: tuple[str, ...] = ()
+    """Additional names in an instance's certificate; empty if it does not use TLS."""
+    uses_edge: bool = False
+    """Whether its start script gets the addresses of PostgreSQL, Redis and Vault behind the edge."""
+    settings: ClassVar[Mapping[str, str]] = {}
+    """Its settings in the platform's description, as a platform file would give them."""
+    secrets: ClassVar[Mapping[str, str]] = {}
+    """The platform's secret for each value of its account."""
+
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        cls.groups = cls.groups or (Group(cls.name, user="nobody"),)
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:  # noqa: ARG003
+        """Return the start script's additional variables on a local platform."""
+        return {}
+
+    def services(self) -> Services:
+        """Return only its own part of the description."""
+        account = _Account(settings=dict(self.settings), files=dict(self.secrets), target=self._target)
+        return {self.name: account} if self.settings or self.secrets else {}

@@ -1,0 +1,78 @@
+"""ZITADEL or its stand-in as the chart runs it, behind the edge."""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import TYPE_CHECKING, Any
+
+from blinkchamber.components import edge
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink._moved import moved_names
+from chaosblink.components.server import Bound, Library
+from chaosblink.components.tls import TRUSTED_CA
+from chaosblink.instances import Instance
+from chaosblink.products.identity import server
+
+if TYPE_CHECKING:
+    import httpx
+
+    from chaosblink.components import https
+else:
+    httpx, https = Library("httpx"), Library("chaosblink.components.https")
+
+HOST = server.HOST
+
+
+def runs_program(values: dict[str, Any]) -> bool:
+    """Return whether the chart's identity nodes run ZITADEL's own program."""
+    zitadel = values.get("zitadel", {})
+    return bool(zitadel.get("program") and zitadel.get("enabled", True))
+
+
+def is_stand_in(values: dict[str, Any]) -> bool:
+    """Return whether the stand-in serves logins, and not ZITADEL from our chart or from its own."""
+    return bool(values.get("zitadel", {}).get("enabled", True)) and not runs_program(values)
+
+
+class Identity(server.Identity, Deployed):
+    """It answers 412 while its database is unavailable."""
+
+    groups = (Group("identity", 20, "zitadel.replicaCount", "zitadel.env"),)
+    uses_edge = True
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """Its public host name, and the product if it is not the stand-in."""
+        product = {"IDENTITY_PRODUCT": "zitadel"} if runs_program(layout.values) else {}
+        return {"EXTERNAL_URL": f"https://{HOST}"} | product
+
+    def client(self, instance: Instance | None = None) -> httpx.Client:
+        """An HTTP client through the edge, or of one node."""
+        if instance and not os.environ.get(TRUSTED_CA):
+            plain = https.plain(instance.address, instance.port)
+            plain.headers["Host"] = HOST  # ZITADEL finds its instance by it
+            return plain
+        place = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
+        return https.client(self._target, *place, host=HOST)
+
+    def version_of(self, instance: Instance) -> str:
+        """Read from its metrics. The stand-in must never be mistaken for it."""
+        try:
+            with self.client(instance) as asked:
+                metrics = asked.get("/debug/metrics").raise_for_status().text
+        except httpx.HTTPError:
+            return ""
+        cost = re.search(r"^zitadel_standin_bcrypt_cost ([0-9.]+)", metrics, re.MULTILINE)
+        if cost:
+            return f"ZITADEL stand-in, bcrypt cost {float(cost[1]):g}"
+        told = re.search(r'^target_info\{.*\bservice_version="([\w.+:-]+)"', metrics, re.MULTILINE)
+        return f"ZITADEL {told[1]}" if told else "ZITADEL, version not told"
+
+    def bound(self) -> Bound:
+        """The longest time for which the edge may route to a dead node: until its health checks have failed."""
+        leaves = edge.leave_ms(self._target)
+        return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})
+
+
+__getattr__ = moved_names(__name__, **dict.fromkeys(("discovery",), "products.identity.server"))

@@ -1,0 +1,104 @@
+"""PostgreSQL with repmgr and our guard: every standby streams through a slot and counts for synchronous commits."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+from typing import TYPE_CHECKING, ClassVar
+
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink._moved import moved_names
+from chaosblink.components.server import Bound, Library
+from chaosblink.history import PROMOTING, REJOINING
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql import server
+
+if TYPE_CHECKING:
+    import psycopg
+else:
+    psycopg = Library("psycopg")
+
+PASSWORDS = ("postgres-password", "pgpool-password", "zitadel-password", "chaos-password")
+"""The passwords of the users who log in through PgPool, apart from the applications' users."""
+DATABASES = "postgresql-ha.databases"
+GUARD_MS = 1000.0
+"""The guard of a standby checks once a second whether there is a primary."""
+PGPOOL_MS = 1500.0
+"""Time until PgPool's follower has seen the new primary (it waits in a session on each running server) and PgPool
+has started with it; 0.6 s on an idle machine."""
+SILENT_S = 10.0
+"""Each helper queries its server at least once a second, or every few seconds on a busy machine."""
+
+HEARD = """
+SELECT application_name, count(*) FROM pg_stat_activity
+WHERE state_change > clock_timestamp() - make_interval(secs => %s) GROUP BY 1
+"""
+
+
+class Postgresql(server.Postgresql, Deployed):
+    """Queried as `chaos`, and as `postgres` for the state of replication."""
+
+    groups = (
+        Group(
+            "postgresql",
+            40,
+            "postgresql-ha.postgresql.replicaCount",
+            "postgresql-ha.postgresql.env",
+            (*PASSWORDS, "repmgr-password"),
+            "postgres",
+            databases=DATABASES,
+        ),
+    )
+    settings: ClassVar = {"username": "chaos", "dbname": "chaos", "admin_dbname": "postgres", "standbys": "synchronous"}
+    secrets: ClassVar = {"password": "chaos-password", "admin_password": "postgres-password"}
+    stages: ClassVar = server.Postgresql.stages | {
+        PROMOTING: (": promoting$",),
+        REJOINING: ("{old}: (rewinding to|cloning from)",),
+    }
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """The networks from which clients may log in, and the installed version to run."""
+        return {
+            "ALLOWED_NETWORK": layout.network,
+            "PG_BIN": pg_bin(),
+        }
+
+    def hanging(self) -> list[str]:
+        """Check repmgrd and the guard beside each server; every repmgrd also queries the primary."""
+        roles = self.roles()
+        repmgrds = {name: len(roles) if role == self.leading else 1 for name, role in roles.items()}
+        return [
+            why for each in self.instances() for why in self.silent(each, {"repmgr": repmgrds[each.name], "guard": 1})
+        ]
+
+    def silent(self, instance: Instance, expected: dict[str, int]) -> list[str]:
+        """Return a line for each name that has fewer recently active sessions on a server than expected."""
+        try:
+            with self.administrator(instance) as asked:
+                heard = dict(asked.execute(HEARD, (SILENT_S,)).fetchall())
+        except psycopg.Error:
+            return []  # a server that does not answer is reported separately
+        silent = [name for name, number in expected.items() if heard.get(name, 0) < number]
+        return [f"{instance.name} has not heard from its {name} for {SILENT_S:g} s" for name in silent]
+
+    def bound(self) -> Bound:
+        """Add the guard, which promotes if repmgrd cancelled its only election, and PgPool, which follows.
+
+        Source: `election_window` in platform/chart/files/postgresql/settings.sh.
+        """
+        guarded = super().bound().plus("the guard's interval", guard_ms=GUARD_MS)
+        return guarded.plus("PgPool restart with the new primary", pgpool_ms=PGPOOL_MS)
+
+
+def pg_bin() -> str:
+    """Return the directory of the newest installed PostgreSQL that has repmgr; empty when there is none."""
+    servers = Path("/usr/lib/postgresql")
+    found = sorted((p.parent for p in servers.glob("*/bin/repmgr")), key=lambda p: float(p.parent.name))
+    if found:
+        return str(found[-1])
+    beside_path = shutil.which("repmgr")
+    return str(Path(beside_path).parent) if beside_path else ""
+
+
+__getattr__ = moved_names(__name__, **dict.fromkeys(("IDENTITY", "PROMOTION_MS"), "products.postgresql.server"))

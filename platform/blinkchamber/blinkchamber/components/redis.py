@@ -1,0 +1,46 @@
+"""Redis as the chart runs it: sets of one master and one replica, known to the Sentinels as `set-1`, `set-2`, ..."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, ClassVar
+
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink._moved import moved_names
+from chaosblink.instances import Instance
+from chaosblink.products.redis import server
+
+if TYPE_CHECKING:
+    import redis
+
+REJOIN_MS = 2000.0
+"""The old master's start script asks the Sentinels (every 0.2 s), loads its AOF and is synchronised: replication cron
+1 s, transfer of a small data set 0.5 s. The restart itself happens while the Sentinels are still waiting."""
+
+
+class Redis(server.Redis, Deployed):
+    """Its one password allows every command."""
+
+    groups = (
+        Group("redis-master", 60, "redis.master.replicaCount", "redis.env", ("redis-password",), "redis"),
+        Group("redis-replica", 70, "redis.replica.replicaCount", "redis.env", ("redis-password",), "redis"),
+    )
+    settings: ClassVar = {"administrator": "yes"}
+    secrets: ClassVar = {"password": "redis-password"}
+    rejoin_ms = REJOIN_MS
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, instance: Instance) -> dict[str, str]:
+        """Its set and the Sentinels."""
+        return {
+            "SET": str(instance.ordinal + 1),
+            "PEERS": " ".join(f"{i.name}={i.address}" for i in layout.redis_set(instance.ordinal + 1)),
+            "SENTINELS": layout.listed("sentinel"),
+            "INITIAL_ROLE": "master" if instance.name.startswith("redis-master") else "replica",
+        }
+
+    def client(self, instance: Instance | None = None) -> redis.Redis:
+        """Reach the master of set 1 through the edge."""
+        return super().client(instance) if instance else self.client_at(*self._target.endpoint("redis-master"))
+
+
+__getattr__ = moved_names(__name__, **dict.fromkeys(("connection",), "products.redis.server"))

@@ -1,0 +1,74 @@
+"""OpenBao or Vault as the chart runs it, behind the edge."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from blinkchamber.components import edge
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink._moved import moved_names
+from chaosblink.components.server import CA, PATIENCE_S, Bound, Library
+from chaosblink.instances import Instance, authority
+from chaosblink.products.vault import server
+
+if TYPE_CHECKING:
+    import hvac
+
+    from chaosblink.components import https
+else:
+    hvac, https = Library("hvac"), Library("chaosblink.components.https")
+
+HOST = server.HOST
+
+
+def is_hashicorp(values: dict[str, Any]) -> bool:
+    """Return whether a platform with these values runs HashiCorp Vault in place of OpenBao."""
+    return bool(values.get("vault", {}).get("product") == "vault")
+
+
+class Vault(server.Vault, Deployed):
+    """Its voters are queried with the role `chaos`."""
+
+    groups = (Group("vault", 30, "vault.server.ha.replicas", "vault.env", ("seal-key",)),)
+    certificate = (HOST,)
+    settings: ClassVar = {"host": HOST}
+    secrets: ClassVar = {CA: CA, "role_id": "chaos-role-id", "secret_id": "chaos-secret-id"}
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """Which product runs."""
+        return {"VAULT_PRODUCT": "vault" if is_hashicorp(layout.values) else "openbao"}
+
+    def healthy(self, instance: Instance) -> bool:
+        """Whether it is unsealed; that holds during an election too."""
+        return self.role(instance) in self.working
+
+    def client(self, instance: Instance | None = None) -> hvac.Client:
+        """An hvac client without a token, through the edge or of one server."""
+        address, port = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
+        # hvac takes a token from VAULT_TOKEN or ~/.vault-token and a certificate from VAULT_CLIENT_CERT for None
+        opened = hvac.Client(
+            f"https://{authority(address, port)}",
+            token="",
+            cert=(),
+            verify=str(self._target.ca_file),
+            timeout=PATIENCE_S,
+        )
+        opened.session.trust_env = False
+        opened.session.headers["Host"] = HOST
+        opened.session.mount("https://", https.Named(HOST))
+        return opened
+
+    def version(self) -> str:
+        """With the product's name, unless another chart has installed it."""
+        values = self._target.settings
+        if not self.instances() or not values.get("vault", {}).get("enabled", True):
+            return super().version()
+        return f"{'HashiCorp Vault' if is_hashicorp(values) else 'OpenBao'} {super().version()}"
+
+    def bound(self) -> Bound:
+        """Add the time until the edge follows."""
+        return super().bound().plus("edge check", edge_ms=edge.follow_ms(self._target))
+
+
+__getattr__ = moved_names(__name__, **dict.fromkeys(("TAKEOVER_MS",), "products.vault.server"))
