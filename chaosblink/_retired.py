@@ -15,6 +15,13 @@ STAYS_UP_SUCCESSES = STAYS_UP = 50
 STAYS_UP_NS, STAYS_UP_SLOW_NS, LONG_NS = 3_000_000_000, 10_000_000_000, 1_000_000_000
 CALM_S = 4.0
 CLUSTER_PACE = 2
+IN_NAMESPACES = ("clock-jump", "delay", "full-disk", "packet-loss", "slow-disk")
+NAMES = ("disk-loss", "isolate", "kill", "pause", "replace-ca", "stop", "switchover", *IN_NAMESPACES)
+OF_NODES = {f"node-{name}": name for name in ("isolate", "kill", "pause")}
+OF_CLUSTER = ("drain", "injector-down", "pod-delete", "rolling-restart", "scale", "token-revoke")
+OF_RELEASE = ("upgrade",)
+BY_CLUSTER = (*OF_NODES, *OF_CLUSTER, *OF_RELEASE)
+MODULES = {"pod-delete": "pods", "full-disk": "disks", "slow-disk": "disks"}
 STORES = ("postgresql", "redis", "vault", "dovecot")
 REDIS_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 WRONG_DATA = {

@@ -10,15 +10,10 @@ from collections.abc import Callable
 from typing import Any
 
 from chaosblink import plugins
+from chaosblink._moved import moved_names
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
 from chaosblink.platforms import WHOLE_NODE
 
-IN_NAMESPACES = ("clock-jump", "delay", "full-disk", "packet-loss", "slow-disk")
-NAMES = ("disk-loss", "isolate", "kill", "pause", "replace-ca", "stop", "switchover", *IN_NAMESPACES)
-OF_NODES = {f"{WHOLE_NODE}{name}": name for name in ("isolate", "kill", "pause")}
-OF_CLUSTER = ("drain", "injector-down", "pod-delete", "rolling-restart", "scale", "token-revoke")
-OF_RELEASE = ("upgrade",)
-BY_CLUSTER = (*OF_NODES, *OF_CLUSTER, *OF_RELEASE)
 OF_AGENTS = ("isolate", "kill", "pause", "slow-disk", "switchover")
 """Faults that a node's agent injects. `stop` is missing because a kubelet restarts stopped servers."""
 
@@ -103,3 +98,11 @@ def made(name: str, kind: Callable[..., Fault], target: Any, arguments: dict[str
     except TypeError as error:
         raise FaultError(f"{name}: {error}") from None
     return kind(target, **arguments)
+
+
+__getattr__ = moved_names(
+    __name__,
+    **dict.fromkeys(
+        ("IN_NAMESPACES", "NAMES", "OF_NODES", "OF_CLUSTER", "OF_RELEASE", "BY_CLUSTER", "MODULES"), "_retired"
+    ),
+)

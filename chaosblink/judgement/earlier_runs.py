@@ -1,4 +1,4 @@
-"""What the run.json of earlier releases leaves out, because their reports had it built in."""
+"""What the run folders of earlier releases leave out, because their reports had it built in."""
 
 from __future__ import annotations
 
@@ -19,3 +19,13 @@ def completed(facts: dict[str, Any]) -> dict[str, Any]:
         return facts
     words = _WORDS | {"stand_ins": {FAILOVER_SCRIPTS: OUR_SCRIPTS}}
     return facts | {WORDS: words, "stand_ins": stand_ins | {FAILOVER_SCRIPTS: _SCRIPTS}}
+
+
+def completed_round(settings: dict[str, Any]) -> dict[str, Any]:
+    """Return round.json as it is written today.
+
+    `described` stood for a platform file: one set at most, and in its first release neither logins nor the toolkit.
+    """
+    if not settings.get("described"):
+        return settings
+    return {"one_set": True, "under_load": False, "toolkit": "under_load" in settings} | settings

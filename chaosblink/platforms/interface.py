@@ -84,7 +84,7 @@ class Target:
         return list(dict.fromkeys(each.component for each in self.instances()))
 
     def facts(self) -> dict[str, Any]:
-        """Return the platform's entries of run.json: `versions`, `stand_ins`, and any that replace the usual ones."""
+        """Return the platform's entries of run.json: `versions`, `stand_ins`, `words`, or any that it replaces."""
         return self.checked or {"versions": self.versions(self.components())}
 
     def versions(self, names: Collection[str]) -> dict[str, str]:

@@ -23,7 +23,7 @@ from chaosblink.signoff.snapshot import NO_VERSION, started
 
 SHARDS = "shards"
 """In the run.json of a combined run: the experiments, seed and machine of each shard."""
-ALIKE = ("commit", "target", "chaosblink", "records", "described", "values", "versions", "stand_ins")
+ALIKE = ("commit", "target", "chaosblink", "records", "values", "versions", "stand_ins")
 """Keys of run.json that say what was tested, and so must be the same in all shards."""
 GENERATED = ("values.tls.caBundle", "values.tls.caChecksum", "values.tls.certificates")
 """Values that every installation generates anew."""

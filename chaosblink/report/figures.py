@@ -179,8 +179,7 @@ def figures(recorded: Round) -> RoundFigures:
     except (KeyError, TypeError) as error:
         problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
         recorded, load = replace(recorded, load=None), None
-    before_the_toolkit = recorded.described and "under_load" not in recorded.settings
-    journal = {} if before_the_toolkit else read_object(recorded.folder / "journal.json", problems)
+    journal = read_object(recorded.folder / "journal.json", problems) if recorded.settings.get("toolkit", True) else {}
     missing = list(problems.values())
     if not recorded.folder.is_dir():
         missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]

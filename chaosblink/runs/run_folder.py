@@ -128,6 +128,7 @@ def create(
         "values": target.settings,
         "versions": {},
         "stand_ins": {},
+        "words": {},
         "machine": _machine(),
         **target.facts(),
     }

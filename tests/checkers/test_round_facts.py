@@ -163,3 +163,16 @@ def test_a_foreign_line_is_named(tmp_path: Path, line: str) -> None:
 def test_a_checker_is_a_module_with_a_check(name: str) -> None:
     with pytest.raises(UnknownChecker):
         checker(name)
+
+
+@pytest.mark.parametrize(
+    ("written", "one_set", "with_logins"),
+    [
+        ("{}", False, True),
+        ('{"described": true}', True, False),
+        ('{"described": true, "under_load": true}', True, True),
+    ],
+)
+def test_a_round_of_an_earlier_release_gets_the_facts_that_it_implied(tmp_path, written, one_set, with_logins):
+    (tmp_path / "round.json").write_text(written)
+    assert (load(tmp_path).one_set, load(tmp_path).with_logins) == (one_set, with_logins)

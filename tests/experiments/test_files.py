@@ -12,6 +12,7 @@ from blinkchamber.runs.run import run
 from chaosblink import faults
 from chaosblink.clients.workload import bystander_paths, focus_paths
 from chaosblink.faults.drain import WITHOUT
+from chaosblink.faults.effect import Needs
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
@@ -19,6 +20,7 @@ from chaosblink.runs import experiment
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
+IN_NAMESPACES = [name for name in faults.names() if faults.needs(name) is Needs.NAMESPACES]
 EVERY = [experiment.read(file) for file in experiment.known().values()]
 each = pytest.mark.parametrize("one", EVERY, ids=lambda one: one.name)
 
@@ -36,11 +38,11 @@ def test_it_has_what_a_round_needs(one: Experiment) -> None:
     first, *others = [control["provider"]["module"] for control in one.content["controls"]]
     assert first == "chaosblink.controls"
     assert set(others) <= {"blinkchamber.cluster.move_to_worker"}
-    assert one.faults <= {*faults.NAMES, *faults.BY_CLUSTER}
+    assert one.faults <= {*faults.names()}
     assert one.faults or one.storm_s
     local_servers = {*one.tags} & {"backup", "volume"}
     assert one.needs_local == bool(
-        one.storm_s or one.staging or one.faults & {"disk-loss", *faults.IN_NAMESPACES} or local_servers
+        one.storm_s or one.staging or one.faults & {"disk-loss", *IN_NAMESPACES} or local_servers
     )
 
 
@@ -106,7 +108,7 @@ def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why() -> None:
     in_clusters = {one.name for one in EVERY if one.needs_cluster}
     isolated = {"postgresql-primary-isolate", "redis-master-isolate", "vault-leader-isolate", "vault-leader-one-way"}
     isolated |= {f"{store}-partition-heals" for store in ("postgresql", "redis", "vault")}
-    harder = {one.name for one in EVERY if one.faults & {*faults.IN_NAMESPACES}}
+    harder = {one.name for one in EVERY if one.faults & {*IN_NAMESPACES}}
     mail = {one.name for one in EVERY if "dovecot" in one.tags}
     assert set(refused) == in_clusters | isolated | harder | mail
     assert refused["mail-all-kill"] == "dovecot is not deployed"

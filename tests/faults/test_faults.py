@@ -167,7 +167,7 @@ def test_a_partition_that_drops_nothing_fails_and_is_removed(
     assert driver.residue(target) == []
 
 
-@pytest.mark.parametrize("fault", faults.NAMES)
+@pytest.mark.parametrize("fault", [name for name in faults.names() if not faults.needs_cluster(name)])
 def test_a_fault_on_a_dead_instance_is_an_error(target: ProcessTarget, fault: str) -> None:
     target.stop(target.named("identity-0"))
     with pytest.raises(FaultError, match="already down"):

@@ -200,7 +200,7 @@ def test_every_wall_clock_is_shifted_and_the_monotonic_one_is_not():
     assert told == pytest.approx([*[time.time() + 3600] * 3, time.monotonic()], abs=30)
 
 
-@pytest.mark.parametrize("fault", faults.IN_NAMESPACES)
+@pytest.mark.parametrize("fault", ["clock-jump", "delay", "full-disk", "packet-loss", "slow-disk"])
 def test_a_target_without_the_capability_refuses_before_anything_is_journaled(target, fault):
     with pytest.raises(FaultError, match="needs namespaces"):
         inject(target, fault, "identity/any")

@@ -1,5 +1,6 @@
 """Another package adds a driver, a fault and an action."""
 
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -83,3 +84,16 @@ def test_its_action_joins_the_module_and_replaces_none():
 def test_the_toolkit_discovers_every_action_and_probe():
     found = {(each["mod"], each["name"]) for each in chaosblink.discover()["activities"]}
     assert found == {(module.__name__, name) for module in (actions, probes) for name in module.__all__}
+
+
+def test_a_guardian_finds_its_fault_without_any_client_library():
+    program = """
+import sys, types
+from chaosblink.injection import driver, guardian
+for kind in ("local", "node"):
+    for name in ("kill", "pause", "isolate", "slow-disk", "switchover"):
+        driver.of(types.SimpleNamespace(kind=kind), name, {})
+print(*{"chaoslib", "httpx", "hvac", "kubernetes", "psycopg", "redis"} & set(sys.modules))
+"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert (done.returncode, done.stdout.strip()) == (0, ""), done.stderr

@@ -255,7 +255,7 @@ def roles_by_store(recorded: Round) -> dict[str, list[Event]]:
             store = str(event.data.get("component"))
             if store == IN_SETS:  # the names of the servers of set i end with i - 1
                 ordinal = str(event.data["instance"]).rpartition("-")[2]
-                store += f"-{recorded.redis_set if recorded.one_set else int(ordinal) + 1}"
+                store += f"-{recorded.set_number if recorded.one_set else int(ordinal) + 1}"
             found.setdefault(store, []).append(event)
     return found
 

@@ -37,6 +37,7 @@ from chaosblink.history import (
     store_of,
 )
 from chaosblink.judgement.checkers.clients import Client, gathered
+from chaosblink.judgement.earlier_runs import completed_round
 
 __all__ = ["Round", "load", "store_of"]
 
@@ -85,19 +86,14 @@ class Round:
         return str(self.settings.get("component", ""))
 
     @property
-    def described(self) -> bool:
-        """Whether an earlier release recorded it on a platform file, which had one set at most and maybe no logins."""
-        return bool(self.settings.get("described"))
-
-    @property
     def one_set(self) -> bool:
         """Whether no store has a second set."""
-        return bool(self.settings.get("one_set", self.described))
+        return bool(self.settings.get("one_set"))
 
     @property
     def with_logins(self) -> bool:
         """Whether users logged in during the round."""
-        return bool(self.settings.get("under_load", not self.described))
+        return bool(self.settings.get("under_load", True))
 
     @property
     def repeats(self) -> int | None:
@@ -137,10 +133,12 @@ class Round:
         return next((event.data.get("proof") for event in self.faults("bitten")), None) or {}
 
     @property
-    def redis_set(self) -> str:
+    def set_number(self) -> str:
         """`cache/master@2` -> `2`; without @ the round's own set, which its writers watched, else the first."""
         named = str(self.settings.get("selector", "")).partition("@")[2].partition(":")[0]
         return named or str(self.settings.get("set", "1"))
+
+    redis_set = set_number  # its name in earlier releases
 
     @property
     def led(self) -> str:
@@ -150,7 +148,7 @@ class Round:
     @property
     def store(self) -> str:
         """The store under fault as paths and final reads call it, with the number of its set if it has sets."""
-        return f"{self.led}-{self.redis_set}" if self.led == IN_SETS else self.led
+        return f"{self.led}-{self.set_number}" if self.led == IN_SETS else self.led
 
     @property
     def reverted(self) -> int | None:
@@ -175,7 +173,7 @@ class Round:
 
     def named(self, template: str) -> str:
         """Fill in `{store}`, `{component}` and `{set}` in a path of promises.yaml."""
-        return template.format(store=self.store, component=self.component, set=self.redis_set)
+        return template.format(store=self.store, component=self.component, set=self.set_number)
 
     @property
     def recorded_paths(self) -> list[str]:
@@ -213,7 +211,7 @@ class Round:
 def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     """Read a round's folder; whatever is missing or unreadable is noted in `problems`, never raised."""
     recorded = Round(experiment or folder.parent.name, number or _number(folder), folder)
-    recorded.settings = _read(recorded, "round.json", _object, {})
+    recorded.settings = completed_round(_read(recorded, "round.json", _object, {}))
     recorded.operations = _read(recorded, "history.jsonl", read_operations, [])
     recorded.events = _read(recorded, "timeline.jsonl", read_events, [])
     recorded.final_reads = _read(recorded, "final_reads.jsonl", read_final_reads, [])

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
-from chaosblink import faults
 from chaosblink.faults import pods
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.injection import driver, injection, journal
@@ -198,7 +197,7 @@ def test_without_a_cluster_there_are_no_such_faults(target: ReleaseTarget) -> No
     class Local:
         kind = "local"
 
-    for fault in faults.OF_CLUSTER:
+    for fault in ("drain", "injector-down", "pod-delete", "rolling-restart", "scale", "token-revoke"):
         assert driver.of(target, fault, {})
         with pytest.raises(FaultError, match=f"{fault} needs a cluster"):
             driver.of(Local(), fault, {})

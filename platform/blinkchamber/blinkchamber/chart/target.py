@@ -32,7 +32,8 @@ class ChartTarget(Target):
     def facts(self) -> dict[str, Any]:
         from chaosblink.judgement.checkers.rounds import ADDED  # only a run needs the checkers
 
-        facts: dict[str, Any] = {"versions": self.versions(ALL), "stand_ins": stand_ins.of(self)}
+        facts: dict[str, Any] = {"versions": self.versions(ALL), "words": stand_ins.WORDS}
+        facts["stand_ins"] = stand_ins.of(self) | stand_ins.SCRIPTS
         if runs_program(self.settings):  # only then is the use of the cache recorded
             facts["records"] = list(ADDED)
         return facts
