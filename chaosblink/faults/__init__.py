@@ -12,7 +12,6 @@ from typing import Any
 from chaosblink import plugins
 from chaosblink._moved import moved_names
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
-from chaosblink.platforms import WHOLE_NODE
 
 OF_AGENTS = ("isolate", "kill", "pause", "slow-disk", "switchover")
 """Faults that a node's agent injects. `stop` is missing because a kubelet restarts stopped servers."""

@@ -18,6 +18,7 @@ from chaosblink.injection.agent.node import Cgroups
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import inject
+from chaosblink.instances import Service
 from chaosblink.observer import agent_cpu
 from chaosblink.observer.processes import Process
 from chaosblink.observer.spec import AgentCpu
@@ -372,3 +373,14 @@ def test_an_unsupported_fault_fails_before_anything_is_touched(cluster: Any) -> 
     with pytest.raises(PlatformError, match="unexpected keyword argument"):
         inject(cluster, "kill", "postgresql/any", inbound=True)
     assert journal.open_faults(cluster) == []
+
+
+def test_only_a_description_that_names_the_signal_gets_it_sent(cluster: Any) -> None:
+    cluster.services = dict
+    with pytest.raises(PlatformError, match=r"add postgresql\.hand_over"):
+        inject(cluster, "switchover", "postgresql/any", ttl=60)
+    cluster.services = lambda: {"postgresql": Service(settings={"hand_over": "SIGUSR1"})}
+    effect = inject(cluster, "switchover", "postgresql/any", ttl=60)
+    assert (effect.proof["agents"], effect.proof["victims"][0]["signalled"]) == (["worker2"], effect.t0)
+    del cluster.services  # the journal is enough to undo it
+    assert "nothing is left" in undo_all(cluster)[0]

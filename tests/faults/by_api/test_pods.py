@@ -8,11 +8,13 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
+from chaosblink import components
 from chaosblink.faults import pods
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.injection import driver, injection, journal
 from chaosblink.injection.driver import residue, rollback
 from chaosblink.injection.injection import inject
+from chaosblink.instances import Service
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms import PlatformError
 from tests.kubernetes import fake_api
@@ -217,3 +219,15 @@ def test_victims_survive_the_journal(target: ReleaseTarget) -> None:
     assert read == victims
     assert pods.workloads(read) == [("StatefulSet", "database", "postgresql")]
     assert all(isinstance(victim, Victim) for victim in read)
+
+
+def test_a_hand_over_by_command_runs_in_the_leaders_pod(
+    target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ran, way = [], Service(settings={"hand_over": "promote {follower} 'not {leader}'"})
+    monkeypatch.setattr(target, "services", lambda: {"postgresql": way})
+    monkeypatch.setattr(target, "output_of", lambda leader, words, **_: ran.append((leader.name, words)))
+    monkeypatch.setattr(type(components.of(target, "postgresql")), "healthy", lambda *_: True)
+    injection.inject(target, "switchover", "postgresql/=postgresql-0")
+    assert ran == [("postgresql-0", ["promote", "postgresql-1", "not postgresql-0"])]
+    assert "nothing is left" in driver.undo_all(target)[0]
