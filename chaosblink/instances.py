@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from chaosblink._moved import moved_names
+
 
 class PlatformError(Exception):
     """The platform cannot do what was requested; the message is one line with the next step. Exit code 2."""
@@ -82,11 +84,6 @@ Services = dict[str, Service]
 """By component."""
 
 
-def is_ours(target: object) -> bool:
-    """Return whether our chart deployed a platform. A target that was written for an earlier release does not say."""
-    return bool(getattr(target, "ours", True))
-
-
 def authority(address: str, port: int) -> str:
     """Return an address and a port as a URL needs them: IPv6 in brackets."""
     return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
@@ -121,3 +118,6 @@ class Lifetime:
     pid: int
     started: float
     id: str = ""
+
+
+__getattr__ = moved_names(__name__, is_ours="platforms._earlier")

@@ -4,12 +4,16 @@ import importlib
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from blinkchamber.locations import CHART
+from chaosblink import instances
 from chaosblink._moved import present_name
 from chaosblink.judgement.checkers import checker
+from chaosblink.platforms import Target
+from chaosblink.platforms._earlier import completed
 
 RELEASED = (Path(__file__).parent / "released_modules.txt").read_text().split()
 
@@ -74,3 +78,11 @@ def test_a_start_script_runs_its_program_by_the_old_name_without_a_warning(serve
     done = subprocess.run(command, capture_output=True, text=True, env={})
     assert "KeyError" in done.stderr  # it begins, and its settings are missing
     assert "Warning" not in done.stderr
+
+
+def test_a_target_of_an_earlier_release_gets_todays_defaults():
+    earlier = SimpleNamespace(name="mine", instances=list, cannot=lambda fault: f"no {fault}")
+    target = completed(earlier)
+    assert (target.name, target.cannot("kill"), target.facts()) == ("mine", "no kill", {"versions": {}})
+    with pytest.warns(DeprecationWarning, match="is_ours"):
+        assert (instances.is_ours(earlier), target.ours, Target().ours) == (True, True, False)

@@ -30,6 +30,8 @@ from chaosblink.waiting import Timeout
 BAD_INPUT = 2
 SILENT = {"ConnectionError", "OperationalError", "TimeoutError", "TransportError", "VaultDown"}
 """Exceptions of client libraries (psycopg, redis, hvac, requests, httpx) for a server that does not answer."""
+DIAGNOSES = ("status", "doctor")
+"""Commands that a plug-in may add, and that say more about an error."""
 FULL_BELOW = 2**20
 """Bytes: a disk with less free space counts as full."""
 
@@ -41,7 +43,7 @@ class CommandLine(click.Group):
         """Run the command line, as click does."""
         if signal.getsignal(signal.SIGHUP) == signal.SIG_DFL:  # `nohup` ignores it
             signal.signal(signal.SIGHUP, _hang_up)
-        threading.excepthook = lambda failed: self._tell(failed.exc_value)
+        threading.excepthook = lambda failed: _tell(failed.exc_value, self.advisable())
         try:
             try:
                 return super().main(*arguments, **options)
@@ -49,13 +51,13 @@ class CommandLine(click.Group):
                 if sys.stdout:
                     sys.stdout.flush()  # a failure at the interpreter's exit prints a traceback
         except Exception as error:
-            self._tell(error)
+            _tell(error, self.advisable())
             _drop_unwritten()
             sys.exit(BAD_INPUT)
 
-    def _tell(self, error: BaseException | None) -> None:
-        """Say why a command failed. Commands that are not loaded yet stay so, because that may be what failed."""
-        _tell(error, vars(self).get("commands", ()))
+    def advisable(self) -> Container[str]:
+        """Return the commands of `chaosblink` that an error's line may recommend."""
+        return DIAGNOSES
 
 
 def _drop_unwritten() -> None:
@@ -93,7 +95,7 @@ def _tell(error: BaseException | None, commands: Container[str]) -> None:
         click.echo(f"chaosblink: {line}", err=True)
 
 
-def foreseen(error: BaseException, commands: Container[str] = ("status", "doctor")) -> str:
+def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
     """Return cause and next step of an error that the user can fix; empty for any other.
 
     The next step names `status` and `doctor` only if they are among the `commands` that are installed.

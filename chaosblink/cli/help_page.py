@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from functools import cached_property
 from typing import Any
 
@@ -46,6 +46,11 @@ class ByTask(CommandLine):
     def commands(self) -> dict[str, click.Command]:  # type: ignore[override]
         """Every command by its name."""
         return {str(each.name): each for tasks in self._all_tasks for lines in tasks.values() for each in lines}
+
+    def advisable(self) -> Container[str]:
+        """Return the commands that are loaded; loading the others may be what has failed."""
+        loaded: Container[str] = vars(self).get("commands", ())
+        return loaded
 
     def lines(self) -> dict[str, dict[str, str]]:
         """Return the line of each command by task; a command without one gets its whole first sentence."""

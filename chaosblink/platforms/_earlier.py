@@ -23,3 +23,8 @@ class _Completed(Target):
 def completed(target: object) -> Target:
     """Return a target that has every method of today's."""
     return target if isinstance(target, Target) else _Completed(target)
+
+
+def is_ours(target: object) -> bool:
+    """Return whether our chart deployed a platform. A target that was written for an earlier release does not say."""
+    return bool(getattr(target, "ours", True))

@@ -293,7 +293,6 @@ def _tried_and_run(
         target.promised = for_platform.promised(possible, Description(parts.given), target.copies)
         target.checked = {
             "target": f"{place}/{target.name}",  # runs are compared only if their targets are equal
-            "described": True,
             "versions": {kind: each.version for kind, each in checked.items()} | versions,
             "settings": {kind: each.settings for kind, each in checked.items() if each.settings},
             "warnings": [line for each in checked.values() for line in each.warnings],

@@ -17,7 +17,7 @@ from click.testing import CliRunner
 from blinkchamber.cli import platform_commands
 from blinkchamber.runs import platform_life
 from chaosblink import actions, activities, controls
-from chaosblink.cli import main
+from chaosblink.cli import main, run_commands
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError
@@ -127,7 +127,8 @@ def test_a_killed_run_neither_keeps_nor_passes_on_its_lock(
 def test_no_command_changes_a_platform_that_a_run_holds(
     opened: ProcessTarget, monkeypatch: pytest.MonkeyPatch, command: str
 ) -> None:
-    monkeypatch.setattr(platform_commands, "open_target", lambda _: opened)
+    for module in (platform_commands, run_commands):
+        monkeypatch.setattr(module, "open_target", lambda _: opened)
     monkeypatch.setattr(platform_commands, "_local", lambda *_: opened)
     monkeypatch.setattr(platform_commands, "own_state", lambda _: opened.state)
     with opened.hold(), monkeypatch.context() as another_terminal:

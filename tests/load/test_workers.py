@@ -65,7 +65,7 @@ class Pods:
 @pytest.fixture
 def pods(monkeypatch: pytest.MonkeyPatch) -> Pods:
     made = Pods()
-    monkeypatch.setattr(workers, "Job", made)
+    monkeypatch.setattr(workers, "ReleaseJob", made)
     return made
 
 

@@ -249,9 +249,9 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     edit(old / "figures.json", lambda it: it["figures"][f"{EXPERIMENT}/vault-writes-back"].update(rounds=[100] * 99))
     cluster = SimpleNamespace(run=lambda *_: (0, [new]))
     monkeypatch.setattr("blinkchamber.cluster.cluster_life.of", lambda _: in_cluster and cluster)
-    monkeypatch.setattr("chaosblink.runs.run.at_hand", lambda *_: nullcontext())
+    monkeypatch.setattr("blinkchamber.runs.run.at_hand", lambda *_: nullcontext(SimpleNamespace(kind="local")))
     monkeypatch.setattr("chaosblink.runs.run.opened", lambda *_: nullcontext(SimpleNamespace(experiments=[])))
-    monkeypatch.setattr("chaosblink.runs.suites.try_own", lambda _: 0)
+    monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)
     monkeypatch.setattr(run_folder, "place", lambda _: new)
     assert "1 promise worse" in call(1, "run", EXPERIMENT, "--baseline", old, "--history", runs / "all.jsonl")
     assert "1 worse than before" in read(new / "index.html").text
