@@ -5,6 +5,7 @@ from __future__ import annotations
 import pkgutil
 import time
 from dataclasses import asdict, replace
+from pathlib import Path
 from typing import Any, TypeVar
 
 OTHERS_SHARE = 0.25
@@ -93,6 +94,24 @@ def with_routes_as_arguments(spec: type[S]) -> type[S]:
         return pkgutil.resolve_name(ROUTES[name]).find(self)
 
     spec.__init__, spec.__getattr__ = take_routes, offer_route  # type: ignore[method-assign, attr-defined]
+    return spec
+
+
+def with_password_files_as_arguments(spec: type[S]) -> type[S]:
+    """Let `ObserverSpec` take two passwords' files as its sixth and seventh fields, as in earlier releases."""
+    initialise: Any = spec.__init__
+
+    def take_files(self: Any, *values: Any, **named: Any) -> None:
+        old = dict(zip(("redis_password_file", "postgresql_password_file"), values[5:], strict=False))
+        redis = named.pop("redis_password_file", old.get("redis_password_file"))
+        postgresql = named.pop("postgresql_password_file", old.get("postgresql_password_file"))
+        if redis or postgresql:
+            named["files"] = {"redis-password": redis or "", "chaos-password": postgresql or ""}
+        if redis and not named.get("secrets"):
+            named["secrets"] = str(Path(redis).parent)
+        initialise(self, *values[:5], *values[7:], **named)
+
+    spec.__init__ = take_files  # type: ignore[method-assign]
     return spec
 
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import ssl
 from pathlib import Path
 from typing import Any
+
+from chaosblink._moved import moved_names
 
 TRUSTED_CA = "CHAOSBLINK_TRUSTED_CA"
 """Environment variable: the CA's file if all servers use TLS, else empty. The process that opens a platform sets it,
@@ -13,26 +14,7 @@ also for its children, so that connections need no extra argument."""
 BY_ADDRESS = "CHAOSBLINK_BY_ADDRESS"
 """Environment variable: set if clients connect to addresses that no certificate contains, such as those of pods."""
 CLIENT_CERTIFICATE = "CHAOSBLINK_CLIENT_CERTIFICATE"
-"""Environment variable: a file with a certificate and its key, for a Redis that demands one from its clients."""
-
-
-def for_libpq() -> dict[str, str]:
-    """Return libpq's TLS parameters for PostgreSQL and PgPool: a verified host name, or no TLS.
-
-    Without TLS, libpq does not read `~/.postgresql`.
-    """
-    ca_file = os.environ.get(TRUSTED_CA)
-    mode = "verify-ca" if BY_ADDRESS in os.environ else "verify-full"
-    secured = {"sslmode": mode, "sslrootcert": ca_file} if ca_file else {"sslmode": "disable"}
-    return {**secured, "gssencmode": "disable"}
-
-
-def for_redis() -> dict[str, Any]:
-    """Return the same for a redis-py client."""
-    ca_file = os.environ.get(TRUSTED_CA)
-    by_name = BY_ADDRESS not in os.environ
-    own = {"ssl_certfile": file} if (file := os.environ.get(CLIENT_CERTIFICATE)) else {}
-    return {"ssl": True, "ssl_ca_certs": ca_file, "ssl_check_hostname": by_name, **own} if ca_file else {}
+"""Environment variable: a file with a certificate and its key, for a server that demands one from its clients."""
 
 
 class Trust(ssl.SSLContext):
@@ -80,3 +62,6 @@ def trust(ca_file: str | Path, host: str = "", curve: str = "") -> Trust:
     context.host, context._file = host, Path(ca_file)
     context.read()
     return context
+
+
+__getattr__ = moved_names(__name__, for_libpq="products.postgresql.libpq", for_redis="products.redis.tls")

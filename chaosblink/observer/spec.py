@@ -7,6 +7,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from chaosblink._retired import with_password_files_as_arguments
 from chaosblink.clients.spec import read_services, secret
 from chaosblink.components.server import CA, Known
 from chaosblink.instances import Instance, Services
@@ -37,6 +38,7 @@ class AgentCpu:
     """Component by name of the pod."""
 
 
+@with_password_files_as_arguments
 @dataclass(frozen=True, slots=True)
 class ObserverSpec:
     """One observer's settings; it appends to `timeline.jsonl` in `folder` (the round's).
@@ -50,9 +52,6 @@ class ObserverSpec:
     instances: list[Instance]
     processes: dict[str, Processes] = field(default_factory=dict)
     ca_file: str = ""
-    redis_password_file: str = ""
-    postgresql_password_file: str = ""
-    """Both only for callers written for earlier releases, instead of `services` and `secrets`."""
     focus_hz: float = 20.0
     others_hz: float = 2.0
     cpu_hz: float = 4.0
@@ -67,6 +66,8 @@ class ObserverSpec:
     services: Services = field(default_factory=dict)
     secrets: str = ""
     """Folder with the secrets of components that have no service, one file each."""
+    files: dict[str, str] = field(default_factory=dict)
+    """The files of such secrets that are not in that folder, by name."""
 
     @property
     def known(self) -> Known:
@@ -79,12 +80,11 @@ class ObserverSpec:
         )
 
     def file(self, name: str) -> str:
-        """Return the path of the CA's certificate or of a secret, empty if there is none; all are in one folder."""
-        told = {CA: self.ca_file, "redis-password": self.redis_password_file}
-        told["chaos-password"] = self.postgresql_password_file
-        folder = self.secrets or (self.redis_password_file and Path(self.redis_password_file).parent)
-        found = folder and name != CA and Path(folder, name).is_file()
-        return told.get(name) or (str(Path(folder, name)) if found else "")
+        """Return the path of the CA's certificate or of a secret, empty if there is none."""
+        if name == CA:
+            return self.ca_file
+        in_folder = Path(self.secrets, name)
+        return self.files.get(name) or (str(in_folder) if self.secrets and in_folder.is_file() else "")
 
     def write(self, path: Path) -> Path:
         """Write as JSON (it holds no secrets, only names of their files)."""
@@ -94,10 +94,10 @@ class ObserverSpec:
 
 def read_observer_spec(path: Path) -> ObserverSpec:
     """Read a spec from its file; TypeError or KeyError names a field that is unknown or missing."""
-    given: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
-    given["instances"] = [Instance(**item) for item in given["instances"]]
-    given["processes"] = {name: Processes(**item) for name, item in given.get("processes", {}).items()}
-    if given.get("agents"):
-        given["agents"] = AgentCpu(**given["agents"])
-    given["services"] = read_services(given)
-    return ObserverSpec(**given)
+    content: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
+    content["instances"] = [Instance(**item) for item in content["instances"]]
+    content["processes"] = {name: Processes(**item) for name, item in content.get("processes", {}).items()}
+    if content.get("agents"):
+        content["agents"] = AgentCpu(**content["agents"])
+    content["services"] = read_services(content)
+    return ObserverSpec(**content)

@@ -214,9 +214,13 @@ def test_a_switchover_needs_a_server_that_can_take_over(monkeypatch, down, said)
     monkeypatch.setattr(ALL["redis"], "role", lambda _, each: each.name.split("-")[1])
     if not said:
         services = {"redis": Service(settings={"hand_over": "SIGUSR1"})}
-        check_successor(SimpleNamespace(instances=instances, services=lambda: services), "redis/master@1")
+        check_successor(
+            SimpleNamespace(component_classes=ALL, instances=instances, services=lambda: services), "redis/master@1"
+        )
         with pytest.raises(PlatformError, match=r"add redis\.hand_over"):  # no server gets a signal that may end it
-            check_successor(SimpleNamespace(instances=instances, services=dict), "redis/master@1")
+            check_successor(
+                SimpleNamespace(component_classes=ALL, instances=instances, services=dict), "redis/master@1"
+            )
         return
     with pytest.raises(PlatformError, match=f"no server can take over from redis-master-0: {said}"):
         check_successor(SimpleNamespace(instances=instances), "redis/master@1")

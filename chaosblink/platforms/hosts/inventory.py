@@ -18,7 +18,7 @@ from chaosblink.platforms.hosts.shell import Host, Shell
 from chaosblink.platforms.platform_file import ACCOUNT
 
 PROJECT = "com.docker.compose.project"
-IN_FRONT = re.compile(f"{signs.IN_FRONT.pattern}|pgpool|nginx|traefik|envoy")
+IN_FRONT = re.compile(f"{signs.IN_FRONT.pattern}|nginx|traefik|envoy")
 NO_SERVER = re.compile(r"^(\S*/)?(etcd|consul|zookeeper|haproxy|nginx|confd)\b|exporter")
 """Commands of programs that often share the image of a server."""
 PLAIN = re.compile(r"[A-Za-z][\w./-]*|[\d.]+:\d+|\d+s")

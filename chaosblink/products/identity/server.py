@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from urllib.parse import urlsplit
 
-from chaosblink._moved import moved_names
 from chaosblink.components.server import Answer, Http, Known, Page, Server
 from chaosblink.components.signs import Signs
 from chaosblink.components.tls import TRUSTED_CA
@@ -50,8 +49,3 @@ class Identity(Server):
     def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
         """active when ready, waiting when up but not ready."""
         return Answer("active" if reply.status == 200 else "waiting")
-
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("is_stand_in", "runs_program"), "blinkchamber.components.identity")
-)

@@ -12,8 +12,7 @@ import sqlalchemy
 from chaosblink.clients.connections import Refused
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write
-from chaosblink.components.tls import for_libpq
-from chaosblink.products.postgresql.libpq import secured
+from chaosblink.products.postgresql.libpq import for_libpq, secured
 from chaosblink.products.postgresql.route import PostgresqlRoute
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper

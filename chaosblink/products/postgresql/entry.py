@@ -7,7 +7,7 @@ from typing import ClassVar
 from chaosblink.components.entry import CA, USERNAME, Entry, Setting, Values
 
 TABLES = "chaosblink_scratch_"
-ADMINISTRATOR = ("admin_username", "admin_password")
+ADMINISTRATOR = ("admin_username", "admin_password", "admin_dbname")
 """An optional account that may read the state of replication, such as a member of `pg_monitor`."""
 
 

@@ -11,13 +11,24 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.components.tls import for_libpq
+from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 
 Connection = psycopg.AsyncConnection[tuple[Any, ...]]
 
 _turn = threading.Lock()
 _kept: dict[str, str] = {}
 _inside = 0
+
+
+def for_libpq() -> dict[str, str]:
+    """Return libpq's TLS parameters for PostgreSQL and PgPool: a verified host name, or no TLS.
+
+    Without TLS, libpq does not read `~/.postgresql`.
+    """
+    ca_file = os.environ.get(TRUSTED_CA)
+    mode = "verify-ca" if BY_ADDRESS in os.environ else "verify-full"
+    secured = {"sslmode": mode, "sslrootcert": ca_file} if ca_file else {"sslmode": "disable"}
+    return {**secured, "gssencmode": "disable"}
 
 
 def parameters(address: str, port: int, user: str, database: str, password: str) -> dict[str, Any]:

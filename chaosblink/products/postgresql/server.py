@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from chaosblink._moved import moved_names
 from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import PATIENCE_S, Answer, Ask, Bound, Findings, Known, Library, Position, Server
@@ -241,7 +240,3 @@ PROMOTION_MS = 1000.0
 """pg_promote until it accepts writes: end-of-recovery record and timeline switch; 0.3 s measured on a busy machine."""
 
 REPMGR = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("DATABASES", "PASSWORDS", "pg_bin"), "blinkchamber.components.postgresql")
-)

@@ -9,8 +9,8 @@ from redis.sentinel import Sentinel
 
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write
-from chaosblink.components.tls import for_redis
 from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.tls import for_redis
 from chaosblink.products.redis.writer import key
 
 REDIS_KEY = "chaos:applications"

@@ -11,8 +11,8 @@ from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
 from chaosblink.components.questions import Known
-from chaosblink.components.tls import for_redis
 from chaosblink.instances import Instance
+from chaosblink.products.redis.tls import for_redis
 
 if TYPE_CHECKING:
     from chaosblink.products.redis.question import Commands

@@ -18,13 +18,13 @@ from chaosblink.components.server import (
     Server,
 )
 from chaosblink.components.signs import Signs
-from chaosblink.components.tls import for_redis
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.redis.advice import ADVICE
 from chaosblink.products.redis.entry import RedisEntry
 from chaosblink.products.redis.question import Commands
 from chaosblink.products.redis.signs import REDIS
+from chaosblink.products.redis.tls import for_redis
 
 if TYPE_CHECKING:
     import redis

@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Any, ClassVar
 from urllib.parse import urlsplit
 
-from chaosblink._moved import moved_names
 from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import (
@@ -177,6 +176,3 @@ def _raft_timeout(target: Deployment, name: str) -> float:
         timeout, lease = (int(number) for number in logged[-1])
         found.append((timeout / 3 if timeout == 6 * lease else timeout) / 1e6)
     return max(found)
-
-
-__getattr__ = moved_names(__name__, is_hashicorp="blinkchamber.components.vault")

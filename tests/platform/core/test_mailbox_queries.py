@@ -10,8 +10,8 @@ import psycopg
 import pytest
 
 from blinkchamber.locations import CHART
-from chaosblink.components.tls import for_libpq
 from chaosblink.platforms import entrance, open_target
+from chaosblink.products.postgresql.libpq import for_libpq
 
 PERSON = "user-1@blinkchamber.test"
 

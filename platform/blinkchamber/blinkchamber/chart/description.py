@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from blinkchamber.components import identity, vault
+from blinkchamber.components.postgresql import Postgresql
 from chaosblink._moved import moved_names
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
@@ -17,7 +18,7 @@ def services(target: Target) -> Services:
 
     ca = {"ca.crt": str(target.ca_file)}
     hand_over = {"hand_over": "SIGUSR1"}  # the start scripts trap it
-    account = {"username": "chaos", "dbname": "chaos", "tables": "chaos_"} | hand_over
+    account = {**Postgresql.settings, "tables": "chaos_"} | hand_over
     account |= _stated("data_may_stay", "takes_prepared_statements")
     cache = _stated("data_may_stay", "administrator", "may_overwrite", "never_evicts", "keeps_idle_connections")
     raft = {"host": vault.HOST, "mount": "secret", "curve": CHEAP_CURVE} | hand_over
@@ -25,7 +26,7 @@ def services(target: Target) -> Services:
     raft |= {} if vault.is_hashicorp(target.settings) else {"standby_reads": "yes"}
     role = files(role_id="chaos-role-id", secret_id="chaos-secret-id")
     return {
-        "postgresql": Service(*entrance(target, "postgresql"), account, files(password="chaos-password")),
+        "postgresql": Service(*entrance(target, "postgresql"), account, files(**Postgresql.secrets)),
         "vault": Service(*entrance(target, "vault"), raft, ca | role),
         "redis": Service(*entrance(target, "redis-master"), cache | hand_over, files(password="redis-password")),
         "sentinel": Service(),
