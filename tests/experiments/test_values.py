@@ -223,7 +223,7 @@ def test_a_switchover_needs_a_server_that_can_take_over(monkeypatch, down, said)
             )
         return
     with pytest.raises(PlatformError, match=f"no server can take over from redis-master-0: {said}"):
-        check_successor(SimpleNamespace(instances=instances), "redis/master@1")
+        check_successor(SimpleNamespace(component_classes=ALL, instances=instances), "redis/master@1")
 
 
 FROM_VICTIM = "configuration: {who: {type: env, key: VICTIM, default: vault/leader}}  # ${region}"
