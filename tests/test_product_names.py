@@ -25,6 +25,7 @@ LEFT = {
     "runs/from_file.py": {"redis_set"},
     "runs/plan.py": {"REDIS_SETS", "redis_set"},
     "runs/storm_plan.py": {"postgresql", "redis", "vault"},
+    "platforms/kubernetes/names.py": {"VAULT_INIT"},  # a moved name
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},
     "environment.py": {"VAULT_"},
