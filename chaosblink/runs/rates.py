@@ -55,6 +55,7 @@ class Rates:
     paths: dict[str, Rate] = field(default_factory=dict)
     spare_cores: float | None = None
     given: dict[str, float] = field(default_factory=dict)
+    """The rates that the platform's settings state, by their keys."""
 
     def applied(self, paths: list[PathSpec]) -> list[PathSpec]:
         """Return paths that have their usual intervals with those of this run."""
@@ -107,17 +108,17 @@ def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mappi
 
     Without `spare_cores`, the servers' machines could not be measured, so the pace is the careful one.
     """
-    given = {name: float(value) for name, value in (settings.get(RATES) or {}).items()}
-    pace = int(given.get("pace", FULL if spare_cores is not None and spare_cores >= ROUND_CORES else HALF))
+    stated = {name: float(value) for name, value in (settings.get(RATES) or {}).items()}
+    pace = int(stated.get("pace", FULL if spare_cores is not None and spare_cores >= ROUND_CORES else HALF))
     paths = {}
     for path, cost in costs.items():
-        per_second = given.get(_key(path))
+        per_second = stated.get(_key(path))
         interval_ms = round(1000 / per_second, 1) if per_second else _easy_interval(cost, pace)
         paths[path] = Rate(cost.usual_ms, cost.cost_ms, interval_ms)
     login = paths.get(LOGIN)
     slowed = login.interval_ms > login.usual_ms if login else pace == HALF
     think_s = max(THINK_S, login.interval_ms / 1000) if login else THINK_S
-    return Rates(pace, int(given.get("users", 1 if slowed else USERS)), think_s, paths, spare_cores, given)
+    return Rates(pace, int(stated.get("users", 1 if slowed else USERS)), think_s, paths, spare_cores, stated)
 
 
 def of_run(run: Path) -> Rates:

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
-from blinkchamber.clients import credentials
-from chaosblink.clients.spec import secret
+from blinkchamber.clients import credentials, routes
+from chaosblink.clients.spec import Spec, secret
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.identity.sessions import Sessions
 from tests.clients.conftest import HERE
@@ -67,6 +68,14 @@ def test_ids_and_secrets_are_read_from_vault_once(fake: Fake, target: SimpleName
     assert Path(route.api_secret_file).stat().st_mode & 0o777 == 0o600
     fake.status_of["approle"] = 503
     assert credentials.login_route(target) == route
+
+
+def test_the_clients_get_the_seeded_users_and_their_mail_from_the_services(target: Any) -> None:
+    target.settings["zitadel"]["env"] = {"SEED_USERS": 7}
+    spec = Spec("run", "", [], [], services=routes.services_of_users(target))
+    assert (LoginRoute.of(spec).users, LoginRoute.of(spec).client_id) == (7, "1")
+    assert LoginRoute.of(spec) == routes.login_route(target)
+    assert routes.MailRoute.of(spec) == routes.mail_route(target)
 
 
 def test_zitadel_itself_never_has_the_fixed_ids(target: SimpleNamespace) -> None:
