@@ -18,6 +18,12 @@ def one_line(error: BaseException) -> str:
     return (str(error).strip() or type(error).__name__).splitlines()[0][:300]
 
 
+def refuse(lines: Iterable[str]) -> None:
+    """Raise PlatformError with one line for each problem, if there is any."""
+    if found := list(dict.fromkeys(lines)):
+        raise PlatformError("\nchaosblink: ".join(found))
+
+
 @dataclass(frozen=True, slots=True)
 class Instance:
     """One server of a component; `node` is the network namespace or Kubernetes node it sits on."""
@@ -92,7 +98,9 @@ def authority(address: str, port: int) -> str:
 def instance_at(instances: Iterable[Instance], host: str, port: int = 0) -> Instance | None:
     """Return the instance that `host` refers to (see `Instance.is_at`); the port tells apart those that share it."""
     there = [instance for instance in instances if instance.is_at(host)]
-    return min(there, key=lambda instance: instance.port != port, default=None)
+    if len({(each.component, each.port) for each in there}) > len({each.component for each in there}):
+        there = [instance for instance in there if instance.port == port]
+    return next(iter(there), None)
 
 
 def name_at(instances: Iterable[Instance], host: str, port: int = 0) -> str:

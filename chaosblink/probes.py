@@ -9,6 +9,7 @@ import json
 import logging
 import os
 import time
+from contextlib import suppress
 from pathlib import Path
 
 from chaoslib.exceptions import ActivityFailed
@@ -142,7 +143,24 @@ def fails_over(component: str, within: float = 30.0) -> bool:
 
     It waits for three minutes, or for twice the time after which the servers say that they detect a failure.
     """
-    return another_leads(component, max(within, FAILOVER_S, min(2 * _detects_in_s(component), LONGEST_FAILOVER_S)))
+    led = another_leads(component, max(within, FAILOVER_S, min(2 * _detects_in_s(component), LONGEST_FAILOVER_S)))
+    if led and (electors := components.KNOWN[component].elected_by):
+        _until_no_dead_server_is_named(electors, within)
+    return led
+
+
+def _until_no_dead_server_is_named(electors: str, within: float) -> None:
+    """Wait until the failover is announced. A server that returned before that would still get the clients' writes."""
+    entries = [
+        entry for entry in map(journal.load, journal.open_faults(_target())) if entry.arguments.get("stays_down")
+    ]
+    dead, asked = {victim.instance for entry in entries for victim in entry.victims}, _component(electors)
+
+    def announced() -> bool:
+        return not any(dead.intersection(asked.answer(each).views.values()) for each in asked.instances())
+
+    with suppress(Timeout):  # the checkers deal with an elector that never learns of it
+        until(lambda: not dead or announced(), within, "no elector names the dead server", every=0.2)
 
 
 def _detects_in_s(component: str) -> float:

@@ -98,9 +98,9 @@ class Spec:
         """Return the instances of one component, in the order given."""
         return current(self.instances, component)
 
-    def name_of(self, component: str, address: str) -> str:
+    def name_of(self, component: str, address: str, port: int = 0) -> str:
         """Return the instance of a component that is at this address or host name; the address itself when none is."""
-        return name_at((one for one in self.instances if one.component == component), address)
+        return name_at((one for one in self.instances if one.component == component), address, port)
 
     def states(self, component: str, fact: str) -> bool:
         """Return whether the description of a component's service states a fact."""

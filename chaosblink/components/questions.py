@@ -135,9 +135,9 @@ class Known:
     services: Mapping[str, Service] = field(default_factory=dict)
     """A component without one is queried with the secrets that its question `needs`."""
 
-    def name_of(self, component: str, host: str) -> str:
+    def name_of(self, component: str, host: str, port: int = 0) -> str:
         """Return the component's instance at this address or host name, or the host itself if there is none."""
-        return name_at(self.instances(component), host)
+        return name_at(self.instances(component), host, port)
 
 
 PATIENCE_S = 3.0

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, bracket
+from chaosblink.injection import journal
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.holding import HOLDER
 from chaosblink.platforms.hosts import rules
@@ -126,6 +127,13 @@ class Kill(HostedFault):
         """Without `stays_down`, the server is started again as soon as its death is proven."""
         super().__init__(target)
         self._stays_down = stays_down
+
+    def victim(self, instance: Instance) -> Victim:
+        entries = [journal.load(place) for place in journal.open_faults(self._target)]
+        cut_off = {victim.instance for entry in entries if entry.fault == "isolate" for victim in entry.victims}
+        if instance.name in cut_off and (why := self._target.cannot_restart_in_partition()):
+            raise FaultError(f"{instance.name} is cut off, and {why}")
+        return super().victim(instance)
 
     def inject(self, victims: list[Victim]) -> Effect:
         effect = super().inject(victims)
@@ -247,9 +255,9 @@ class Isolate(HostedFault):
         roots = {"run": str(run)} if is_here and not self._cut["clients"] else {}
         paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in (roots | {"server": "$(roots)"}).items()]
         members = [{*map(int, shell.run(f'{assigned(group=path)}members "$group"').split())} for path in paths]
-        sockets = rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
+        mount, sockets = shell.run("cgroups"), rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
         *friends, server = (
-            rules.Group(path, [each for each in sockets if each.pids & pids])
+            rules.Group(path, mount, [each for each in sockets if each.pids & pids])
             for path, pids in zip(paths, members, strict=True)
         )
         clients = [] if is_here else self._clients(victim, shell)

@@ -7,9 +7,7 @@ from pathlib import Path
 
 from chaosblink.environment import DESCRIPTION
 from chaosblink.platforms import Target
-
-SUMMARY = "servers.json"
-"""Outside a cluster, the file from which the other processes of a run open the target."""
+from chaosblink.platforms.file_target import SUMMARY
 
 
 def open_file(name: str) -> Target:

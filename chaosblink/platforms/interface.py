@@ -112,6 +112,10 @@ class Target:
         """Return why this platform does not allow a fault (the capability that is missing), empty when it does."""
         return ""
 
+    def cannot_restart_in_partition(self) -> str:
+        """Return why a server that restarts would leave its partition; empty if it stays cut off."""
+        return ""
+
     def log(self, instance: Instance, after: float = 0) -> str:  # noqa: ARG002
         """Return what the instance has logged after that result of `log_end`; logs may hold secrets, so by default
         nothing.

@@ -288,6 +288,11 @@ def _contradictions(parts: Parts) -> Iterator[str]:
     for kind, part in parts.items():
         if part.place in (MACHINES, PROCESSES):
             yield from _unmanaged(part)
+        for address in (part.service, *part.servers.values()) if part.place != CLUSTER else ():
+            if address and int(address.rpartition(":")[2]) > 65535:
+                yield f"{kind}: {address}: a port is at most 65535"
+        if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
+            yield f"{kind}.hand_over: outside a cluster it takes a command, not a signal"
         from_container = any(each.startswith("container:") for each in part.given.get(ACCOUNT, {}).values())
         if from_container and part.place != CONTAINERS:
             yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"

@@ -17,8 +17,8 @@ REMEDIES = {
     "wrong version number": "the server speaks no TLS, so leave out ca.crt",
     "HTTP request to an HTTPS server": "add ca.crt",
     "Connection refused|Connect call failed": "check the port",
-    "servers lead": "the selector must name exactly one leader and its followers",
-    "is detached|is not ready|servers run|no new writes": "repair it, or leave it out of the selector",
+    "servers lead": "the entry must name exactly one leader and its followers",
+    "is detached|is not ready|servers run|no new writes": "repair it, or leave it out of the platform file",
 }
 """Messages of TLS libraries, the kernel and our checks that have one cause. A product's own remedies come first."""
 SILENCE = re.compile(r"(?i)time ?out|timed out|unreachable|no route to host")

@@ -118,6 +118,12 @@ class Experiment:
         file.write_text(json.dumps(told, indent=1, default=str), encoding="utf-8")
         return file
 
+    @property
+    def restarts_in_partition(self) -> bool:
+        """Whether it kills a server that it has cut off."""
+        steps = [step.get("provider", {}) for step in self.content.get("method", ())]
+        return any(step.get("func") == "isolate" and step.get("arguments", {}).get("restart") for step in steps)
+
     def refused_by(self, target: Target) -> str:
         """Return the capability that the platform lacks for it, empty when it can be run there."""
         if self.needs_cluster and target.kind != "kubernetes":
@@ -131,6 +137,8 @@ class Experiment:
         for name in (*self.tags, self.component):
             if name in components.KNOWN and not target.instances(name):
                 return target.why_absent(name)
+        if self.restarts_in_partition and (why := target.cannot_restart_in_partition()):
+            return why
         if "switchover" in self.faults and not target.services().get(self.component, Service()).value("hand_over"):
             return f"the platform file has no {self.component}.hand_over"
         return "; ".join(filter(None, (faults.refusal(fault, target) for fault in sorted(self.faults))))

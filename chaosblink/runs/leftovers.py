@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from chaosblink.injection.driver import undo_all
-from chaosblink.platforms.kubernetes.described import refuse
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.instances import refuse
+from chaosblink.platforms.file_target import FileTarget
 from chaosblink.runs import ledger, scratch
 
 
-def roll_back(target: DescribedTarget, say: Callable[[str], None]) -> None:
+def roll_back(target: FileTarget, say: Callable[[str], None]) -> None:
     """Say what was undone and removed; PlatformError for anything that stays, or while another run is live."""
     with target.hold(), scratch.renewed(target):
         say("\n".join(undo_all(target)) or "no fault was left")

@@ -15,7 +15,8 @@ from chaosblink import text_files
 from chaosblink.clients import locust
 from chaosblink.companions.companion import Companion
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.platforms.kubernetes.described_target import GRANTED
+from chaosblink.platforms.kubernetes.names import GRANTED
+from chaosblink.platforms.platform_file import Parts
 from chaosblink.runs.streams import LOCUSTFILE
 from chaosblink.text_files import FileError
 
@@ -29,6 +30,11 @@ REMEDIES = {
     "KeyError": "if that is an environment variable, put its value into a file: the run's pod does not get yours",
 }
 """What to do about an error of the user's code, by a text that it contains."""
+
+
+def named_in(platform: Path, parts: Parts) -> dict[str, bytes]:
+    """Return the `files` of the locustfile that a platform file names, if it names one."""
+    return files(platform.parent / parts.locustfile) if parts.locustfile else {}
 
 
 def files(locustfile: Path) -> dict[str, bytes]:

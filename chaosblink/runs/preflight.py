@@ -14,10 +14,9 @@ from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
-from chaosblink.instances import Instance, PlatformError, one_line
+from chaosblink.instances import Instance, PlatformError, one_line, refuse
 from chaosblink.platforms import in_cluster
-from chaosblink.platforms.kubernetes.described import refuse
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.platform_file import seconds
 from chaosblink.runs import advice, ledger, scratch, trial
 from chaosblink.runs.advice import REMEDIES as REMEDIES
@@ -41,7 +40,7 @@ class Checked:
     """Whether logins were tried."""
 
 
-def tried(target: DescribedTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, Checked]:
+def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, Checked]:
     """Return what each kind of server has told; PlatformError with a line for each problem.
 
     Credentials must last for `run_s` seconds.
@@ -74,7 +73,7 @@ def _lines(kind: str, checked: Checked) -> Iterator[str]:
     yield from (f"warning: {warning}" for warning in checked.warnings)
 
 
-def _servers(target: DescribedTarget, kind: str, run_s: float) -> Checked:
+def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
     instances = target.instances(kind)
     checked, servers = Checked(len(instances)), components.of(target, kind)
     if in_cluster(target) and (bare := sorted({one.node for one in instances} - set(target.agent_addresses()))):
@@ -98,7 +97,7 @@ def _servers(target: DescribedTarget, kind: str, run_s: float) -> Checked:
     return checked
 
 
-def _remove_earlier(target: DescribedTarget, kind: str, checked: Checked) -> None:
+def _remove_earlier(target: FileTarget, kind: str, checked: Checked) -> None:
     earlier = [note for note in scratch.noted(target) if note.kind == kind]
     left = scratch.remove_noted(target, earlier, within=0)
     checked.warnings += [f"an earlier run has left {line}" for line in left]
@@ -106,7 +105,7 @@ def _remove_earlier(target: DescribedTarget, kind: str, checked: Checked) -> Non
     checked.removed += dict.fromkeys(scratch.described(note) for note in earlier if note not in still)
 
 
-def _store(target: DescribedTarget, spec: Spec, leader: Instance, demand: Demand, checked: Checked) -> None:
+def _store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, checked: Checked) -> None:
     """Ask what the writes would do, and only then try one."""
     kind = leader.component
     [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == kind]
@@ -134,11 +133,11 @@ def _until_followed(store: Store, leader: Instance, servers: list[Instance]) -> 
         try:
             store.wait(follower, position)
         except Timeout as timeout:
-            remedy = "repair it, or leave it out of the selector"
+            remedy = "repair it, or leave it out of the platform file"
             raise PlatformError(f"{follower.name} receives no new writes: {timeout}; {remedy}") from None
 
 
-def _by_remedy(target: DescribedTarget, kind: str, troubles: list[str]) -> Iterator[str]:
+def _by_remedy(target: FileTarget, kind: str, troubles: list[str]) -> Iterator[str]:
     """Yield one line for all servers that need the same remedy, and one for each server without a remedy."""
     by_remedy = defaultdict(list)
     for line in troubles:
@@ -148,7 +147,7 @@ def _by_remedy(target: DescribedTarget, kind: str, troubles: list[str]) -> Itera
         yield f"{kind}: {first}{f', and {len(others)} more' if others else ''}; {remedy}"
 
 
-def _line(target: DescribedTarget, kind: str, error: Exception) -> str:
+def _line(target: FileTarget, kind: str, error: Exception) -> str:
     if isinstance(error, PlatformError):
         return str(error) if str(error).startswith(kind) else f"{kind}: {error}"
     text = one_line(error)

@@ -11,23 +11,24 @@ from chaosblink._moved import moved_names
 from chaosblink.clients import workload
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https.own_path import HttpPath
-from chaosblink.clients.quotes import POLICIES, unanswered
+from chaosblink.clients.quotes import unanswered
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.components.advice import PlaceAdvice
 from chaosblink.history import OWN_PATH, store_of
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.platform_file import seconds
 from chaosblink.runs import locustfiles
 from chaosblink.runs.streams import own_locustfile
 
 
-def application(target: DescribedTarget, progress: Callable[[str], None]) -> list[str]:
+def application(target: FileTarget, progress: Callable[[str], None]) -> list[str]:
     """Try each path and the locustfile; return a line for each that fails."""
     problems = []
     if target.parts.paths:
         spec = workload.clients(target, "check", target.state, [])
         for path in workload.own_paths(spec):
             name = f"paths.{store_of(path.path).removeprefix(OWN_PATH)}"
-            if problem := asyncio.run(_path(spec, path)):
+            if problem := asyncio.run(_path(spec, path, getattr(target, "advice", PlaceAdvice()))):
                 problems.append(f"{name}: {problem}")
             else:
                 progress(f"{name}: answers as expected")
@@ -37,7 +38,7 @@ def application(target: DescribedTarget, progress: Callable[[str], None]) -> lis
     return problems
 
 
-async def _path(spec: Spec, path: PathSpec) -> str:
+async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
     client = HttpPath(spec, path)
     for _ in range(2):  # one slow answer decides nothing
         attempt = Attempt("check", 0, 0, path.deadline_ms / 1000)
@@ -51,7 +52,7 @@ async def _path(spec: Spec, path: PathSpec) -> str:
             return unanswered(error, "use http, or a certificate of a public CA")
         return ""
     if attempt.step == "connect":
-        return f"no connection within {attempt.deadline_s:g} s; check url, and {POLICIES}"
+        return f"no connection within {attempt.deadline_s:g} s; check url, and {advice.if_unreachable}"
     return f"the server accepts the connection, but does not answer within {attempt.deadline_s:g} s"
 
 

@@ -12,7 +12,7 @@ from chaosblink.methods import Description
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import described_job
 from chaosblink.platforms.kubernetes.described_target import refusal
-from chaosblink.runs import for_platform, from_file, storm_plan
+from chaosblink.runs import file_choice, for_platform, from_file, storm_plan
 from chaosblink.runs.options import Options
 from tests.described.guide import ROOT, blocks
 from tests.described.test_file import SHOP, written
@@ -24,7 +24,7 @@ EVERY = {"fault-bites", "fault-is-gone", "recording-counts", "normal-service"}
 def promised(folder, text, *names, copies=5, **options):
     """Return the promises of a run by their ids, as they are read from its folder."""
     parts = platform_file.read(written(folder, text))
-    chosen = from_file._chosen(parts, Options(names, **options))
+    chosen = file_choice.experiments(parts, Options(names, **options))
     found = for_platform.promised(chosen, Description(parts.given), {"postgresql": copies})
     promises.store(folder, found)
     return {each.id: each for each in promises.of_run(folder)}
@@ -52,7 +52,7 @@ def test_the_released_names_of_test_cases_stay(tmp_path):
 
 
 def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):
-    [kill] = from_file._chosen(platform_file.read(written(tmp_path, SHOP)), Options())
+    [kill] = file_choice.experiments(platform_file.read(written(tmp_path, SHOP)), Options())
     steps = {step["provider"]["func"]: step["provider"]["arguments"] for step in kill.content["method"]}
     assert list(steps) == ["kill", "fails_over", "revert", "becomes_redundant"]
     assert (steps["kill"]["stays_down"], steps["fails_over"]["within"]) == (True, 7)
@@ -63,7 +63,7 @@ def test_a_restart_inside_a_partition_is_judged_for_two_leaders(tmp_path):
     name = "postgresql-primary-restart-isolated"
     found = promised(tmp_path, SHOP, name)
     assert found.keys() > {"one-leader-acknowledges", "nothing-acknowledged-is-lost", "one-failover-while-held"}
-    [chosen] = from_file._chosen(platform_file.read(tmp_path / "shop.yaml"), Options((name,)))
+    [chosen] = file_choice.experiments(platform_file.read(tmp_path / "shop.yaml"), Options((name,)))
     steps = {step["provider"]["func"]: step["provider"].get("arguments") for step in chosen.content["method"]}
     assert list(steps) == ["isolate", "fails_over", "runs_again", "revert", "becomes_redundant"]
     assert (steps["isolate"]["restart"], steps["isolate"]["clients"]) == (True, False)
@@ -71,7 +71,7 @@ def test_a_restart_inside_a_partition_is_judged_for_two_leaders(tmp_path):
 
 def test_every_experiment_of_the_guides_file_is_valid_and_judged_by_its_data_and_its_outage(tmp_path):
     found = promised(tmp_path, blocks("yaml"), everything=True)
-    for each in from_file._chosen(platform_file.read(tmp_path / "shop.yaml"), Options(everything=True)):
+    for each in file_choice.experiments(platform_file.read(tmp_path / "shop.yaml"), Options(everything=True)):
         ensure_experiment_is_valid(each.content)
         checkers = {one.checker for one in found.values() if each.name in one.experiments}
         assert checkers >= {"proof", "residue", "recording", "sessions"}, each.name

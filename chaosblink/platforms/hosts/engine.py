@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 from chaosblink.environment import CALLERS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts.shell import Failed, Host, Shell
+from chaosblink.platforms.place_keys import CONTAINERS
 
 PROGRAMS = ("docker", "podman")
 Inspected = dict[str, Any]
@@ -23,7 +24,7 @@ def find(entry: dict[str, Any]) -> dict[str, str]:
     A fault is undone by a timer next to the engine. So a context that leads through ssh is followed to its machine.
     """
     host = Host(entry.get("ssh", ""), entry.get("ssh_config", ""), entry.get("sudo", False))
-    errors = []
+    errors, answering = [], []
     with Shell(host) as shell:
         for program in [entry["engine"]] if "engine" in entry else PROGRAMS:
             if not shell.succeeds(f"command -v {program}"):
@@ -34,9 +35,20 @@ def find(entry: dict[str, Any]) -> dict[str, str]:
             except Failed as error:
                 errors.append(str(error))
             else:
-                return {"engine": program, "ssh": there.destination}
+                answering.append({"engine": program, "ssh": there.destination})
+                if shell.succeeds(_has_first(program, entry)):
+                    return answering[-1]
+    if answering:
+        return answering[0]
     missing = f"{entry.get('engine', 'docker or podman')} is not installed on {host}"
     raise PlatformError(f"no container engine answers: {'; '.join(errors) or missing}")
+
+
+def _has_first(program: str, entry: dict[str, Any]) -> str:
+    """Return the command that tells whether an engine has the entry's first container, if there is a choice."""
+    if "engine" in entry or not entry.get(CONTAINERS):
+        return "true"
+    return f"{shlex.join([program, 'container', 'inspect', '--', next(iter(entry[CONTAINERS]))])} >/dev/null"
 
 
 def _machine_of(shell: Shell, program: str) -> Host:

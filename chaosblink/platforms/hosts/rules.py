@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import os
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -123,11 +124,14 @@ class Group(NamedTuple):
     """Processes in a control group of their own. A socket that they opened before is known only by its ends."""
 
     path: str
+    """Its path below the root of cgroup v2, which is mounted at `mount`."""
+    mount: str
     sockets: list[Socket]
 
     def matched(self) -> str:
         """Return the nft expression for the packets of sockets that were opened in the group."""
-        return f'socket cgroupv2 level {self.path.count("/") + 1} "{self.path}"'
+        known_to_nft = os.path.relpath(f"{self.mount}/{self.path}", "/sys/fs/cgroup")
+        return f'socket cgroupv2 level {self.path.count("/") + 1} "{known_to_nft}"'
 
 
 @dataclass(frozen=True, slots=True)

@@ -109,3 +109,4 @@ class HostedServer:
         """End the connection."""
         if self._shell:
             self._shell.close()
+            self._shell = None

@@ -12,15 +12,13 @@ from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict, replace
-from functools import cache, cached_property
+from functools import cached_property
 from pathlib import Path
 from typing import Any, TypeVar
 
 from chaosblink.environment import DESCRIPTION, forget_network
-from chaosblink.history import OWN_PATH
-from chaosblink.instances import Instance, Lifetime, PlatformError, Service, Services
-from chaosblink.platforms import Target, platform_file
-from chaosblink.platforms.file_place import SUMMARY
+from chaosblink.instances import Instance, Lifetime, PlatformError, Services
+from chaosblink.platforms.file_target import SUMMARY, FileTarget
 from chaosblink.platforms.hosts import accounts, engine
 from chaosblink.platforms.hosts.container import Container
 from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
@@ -31,23 +29,22 @@ from chaosblink.state import state_root, unwritable, write_private
 
 SERVERS: dict[str, type[HostedServer]] = {CONTAINERS: Container, MACHINES: Machine, PROCESSES: Process}
 POSSIBLE = ("kill", "stop", "pause", "isolate")
-RESTART_ALONE = "restart inside a partition"
-"""Not a fault of its own, but a question for `cannot`."""
 T = TypeVar("T")
+_servers: dict[tuple[str, str], HostedServer] = {}
 
 
 def server_of(name: str, entry: dict[str, Any]) -> HostedServer:
     """Return a server of a completed entry; a process keeps one connection to it."""
-    return _server_of(name, json.dumps(entry, sort_keys=True))
+    return _servers.setdefault((name, json.dumps(entry, sort_keys=True)), SERVERS[place_of(entry)](name, entry))
 
 
-@cache
-def _server_of(name: str, entry_json: str) -> HostedServer:
-    entry = json.loads(entry_json)
-    return SERVERS[place_of(entry)](name, entry)
+def disconnect() -> None:
+    """End this process's connections to all servers; the next command makes a new one."""
+    for server in _servers.values():
+        server.close()
 
 
-class HostsTarget(Target):
+class HostsTarget(FileTarget):
     """Containers, machines and processes. What a run's first process finds out about them, the others read."""
 
     kind = "hosts"
@@ -56,7 +53,6 @@ class HostsTarget(Target):
         """`content` is the platform file, and `entries` are its servers' entries as `HostedServer` takes them."""
         self.name, self.state, self.options, self.settings = name, state, options, content
         self.parts, self._entries = Parts(content), entries
-        self.copies = {kind: len(part.servers) for kind, part in self.parts.items()}
         self._shared, self._private = state / "run", state / "accounts"
         self._in_use = self._holds = False
         self._known: dict[str, Any] = {}
@@ -101,6 +97,7 @@ class HostsTarget(Target):
             finally:
                 del os.environ[DESCRIPTION]
                 shutil.rmtree(self._private, ignore_errors=True)
+                disconnect()
 
     @contextmanager
     def hold(self) -> Iterator[None]:
@@ -114,6 +111,10 @@ class HostsTarget(Target):
                 yield
             finally:
                 self._holds = False
+
+    @property
+    def copies(self) -> dict[str, int]:
+        return {kind: len(part.servers) for kind, part in self.parts.items()}
 
     @cached_property
     def servers(self) -> dict[str, tuple[str, HostedServer]]:
@@ -152,26 +153,23 @@ class HostsTarget(Target):
         return life and replace(life, pid=0)
 
     def services(self) -> Services:
-        """Return the services, and give this process and its children the variables that their clients need."""
-        found = {name: Service(**service) for name, service in self._remembered("services", self._services).items()}
-        os.environ.update(platform_file.environment(found))
-        return found
+        return self.use_services(self._remembered("services", self._services))
 
     def lacks(self, component: str) -> list[str]:
         """Return a line if the file has no such component; its servers are always the same ones."""
         return [] if component in self.parts else [self.why_absent(component)]
 
-    def why_absent(self, component: str) -> str:
-        return f"the platform file describes no {component}"
-
     def cannot(self, fault: str) -> str:
         if fault == "switchover":
             return ""
-        if fault == RESTART_ALONE:
-            return self.cannot("isolate") or self._cannot_restart_alone()
         if fault not in POSSIBLE:
             return f"{fault} is not possible outside a cluster"
         return self._remembered(f"cannot-{fault}", lambda: self._refusal(fault))
+
+    def cannot_restart_in_partition(self) -> str:
+        if self.cannot("isolate") or all(self.network(name).get("cuts") == "machine" for name in self.servers):
+            return ""
+        return "a restart would end the partition, unless each server has a machine of its own"
 
     def network(self, name: str) -> dict[str, str]:
         """Return how an instance is cut off: the variables of `HostedServer.network`, and a machine's `id`."""
@@ -189,11 +187,7 @@ class HostsTarget(Target):
 
     def _services(self) -> dict[str, Any]:
         first = dict(reversed(self.servers.values()))
-        found = {kind: accounts.service_of(part, first[kind], self._private) for kind, part in self.parts.items()}
-        found = platform_file.with_shared_accounts(found)
-        for name, path in self.parts.paths.items():
-            found[OWN_PATH + name] = Service(settings={key: str(value) for key, value in path.items()})
-        return {name: asdict(service) for name, service in found.items()}
+        return self.look_up_services(lambda part: accounts.service_of(part, first[part.kind], self._private))
 
     def _refusal(self, fault: str) -> str:
         reasons = self._of_each(lambda name: self.servers[name][1].cannot(fault))
@@ -205,11 +199,6 @@ class HostsTarget(Target):
         except PlatformError as error:
             return str(error)
         return ""
-
-    def _cannot_restart_alone(self) -> str:
-        if all(self.network(name).get("cuts") == "machine" for name in self.servers):
-            return ""
-        return "a restart would end the partition, unless each server has a machine of its own"
 
     def _networks(self) -> dict[str, dict[str, str]]:
         """Cut off a whole machine only if neither this run nor another server of the same kind is on it."""

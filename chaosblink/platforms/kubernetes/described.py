@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 
 from chaosblink import components
 from chaosblink._moved import moved_names
 from chaosblink.components.signs import IN_FRONT
-from chaosblink.instances import Instance, PlatformError, authority
+from chaosblink.instances import Instance, PlatformError, authority, refuse
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.platforms.platform_file import Part, Parts
@@ -125,12 +125,6 @@ def _find_service(api: Api, part: Part) -> None:
         wanted = _service(api, part).get("selector", {}).items()
         if not all(one.pod and wanted <= one.pod["metadata"]["labels"].items() for one in members(api, part)):
             raise PlatformError(f"{part.kind}: {part.service} does not lead to all selected pods; correct the selector")
-
-
-def refuse(lines: Iterable[str]) -> None:
-    """Raise PlatformError with one line for each problem, if there is any."""
-    if found := list(dict.fromkeys(lines)):
-        raise PlatformError("\nchaosblink: ".join(found))
 
 
 def check(api: Api, parts: Parts) -> None:

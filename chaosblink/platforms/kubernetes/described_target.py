@@ -5,20 +5,20 @@ from __future__ import annotations
 import json
 import os
 import tempfile
-from dataclasses import asdict
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from chaosblink.components.advice import PlaceAdvice
-from chaosblink.history import OWN_PATH
 from chaosblink.instances import Instance, PlatformError, Service, Services
 from chaosblink.platforms import platform_file
+from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.described import credentials, entrance, members
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
+from chaosblink.platforms.kubernetes.names import GRANTED
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.platforms.platform_file import Part, Parts
 from chaosblink.state import write_private
@@ -26,8 +26,6 @@ from chaosblink.state import write_private
 BY_AGENTS = ("isolate", "kill", "pause", "slow-disk")
 RIGHTS = {"pod-delete": "pod-delete", "rolling-restart": "pod-delete", "drain": "drain", "switchover": "hand-over"}
 """The other possible faults, and the value of `allow --also` that each one needs."""
-GRANTED = "granted"
-"""The file beside the platform file in a run's pod that lists those values."""
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
 IN_MESH = (
     "the pod has an Istio proxy, whose strict mTLS rejects clients outside the mesh: "
@@ -55,7 +53,7 @@ class Selected(Listing):
         return [member for part in self._parts.values() for member in members(self._api, part)]
 
 
-class DescribedTarget(KubernetesTarget):
+class DescribedTarget(KubernetesTarget, FileTarget):
     """The pods of a platform file, with the cluster's lease and agents."""
 
     def __init__(self, api: Api, name: str, parts: Parts, state: Path, private: Path | None = None) -> None:
@@ -76,14 +74,10 @@ class DescribedTarget(KubernetesTarget):
         return target
 
     def services(self) -> Services:
-        """Return the services, and give this process and its children the variables that their clients need."""
-        found = {name: Service(**service) for name, service in self._first_seen["services"].items()}
-        os.environ.update(platform_file.environment(found))
-        return found
+        return self.use_services(self._first_seen["services"])
 
     @property
     def copies(self) -> dict[str, int]:
-        """The number of each component's servers when the run began."""
         return dict(self._first_seen["copies"])
 
     @property
@@ -93,20 +87,17 @@ class DescribedTarget(KubernetesTarget):
     def lacks(self, component: str) -> list[str]:
         """Return a line for each of a component's servers that is missing or not ready."""
         if component not in self.parts:
-            return [f"the platform file describes no {component}"]
+            return [self.why_absent(component)]
         found = [each for each in self._listing.members() if each.instance.component == component]
         staying = [each for each in found if each.pod and "deletionTimestamp" not in each.pod["metadata"]]
         lines = [f"{each.instance.name} is not ready" for each in staying if each.pod and not ready(each.pod)]
         wanted = self.copies[component]
-        return lines + [f"only {len(staying)} of {wanted} servers run"] * (len(staying) < wanted)
+        return lines if len(staying) >= wanted else [*lines, f"only {len(staying)} of {wanted} servers run"]
 
     @property
     def advice(self) -> PlaceAdvice:
         """The remedies that are peculiar to a cluster."""
         return PlaceAdvice("its Secret", "the pods of the namespace chaosblink", POLICIES, self._hang_up_cause)
-
-    def why_absent(self, component: str) -> str:
-        return f"the platform file describes no {component}"
 
     def cannot(self, fault: str) -> str:
         return refusal(fault, self.granted)
@@ -121,11 +112,8 @@ class DescribedTarget(KubernetesTarget):
         """The services and the numbers of servers, which only the run's first process reads from the cluster."""
         file = self._private / "description.json"
         if not file.exists():
-            found = platform_file.with_shared_accounts({kind: self._service(part) for kind, part in self.parts.items()})
-            for name, path in self.parts.paths.items():
-                found[OWN_PATH + name] = Service(settings={key: str(value) for key, value in path.items()})
+            services = self.look_up_services(self._service)
             copies = {kind: len(self.instances(kind)) for kind in self.parts}
-            services = {name: asdict(service) for name, service in found.items()}
             write_private(file, json.dumps({"services": services, "copies": copies}).encode())
         return dict(json.loads(file.read_text()))
 

@@ -9,6 +9,7 @@ from redis.sentinel import Sentinel
 
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write
+from chaosblink.instances import reached_at
 from chaosblink.products.redis.route import RedisRoute
 from chaosblink.products.redis.tls import for_redis
 from chaosblink.products.redis.writer import key
@@ -35,7 +36,7 @@ class _Sentinels(Sentinel):
         if (now := self._spec.of("sentinel")) != self._known:
             addresses = [(each.address, each.port) for each in now]
             self._known, self.sentinels = now, Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
-        return super().discover_master(service_name)
+        return reached_at(self._spec.of("redis"), *super().discover_master(service_name))
 
 
 def sentinel_client(spec: Spec, number: int) -> Write:
@@ -51,7 +52,7 @@ def sentinel_client(spec: Spec, number: int) -> Write:
             client.set(REDIS_KEY, "written")
         else:
             client.rpush(key(spec.run, "applications"), "written")
-        return Acknowledged(spec.name_of("redis", client.connection_pool.master_address[0]))
+        return Acknowledged(spec.name_of("redis", *client.connection_pool.master_address))
 
     return write
 

@@ -49,7 +49,7 @@ class Sentinel(Server):
     def read(cls, reply: list[Any], _instance: Instance, known: Known) -> Answer:
         """Report no leader for a set that the Sentinel does not know."""
         sets = [words[-1] for words in cls.asks(known).commands]
-        seen = [known.name_of("redis", str(master[0])) if master else "" for master in reply]
+        seen = [known.name_of("redis", str(master[0]), int(master[1])) if master else "" for master in reply]
         return Answer("active", dict(zip(sets, seen, strict=True)))
 
     def healthy(self, instance: Instance) -> bool:

@@ -82,7 +82,7 @@ class Redis(Server):
     def read(cls, reply: list[Any], instance: Instance, known: Known) -> Answer:
         """master or replica, and the master that a replica follows."""
         said = reply[0]
-        leader = instance.name if said[0] == "master" else known.name_of(cls.name, str(said[1]))
+        leader = instance.name if said[0] == "master" else known.name_of(cls.name, str(said[1]), int(said[2]))
         attached = said[0] == "master" or "connected" in said[3:]
         return Answer(ROLES[said[0]], {f"set-{instance.ordinal + 1}": leader}, attached=attached)
 

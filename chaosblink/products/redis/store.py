@@ -15,7 +15,7 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.stores.store import Settings, Store, Write
 from chaosblink.history import DIRECT, EDGE_REDIS, PLAIN, THROUGH_EDGE, kind_of, read_operations, store_of
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance, PlatformError, reached_at
 from chaosblink.products.redis import applications
 from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis import eviction as redis_eviction
@@ -182,7 +182,8 @@ class Redis(Store):
         self.clean(leader)  # first, so that nothing is written that cannot be removed
         for sentinel in self.spec.of("sentinel"):
             watched = self._watched(sentinel)
-            named = replace(leader, address=watched["ip"], port=int(watched["port"]))
+            address, port = reached_at(self.servers, watched["ip"], int(watched["port"]))
+            named = replace(leader, address=address, port=port)
             if self._run_id(named) != leading:
                 where = f"the master of {sentinel.name} is {named.address}, not {leader.name}"
                 raise PlatformError(f"{where}: correct the selectors or sentinel.master")

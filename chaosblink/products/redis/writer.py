@@ -16,7 +16,7 @@ from redis.exceptions import RedisError, ResponseError
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import PLAIN, Outcome, kind_of
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, reached_at
 from chaosblink.products.redis.link import command, connection
 from chaosblink.products.redis.route import RedisRoute
 
@@ -235,14 +235,14 @@ class RedisPath:
             self._master.doubt(next((one.address for one in self._spec.of("redis") if one.name == name), host))
 
     def _server(self, link: Connection) -> str:
-        return self._spec.name_of("redis", link.host) if self._master else ""
+        return self._spec.name_of("redis", link.host, int(link.port)) if self._master else ""
 
     async def _connect(self) -> Connection:
         if self._master:
             host = ""
             try:
                 host, port = await self._master.find()
-                return await self._dial(host, port)
+                return await self._dial(*reached_at(self._spec.of("redis"), host, port))
             except BaseException:
                 self._doubt(host)
                 raise

@@ -5,17 +5,19 @@ inspected() { "$engine" container inspect --format "$1" "$container" 2>/dev/null
 
 is_up() { case $(inspected '{{.State.Status}}') in running | paused) ;; *) false ;; esac }
 is_down() { case $(inspected '{{.State.Status}}') in exited | stopped) ;; *) false ;; esac }
+is_removed() { ! inspected '{{.Id}}' >/dev/null && "$engine" ps --quiet >/dev/null 2>&1; }
+left_kill() { is_up || is_removed || echo "it is down"; }
 has_died() { is_down; }
 aim() { :; }
 
 # Docker and Podman suspend the restart policy of a container that was killed or stopped on request.
 hold() { :; }
 release() { :; }
-is_held() { false; }
 kill_all() { "$engine" kill "$container"; }
 keep_down() { :; }
 stop() { "$engine" stop -t 30 "$container"; }
-start() { "$engine" start "$container"; }
+# Podman refuses while it still cleans up after the container's end.
+start() { is_removed || within 20 "$engine" start "$container"; }
 
 freeze() { "$engine" pause "$container"; }
 is_frozen() { [ "$(inspected '{{.State.Status}}')" = paused ]; }
@@ -45,4 +47,4 @@ in_network() {
 }
 
 # The rules end with the container's network.
-has_network() { ! is_down; }
+has_network() { ! is_down && ! is_removed; }

@@ -1,0 +1,43 @@
+"""What the targets of all platform files share, wherever their servers run."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from dataclasses import asdict
+from typing import Any
+
+from chaosblink.history import OWN_PATH
+from chaosblink.instances import Service, Services
+from chaosblink.platforms import Target, platform_file
+from chaosblink.platforms.platform_file import Part, Parts
+
+SUMMARY = "servers.json"
+"""Outside a cluster, the file from which the other processes of a run open the target."""
+
+
+class FileTarget(Target):
+    """The servers of a platform file. Only a run's first process looks up their services."""
+
+    parts: Parts
+
+    @property
+    def copies(self) -> dict[str, int]:
+        """The number of each component's servers when the run began."""
+        raise NotImplementedError
+
+    def why_absent(self, component: str) -> str:
+        return f"the platform file describes no {component}"
+
+    def look_up_services(self, service_of: Callable[[Part], Service]) -> dict[str, Any]:
+        """Return the service of each entry and of each of the user's own paths, as JSON."""
+        found = platform_file.with_shared_accounts({kind: service_of(part) for kind, part in self.parts.items()})
+        for name, path in self.parts.paths.items():
+            found[OWN_PATH + name] = Service(settings={key: str(value) for key, value in path.items()})
+        return {name: asdict(service) for name, service in found.items()}
+
+    def use_services(self, looked_up: dict[str, Any]) -> Services:
+        """Return those services, and give this process and its children the variables that their clients need."""
+        found = {name: Service(**service) for name, service in looked_up.items()}
+        os.environ.update(platform_file.environment(found))
+        return found

@@ -1,0 +1,81 @@
+"""The experiments for a platform file: which there are, which the options choose, and what the file lacks for one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+from chaosblink import components
+from chaosblink.history import BEHIND
+from chaosblink.instances import PlatformError
+from chaosblink.methods import Description
+from chaosblink.platforms.platform_file import Parts
+from chaosblink.plugins import installed
+from chaosblink.runs import experiment, for_platform
+from chaosblink.runs.experiment import DEFAULT, Experiment
+from chaosblink.runs.options import Options
+
+
+def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
+    """Return the experiments for the file's servers, and for the kinds that it lacks."""
+    shipped = [kind for kind in components.describable() if kind in installed("components")]
+    return for_platform.experiments(Description(usable(parts).given), dict.fromkeys([*shipped, *parts]), storm_s)
+
+
+def experiments(parts: Parts, options: Options) -> list[Experiment]:
+    """Return the experiments that the options name, or else the default ones that the file allows."""
+    storm_s = experiment.storm_length(options)
+    possible = catalogue(parts, storm_s)
+
+    def find(said: str) -> Experiment:
+        if said in possible:
+            return possible[said]
+        if not Path(said).is_file():
+            why = f"{said} cannot be run with --platform: {why_not_shared(experiment.find(said))}"
+            raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
+        own = experiment.find(said, description=Description(parts.given))
+        return replace(own, redis_set=1, called=own.file.name)
+
+    if options.experiments:
+        return experiment.named(options, find)
+    if storm_s:
+        return [possible["storm"]] if "storm" in possible else []
+    if options.everything:
+        wanted = [each for each in possible.values() if not each.only_if_named]
+    else:
+        wanted = [each for each in possible.values() if DEFAULT in each.tags]
+    return [each for each in wanted if not lacking(each, parts)] or wanted
+
+
+def usable(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Parts:
+    """Return the file without the servers that cannot be used alone."""
+    alone = {kind: why for kind in parts if (why := _missing(kind, parts))}
+    for kind, why in alone.items():
+        progress(f"{components.KNOWN[kind].title} is not tried: {why}")
+    return Parts({kind: entry for kind, entry in parts.given.items() if kind not in alone})
+
+
+def lacking(chosen: Experiment, parts: Parts) -> str:
+    """Return what the file lacks for an experiment; empty if it has everything."""
+    if why := _missing(chosen.component, parts):
+        return why
+    if "switchover" in chosen.faults and not parts[chosen.component].hand_over:
+        return f"the platform file has no {chosen.component}.hand_over"
+    return ""
+
+
+def _missing(kind: str, parts: Parts) -> str:
+    needed = filter(None, (kind, BEHIND.get(kind), components.KNOWN[kind].elected_by))
+    return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
+
+
+def why_not_shared(chosen: Experiment) -> str:
+    """Return why an experiment that another package has installed does not serve a platform file."""
+    if own := sorted(chosen.faults - _engine_faults()):
+        return f"{own[0]} needs a platform that BlinkChaos has deployed"
+    return "it is written for the servers of BlinkChamber's own chart"
+
+
+def _engine_faults() -> set[str]:
+    return {name for name, point in installed("faults").items() if point.module.startswith("chaosblink.")}

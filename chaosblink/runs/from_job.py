@@ -1,0 +1,94 @@
+"""`run`, `check` and `rollback` for a platform file in a cluster: each starts a Job with the same command."""
+
+from __future__ import annotations
+
+import datetime
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from chaosblink import text_files
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import described, described_rights
+from chaosblink.platforms.kubernetes.api import Api, connect
+from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
+from chaosblink.platforms.kubernetes.described_target import RIGHTS, refusal
+from chaosblink.platforms.kubernetes.names import GRANTED
+from chaosblink.platforms.platform_file import Parts
+from chaosblink.report.earlier import Earlier
+from chaosblink.runs import jobs, locustfiles, run_folder
+from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.file_choice import usable
+from chaosblink.runs.jobs import Progress
+from chaosblink.runs.options import Options
+from chaosblink.runs.run import brought_back
+
+
+def refused(chosen: Experiment) -> str:
+    """Return why no right makes an experiment possible in a cluster; empty if one does."""
+    return next(filter(None, (refusal(fault, [*RIGHTS.values()]) for fault in sorted(chosen.faults))), "")
+
+
+def rights(chosen: Experiment) -> list[str]:
+    """Return a note for each further right that an experiment needs."""
+    return [f"(needs allow --also {RIGHTS[fault]})" for fault in sorted(chosen.faults) if fault in RIGHTS]
+
+
+def run(
+    name: str,
+    file: Path,
+    parts: Parts,
+    chosen: list[Experiment],
+    options: Options,
+    progress: Progress,
+    earlier: Earlier,
+) -> int:
+    """Run the experiments in a Job, fetch the run's folder, and return the exit code."""
+    files = {each.file.name: text_files.read_text(each.file).encode() for each in chosen if each.file.suffix}
+    files |= locustfiles.named_in(file, parts)
+    api = connect(name)
+    selected, granted = _allowed(api, parts, file)
+    for each in chosen if options.experiments else ():
+        if why := "; ".join(filter(None, (refusal(fault, granted) for fault in sorted(each.faults)))):
+            again = f" {selected} --image IMAGE" if "--also" in why else ""
+            raise PlatformError(f"{each.name} cannot be run: {why}{again}")
+    run_folder.check_parent()
+    folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-described"
+    if options.experiments:
+        there = tuple(str(FILES / each.file.name) if each.file.suffix else each.name for each in chosen)
+        options = replace(options, experiments=there)
+    files[GRANTED] = " ".join(granted).encode()
+    arguments = [f"--name={file.stem}", *options.arguments()]
+    job = DescribedJob(api, usable(parts, progress), arguments, selected, folder, files=files)
+    return brought_back(*jobs.follow(api, job, folder, progress), earlier)
+
+
+def check(name: str, file: Path, parts: Parts, progress: Progress) -> int:
+    """Try the file in a Job, and return the exit code."""
+    files = locustfiles.named_in(file, parts) | {GRANTED: b""}
+    api = connect(name)
+    selected = _allowed(api, parts, file)[0]
+    return DescribedJob(api, usable(parts, progress), [], selected, "", "check", files).run_and_remove(click.echo)
+
+
+def rollback(name: str, file: Path, parts: Parts) -> int:
+    """Undo the leftovers in a Job, and return the exit code."""
+    api = connect(name)
+    selected = _selected(api, file)
+    granted = described_rights.guard(api, parts, selected)  # a fault may keep the pods away, so they are not checked
+    files = {GRANTED: " ".join(granted).encode()}
+    return DescribedJob(api, usable(parts), [], selected, "", "rollback", files).run_and_remove(click.echo)
+
+
+def _allowed(api: Api, parts: Parts, file: Path) -> tuple[str, list[str]]:
+    """Return the options that select cluster and file, and the further rights; PlatformError unless the file fits."""
+    selected = _selected(api, file)
+    granted = described_rights.guard(api, parts, selected)
+    described.check(api, parts)
+    return selected, granted
+
+
+def _selected(api: Api, file: Path) -> str:
+    return shlex.join(["--context", api.cluster, "--platform", str(file)])

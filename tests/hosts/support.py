@@ -1,0 +1,120 @@
+"""What the tests of servers outside a cluster share: the user's commands, and a look at what faults leave behind."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import psutil
+import yaml
+
+from chaosblink.injection import driver, journal
+from chaosblink.injection.injection import carry_out
+from chaosblink.judgement import promises, verdicts
+from chaosblink.judgement.recorded_run import read_run
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.waiting import until
+
+CHAOSBLINK = Path(sys.executable).with_name("chaosblink")
+TTL_S = 10
+
+
+def call(*words, **options):
+    done = subprocess.run([*map(str, words)], capture_output=True, text=True, check=False, **options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout.strip()
+
+
+def chaosblink(*arguments):
+    words = [CHAOSBLINK, *map(str, arguments)]
+    return subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+
+
+def written(folder, content):
+    (folder / "servers.yaml").write_text(yaml.safe_dump(content))
+    return folder / "servers.yaml"
+
+
+def in_use(file):
+    return HostsTarget.of(file, platform_file.read(file)).in_use({})
+
+
+def inject(target, fault, selector, ttl=120, **arguments):
+    """Inject a fault without a guardian, so that only its timer or the test can undo it."""
+    assert not target.cannot(fault)
+    victims = driver.of(target, fault, arguments, ttl).victims(selector)
+    return carry_out(target, journal.plan(target, fault, arguments, selector, victims, ttl), arm=lambda _: None)
+
+
+@contextmanager
+def injected(target, fault, selector, **arguments):
+    try:
+        yield inject(target, fault, selector, **arguments)
+    finally:
+        driver.undo_all(target)
+    assert not driver.residue(target)
+
+
+def timer_of(victim):
+    return Path(f"/tmp/chaosblink-{victim.place['token']}")
+
+
+def one_round(file, experiment):
+    """Run one round, and return the command's result, the run's folder and each promise's verdict."""
+    done = chaosblink("run", "--platform", file, "--yes", experiment, "--rounds", "1", "--slow-machine")
+    assert "report: " in done.stdout, done.stdout + done.stderr
+    folder = Path(done.stdout.rpartition("report: ")[2].splitlines()[0]).parent
+    recorded = read_run(folder)
+    judged = verdicts.judge_experiment(recorded, recorded.experiments[0], promises.of_run(folder))
+    return done, folder, {each.promise: each.verdict for each in judged}
+
+
+def is_proven(judged):
+    """Return whether the fault hit and is gone, and every other promise has a verdict too."""
+    return judged["fault-bites"] == judged["fault-is-gone"] == "pass" and "unknown" not in judged.values()
+
+
+def holds(folder, secret):
+    return [file for file in folder.rglob("*") if file.is_file() and secret.encode() in file.read_bytes()]
+
+
+def killed_in_a_partition(file, selector, is_cut_off):
+    """Send SIGKILL to a run, its guardian and all their children during a partition; return the fault's victim."""
+    arguments = {"victim": selector, "ttl": TTL_S}
+    provider = {"type": "python", "module": "chaosblink.actions", "func": "isolate", "arguments": arguments}
+    method = [{"type": "action", "name": "cut off", "provider": provider, "pauses": {"after": 300}}]
+    own = file.with_name("cut.json")
+    own.write_text(json.dumps({"title": "Cut off", "description": "For long.", "method": method}))
+    state, log = HostsTarget.of(file, platform_file.read(file)), file.with_name("killed.log")
+    with log.open("w") as output:
+        words = [CHAOSBLINK, "run", "--platform", file, "--yes", own, "--rounds", "1"]
+        run = psutil.Popen(words, stdout=output, stderr=subprocess.STDOUT)
+
+    def proven():
+        assert run.poll() is None, log.read_text()
+        return [place for place in journal.open_faults(state) if journal.load(place).status == "injected"]
+
+    try:
+        [place] = until(proven, 180, "the partition is proven", every=0.2)
+        guardians = [each for each in psutil.process_iter(["cmdline"]) if str(place) in (each.info["cmdline"] or ())]
+        assert guardians
+        for process in [*guardians, run, *run.children(recursive=True)]:
+            with suppress(ProcessLookupError):
+                os.kill(process.pid, signal.SIGKILL)
+    finally:
+        run.terminate()
+        run.wait()
+    [victim] = journal.load(place).victims
+    assert is_cut_off(victim)
+    until(lambda: not timer_of(victim).exists(), TTL_S + 30, "the timer has undone the partition", every=0.5)
+    assert not is_cut_off(victim)
+    assert journal.load(place).open, "nothing on the run's side has undone it"
+    back = chaosblink("rollback", "--platform", file)
+    assert back.returncode == 0, back.stderr
+    assert "undone, nothing is left" in back.stdout
+    assert "removed " in back.stdout
+    return victim

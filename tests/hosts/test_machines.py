@@ -1,0 +1,113 @@
+"""Redis with Sentinel on three machines behind a real sshd, as a user who needs sudo."""
+
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from chaosblink.injection import driver
+from chaosblink.platforms.hosts.target import disconnect
+from chaosblink.waiting import until
+from tests.hosts import support
+from tests.hosts.redis_servers import PASSWORD, Machines, until_steady
+from tests.hosts.support import chaosblink, in_use, inject, injected, one_round, timer_of, written
+
+MISSING = [name for name in ("sshd", "sudo", "nft", "ip", "redis-server") if not shutil.which(name)]
+pytestmark = pytest.mark.skipif(bool(os.geteuid() or MISSING), reason=f"needs root and programs: {MISSING}")
+
+
+@pytest.fixture(scope="module")
+def machines():
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder).chmod(0o755)  # sshd reads the user's key as that user
+        with Machines(Path(folder)).running() as running:
+            yield running
+
+
+@pytest.fixture
+def file(machines, tmp_path):
+    until_steady(machines.sentinels)
+    return written(tmp_path, machines.content)
+
+
+def answers(instance, prefix=()):
+    """Return whether a server answers this machine, or the one that the prefix enters."""
+    words = [*prefix, "timeout", "1", "redis-cli", "-h", instance.address, "-p", str(instance.port), "ping"]
+    return b"NOAUTH" in subprocess.run(words, capture_output=True, check=False).stdout
+
+
+def hit(target, effect):
+    return next(each for each in target.instances() if each.name == effect.victims[0].instance)
+
+
+def test_the_first_run_lists_the_servers_and_changes_nothing_unasked(file):
+    done = chaosblink("run", "--platform", file)
+    assert (done.returncode, done.stderr) == (2, "chaosblink: nothing was changed; --yes allows it\n")
+    assert "r2/redis.pid on r2, as root; start: redis-server" in done.stdout
+
+
+@pytest.mark.parametrize("fault", ["kill", "stop", "pause", "isolate"])
+def test_the_timer_undoes_a_fault_after_the_connection_is_lost(file, fault):
+    with in_use(file) as target:
+        effect = inject(target, fault, "redis/replica", ttl=3, **({"stays_down": True} if fault == "kill" else {}))
+        disconnect()
+        assert not answers(hit(target, effect))
+        assert effect.t0 == effect.proof["bracket"]["earliest"] < effect.proof["bracket"]["latest"]
+        until(lambda: not timer_of(effect.victims[0]).exists(), 30, "the timer has ended")
+        until(lambda: answers(hit(target, effect)), 10, "the server answers again")
+        assert driver.undo_all(target)
+        assert not driver.residue(target)
+
+
+@pytest.mark.parametrize("tool", ["nft", "iptables"])
+def test_a_partition_spares_ssh_and_on_request_the_clients(machines, file, tool, monkeypatch):
+    with in_use(file) as target:
+        network = target.network
+        monkeypatch.setattr(target, "network", lambda name: network(name) | {"tool": tool})
+        with injected(target, "isolate", "redis/replica", clients=False) as effect:
+            victim = hit(target, effect)
+            peer = next(name for name in machines.addresses if name != victim.node)
+            assert answers(victim)
+            assert not answers(victim, machines.inside(peer))
+            disconnect()
+            assert target.lifetime(victim), "a new connection gets through"
+        assert answers(victim, machines.inside(peer))
+        assert "chaosblink" not in machines.rules(victim.node)
+
+
+def test_without_sudo_the_list_says_what_is_impossible(machines, tmp_path):
+    file = written(tmp_path, {kind: entry | {"sudo": False} for kind, entry in machines.content.items()})
+    rows = dict(line.split(maxsplit=1) for line in chaosblink("run", "--list", "--platform", file).stdout.splitlines())
+    assert rows["redis-master-isolate"] == "isolate needs root on r1: add `sudo: true`"
+    assert rows["redis-master-pod-delete"] == "pod-delete is not possible outside a cluster"
+
+
+def test_an_unknown_host_key_is_not_accepted(machines, tmp_path):
+    config = tmp_path / "config"
+    config.write_text((machines.folder / "ssh_config").read_text().replace("HostKeyAlias machine", "HostKeyAlias new"))
+    file = written(tmp_path, {kind: entry | {"ssh_config": "config"} for kind, entry in machines.content.items()})
+    done = chaosblink("check", "--platform", file)
+    assert done.returncode == 2
+    assert "Host key verification failed" in done.stderr
+    assert done.stderr.count("\n") == 1
+
+
+@pytest.mark.parametrize(
+    "fault", ["kill", *(pytest.param(each, marks=pytest.mark.long) for each in ("freeze", "isolate", "stop"))]
+)
+def test_a_round_breaks_the_master_and_reports(machines, file, tmp_path, fault):
+    done, folder, verdicts = one_round(file, f"redis-master-{fault}")
+    assert support.is_proven(verdicts), done.stdout
+    assert not support.holds(folder, PASSWORD) + support.holds(tmp_path, PASSWORD)
+    assert not any("chaosblink" in machines.rules(name) for name in machines.addresses)
+
+
+def test_a_run_that_is_killed_in_a_partition_leaves_nothing(machines, file):
+    victim = support.killed_in_a_partition(
+        file, "redis/master", lambda victim: "chaosblink" in machines.rules(victim.place["server"])
+    )
+    socket.create_connection((machines.addresses[victim.place["server"]], 6379), timeout=5).close()

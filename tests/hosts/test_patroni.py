@@ -1,0 +1,156 @@
+"""examples/patroni in real containers: Podman with a store of its own, Compose, and an image that is built here."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+import yaml
+
+from chaosblink.locations import ROOT
+from chaosblink.waiting import until
+from tests.hosts import support
+from tests.hosts.support import CHAOSBLINK, call, chaosblink, in_use, inject, injected, one_round, timer_of
+
+EXAMPLE, IMAGE, PASSWORD = ROOT / "examples" / "patroni", "localhost/chaosblink-patroni", "pw-of-the-patroni-test"
+MISSING = [name for name in ("podman", "runc", "mmdebstrap", "docker-compose", "nft") if not shutil.which(name)]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(bool(os.geteuid() or MISSING), reason=f"needs root and programs: {MISSING}"),
+]
+CONTAINERS_CONF = """
+[containers]
+default_ulimits = ["nofile=20000:20000", "nproc=20000:20000"]
+log_driver = "k8s-file"
+[engine]
+cgroup_manager = "cgroupfs"
+events_logger = "file"
+runtime = "runc"
+lock_type = "file"
+tmp_dir = "{folder}/libpod"
+[network]
+network_backend = "netavark"
+network_config_dir = "{folder}/networks"
+default_subnet_pools = [{{"base" = "198.18.0.0/16", "size" = 24}}]
+"""
+STORAGE_CONF = '[storage]\ndriver = "overlay"\ngraphroot = "{folder}/store"\nrunroot = "{folder}/run"\n'
+
+
+@pytest.fixture(scope="module")
+def podman():
+    """Yield the variables that lead to a Podman with the example's image. CONTAINERS_STORAGE_CONF keeps a store."""
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        variables = {"DOCKER_HOST": f"unix://{folder}/socket", "PATRONI_PASSWORD": PASSWORD}
+        if "CONTAINERS_STORAGE_CONF" not in os.environ:
+            for name, text in {"CONTAINERS_CONF": CONTAINERS_CONF, "CONTAINERS_STORAGE_CONF": STORAGE_CONF}.items():
+                (folder / name).write_text(text.format(folder=folder))
+                variables[name] = str(folder / name)
+            stack.callback(subprocess.run, ["umount", "--quiet", folder / "store" / "overlay"], check=False)
+        environment = os.environ | variables
+        if not call("podman", "images", "--quiet", IMAGE, env=environment):
+            call("mmdebstrap", "--variant=minbase", "bookworm", folder / "debian.tar")
+            call("podman", "import", folder / "debian.tar", "localhost/debian", env=environment)
+            call(
+                "podman",
+                "build",
+                "--network=host",
+                "--build-arg=BASE=localhost/debian",
+                "-t",
+                IMAGE,
+                EXAMPLE,
+                env=environment,
+            )
+        words = ["podman", "system", "service", "--time=0", variables["DOCKER_HOST"]]
+        service = stack.enter_context(subprocess.Popen(words, env=environment))
+        stack.callback(service.terminate)
+        until((folder / "socket").exists, 60, "Podman's service listens")
+        yield variables
+
+
+def test_one_command_shows_the_lost_writes_and_names_the_setting(podman):
+    variables = {"ENGINE": "podman", "COMPOSE": "docker-compose", "PATH": f"{CHAOSBLINK.parent}:{os.environ['PATH']}"}
+    environment = os.environ | podman | variables
+    done = subprocess.run([EXAMPLE / "run.sh"], env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "BROKEN: No acknowledged write is lost" in done.stdout
+    assert "synchronous_mode" in Path(done.stdout.rpartition("report: ")[2].splitlines()[0]).read_text()
+    assert not call("podman", "ps", "--all", "--quiet", "--filter=name=patroni-", env=environment)
+
+
+def patronictl(environment, *words):
+    command = ["podman", "exec", "patroni-db1", "patronictl", "-c", "/etc/patroni.yaml", *words]
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=False).stdout
+
+
+def until_steady(environment):
+    until(lambda: patronictl(environment, "list").count(" running ") == 3, 180, "three servers run", every=2)
+
+
+class TestRunningServers:
+    @pytest.fixture(scope="class")
+    def servers(self, podman):
+        compose, environment = ["docker-compose", "--file", EXAMPLE / "compose.yaml"], os.environ | podman
+        try:
+            call(*compose, "up", "--detach", env=environment)
+            until_steady(environment)
+            patronictl(environment, "edit-config", "--force", "-sttl=20", "-sloop_wait=2", "-sretry_timeout=5")
+            yield podman
+        finally:
+            call(*compose, "down", "--timeout=1", env=environment)
+
+    @pytest.fixture
+    def file(self, servers, caller, tmp_path):
+        for name, value in servers.items():
+            caller(name, value)
+        until_steady(os.environ)
+        done = chaosblink("describe", "--compose", "chaosblink-patroni", "--engine", "podman")
+        assert done.returncode == 0, done.stderr
+        (tmp_path / "described.yaml").write_text(done.stdout)
+        return tmp_path / "described.yaml"
+
+    def test_describe_writes_the_examples_file(self, file):
+        expected = yaml.safe_load((EXAMPLE / "platform.yaml").read_text())["postgresql"] | {"engine": "podman"}
+        assert yaml.safe_load(file.read_text()) == {"postgresql": expected}
+        assert PASSWORD not in file.read_text()
+
+    @pytest.mark.parametrize("fault", ["kill", "stop", "pause"])
+    def test_the_timer_undoes_a_fault_despite_the_restart_policy(self, file, fault):
+        with in_use(file) as target:
+            effect = inject(
+                target, fault, "postgresql/standby", ttl=20, **({"stays_down": True} if fault == "kill" else {})
+            )
+            [victim] = effect.victims
+            assert status(victim) in ("paused", "exited", "stopped")
+            until(lambda: not timer_of(victim).exists(), 90, "the timer has ended")
+            assert status(victim) == "running"
+
+    def test_an_image_without_nft_borrows_the_hosts(self, file, monkeypatch):
+        with in_use(file) as target:
+            image = call("podman", "images", "--quiet", IMAGE)
+            assert not target.servers["patroni-db1"][1].firewall_tool(way="image", image=image)
+            monkeypatch.setattr(target, "network", lambda _: {"way": "host", "image": image, "tool": "nft"})
+            with injected(target, "isolate", "postgresql/standby") as effect:
+                assert is_cut_off(effect.victims[0])
+            assert not is_cut_off(effect.victims[0])
+        assert not call("podman", "ps", "--all", "--quiet", "--filter=label=chaosblink")
+
+    @pytest.mark.parametrize("fault", ["kill", "freeze"])
+    def test_a_round_breaks_the_primary_and_reports(self, file, tmp_path, fault):
+        done, folder, verdicts = one_round(file, f"postgresql-primary-{fault}")
+        assert support.is_proven(verdicts), done.stdout
+        assert not support.holds(folder, PASSWORD) + support.holds(tmp_path, PASSWORD)
+
+    def test_a_run_that_is_killed_in_a_partition_leaves_nothing(self, file):
+        support.killed_in_a_partition(file, "postgresql/primary", is_cut_off)
+
+
+def status(victim):
+    return call("podman", "inspect", "--format={{.State.Status}}", victim.instance)
+
+
+def is_cut_off(victim):
+    return "chaosblink" in call("nsenter", "-n", "-t", victim.pid, "nft", "list", "ruleset")

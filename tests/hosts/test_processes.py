@@ -1,0 +1,74 @@
+"""Redis with Sentinel as processes on this machine, where the servers differ only in their ports."""
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from chaosblink.waiting import until
+from tests.hosts import support
+from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
+from tests.hosts.support import call, in_use, injected, one_round, written
+
+pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
+needs_root = pytest.mark.skipif(bool(os.geteuid()) or not shutil.which("nft"), reason="needs root and nft")
+
+
+@pytest.fixture(scope="module")
+def servers(tmp_path_factory):
+    with on_loopback(tmp_path_factory.mktemp("redis")) as running:
+        yield running
+
+
+@pytest.fixture
+def file(servers, tmp_path):
+    content, sentinels = servers
+    until_steady(sentinels)
+    return written(tmp_path, content)
+
+
+def client(instance):
+    return redis.Redis(
+        instance.address, instance.port, password=PASSWORD, socket_timeout=1, retry=Retry(NoBackoff(), 0)
+    )
+
+
+def test_a_killed_process_that_need_not_stay_down_runs_again_at_once(file):
+    with in_use(file) as target, injected(target, "kill", "redis/replica") as effect:
+        [victim] = effect.victims
+        assert target.servers[victim.instance][1].lifetime().pid != victim.pid
+
+
+@needs_root
+@pytest.mark.parametrize("clients", [True, False])
+def test_a_partition_cuts_off_one_process_and_no_other(file, servers, clients):
+    with in_use(file) as target:
+        with injected(target, "isolate", "redis/replica", clients=clients) as effect:
+            [victim] = effect.victims
+            [cut_off] = [each for each in target.instances() if each.name == victim.instance]
+            assert all(client(each).ping() for each in target.instances("redis") if each != cut_off)
+            sentinel = redis.Redis(*servers[1][0], decode_responses=True)
+
+            def seen_down():
+                return [each["port"] for each in sentinel.sentinel_slaves("mymaster") if each["is_sdown"]]
+
+            assert until(seen_down, 20, "a Sentinel misses the replica") == [cut_off.port]
+            if clients:
+                with pytest.raises(redis.TimeoutError):
+                    client(cut_off).ping()
+            else:
+                assert client(cut_off).ping()
+        assert client(cut_off).ping()
+    assert victim.place["token"] not in call("nft", "list", "tables")
+    assert not [pid for pid in (victim.pid, "self") if "chaosblink-" in Path(f"/proc/{pid}/cgroup").read_text()]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["kill", "freeze", pytest.param("isolate", marks=needs_root)])
+def test_a_round_breaks_the_master_and_reports(file, fault):
+    done, _, verdicts = one_round(file, f"redis-master-{fault}")
+    assert support.is_proven(verdicts), done.stdout
