@@ -17,7 +17,6 @@ LEFT = {
     # the words of recorded runs, which are read without the products
     "history.py": {"pgpool", "pooler", "postgresql", "redis", "sentinel", "EDGE_REDIS"},
     "judgement/earlier_runs.py": {"PostgreSQL", "PgPool", "Redis", "Vault"},
-    "judgement/checkers/leaders.py": {"redis_set"},
     "judgement/checkers/rounds.py": {"redis_set"},
     "report/recovery.py": {"Sentinel"},
     "runs/experiment.py": {"redis_set", "vault"},

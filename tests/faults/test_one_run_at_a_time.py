@@ -127,6 +127,7 @@ def test_a_killed_run_neither_keeps_nor_passes_on_its_lock(
 def test_no_command_changes_a_platform_that_a_run_holds(
     opened: ProcessTarget, monkeypatch: pytest.MonkeyPatch, command: str
 ) -> None:
+    monkeypatch.setenv("CHAOSBLINK_STATE", str(opened.state / "none"))  # never a platform of this machine
     for module in (platform_commands, run_commands):
         monkeypatch.setattr(module, "open_target", lambda _: opened)
     monkeypatch.setattr(platform_commands, "_local", lambda *_: opened)

@@ -221,9 +221,7 @@ def test_victims_survive_the_journal(target: ReleaseTarget) -> None:
     assert all(isinstance(victim, Victim) for victim in read)
 
 
-def test_a_hand_over_by_command_runs_in_the_leaders_pod(
-    target: KubernetesTarget, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_hand_over_by_command_runs_in_the_leaders_pod(target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch) -> None:
     ran, way = [], Service(settings={"hand_over": "promote {follower} 'not {leader}'"})
     monkeypatch.setattr(target, "services", lambda: {"postgresql": way})
     monkeypatch.setattr(target, "output_of", lambda leader, words, **_: ran.append((leader.name, words)))
