@@ -8,7 +8,7 @@ KIND_OPTIONS := --slow-machine
 # ZITADEL=PATH runs `chaos` and `kind` on ZITADEL itself (docs/guides/zitadel.md).
 WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
 
-.PHONY: help chaos defects track-record check test test-long kind test-kind test-your-platform bitnami load packages packages-kind packages-remove browser helm clean
+.PHONY: help chaos defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean
 .NOTPARALLEL: # tox needs the packages
 
 help: ## List the targets
@@ -28,6 +28,9 @@ test: browser helm $(TOX) ## Lint, types, unit tests, then one round of the thre
 
 test-long: packages $(TOX) ## The tests on a real platform that `make test` leaves out
 	$(TOX) run -q -e tests-long
+
+test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on machines and in containers; needs root and docker-compose
+	$(TOX) run -q -e tests-hosts
 
 kind: packages-kind $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
 	$(if $(ZITADEL),KIND_VALUES="$$KIND_VALUES --set 'zitadel.program=$$ZITADEL'" )$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
@@ -52,6 +55,9 @@ packages: ## Install what Debian provides (root or sudo); removes nothing, leave
 
 packages-kind: ## What `packages` installs, and what a kind cluster needs
 	scripts/install-packages.sh --kind
+
+packages-hosts: ## What `packages` installs, and the SSH server, sudo and iptables that tests/hosts needs
+	scripts/install-packages.sh iptables openssh-client openssh-server sudo
 
 packages-remove: ## Remove the packages that were installed here and that nothing else needs
 	scripts/install-packages.sh --remove

@@ -25,15 +25,16 @@ TYPED = [
     "platform/chart/files/kms",
     "platform/chart/files/receiver",
     "platform/chart/files/volume",
+    "platform/upstream/bitnami/measure.py",
     "track_record",
 ]
 
 
 def shell_scripts() -> list[str]:
-    """Files in the folders with scripts whose first line names a shell."""
-    folders = (".ci", "measurements", "scripts", "platform")
+    """Files in the folders with scripts that end in .sh, or whose first line names a shell."""
+    folders = (".ci", "chaosblink/platforms", "examples", "measurements", "scripts", "platform")
     files = [path for folder in folders for path in (ROOT / folder).rglob("*") if path.is_file()]
-    return [str(path.relative_to(ROOT)) for path in sorted(files) if is_shell(path)]
+    return [str(path.relative_to(ROOT)) for path in sorted(files) if path.suffix == ".sh" or is_shell(path)]
 
 
 def is_shell(path: Path) -> bool:

@@ -95,6 +95,17 @@ jobs:
       - run: make ${{ matrix.target }}
       - run: .ci/newer-debian.sh
         if: ${{ !cancelled() && matrix.target == 'test' }}
+  hosts:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      CHAOSBLINK_NO_SKIPS: tests/hosts
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo ln -s /usr/libexec/docker/cli-plugins/docker-compose /usr/local/bin/docker-compose
+      # A runner has Docker, so `make packages-kind` would leave out podman.
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq podman netavark aardvark-dns mmdebstrap debian-archive-keyring
+      - run: sudo --preserve-env=CI,CHAOSBLINK_NO_SKIPS make test-hosts
   track-record:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
