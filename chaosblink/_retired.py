@@ -6,7 +6,7 @@ import pkgutil
 import time
 from dataclasses import asdict, replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 OTHERS_SHARE = 0.25
 SUCCESSES = NEEDED = 100
@@ -124,3 +124,20 @@ def password_file(routes: dict[str, dict[str, Any]], secret: str) -> str:
 def Foreign(target: Any, kind: Any) -> Any:
     """Return a component of this kind; one class now serves every platform."""
     return kind(target)
+
+
+class Kind(NamedTuple):
+    """A kind of server: its usual port, its keys besides those of every kind, and what its Secret must contain."""
+
+    port: int
+    required: tuple[str, ...]
+    optional: tuple[str, ...]
+    credentials: tuple[str, ...]
+
+
+def kind_of(name: str) -> Kind:
+    """Return a kind of server, from the entry that its class declares."""
+    components = pkgutil.resolve_name("chaosblink.components")
+    entry = components.entry_of(name)
+    optional = tuple(key for key in entry.settings if key not in entry.required())
+    return Kind(components.KNOWN[name].port, tuple(entry.required()), optional, entry.account)

@@ -20,5 +20,8 @@ LOGIN_PORTS = (3000,)
 
 __getattr__ = moved_names(
     __name__,
-    **dict.fromkeys(("COMPONENT", "INSTANCE", "IN_FRONT", "NAME", "UNKNOWN", "Product"), "components.signs"),
+    **dict.fromkeys(
+        ("COMPONENT", "INSTANCE", "IN_FRONT", "NAME", "UNKNOWN", "Product", "Variables"), "components.signs"
+    ),
+    CRUNCHY="products.postgresql.signs",
 )

@@ -89,7 +89,10 @@ class Sentinel(Server):
 
     def version_of(self, instance: Instance) -> str:
         """Return the version that the Sentinel reports."""
-        return version(self, instance)
+        try:
+            return version(self.client(instance))
+        except redis.RedisError:  # a client connects when it is made
+            return ""
 
     def masters(self, instance: Instance) -> dict[str, dict[str, str]]:
         """Return the unparsed fields of SENTINEL MASTERS by set; empty when the Sentinel does not answer.

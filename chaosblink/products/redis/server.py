@@ -120,7 +120,10 @@ class Redis(Server):
 
     def version_of(self, instance: Instance) -> str:
         """Return the version that the server reports."""
-        return version(self, instance)
+        try:
+            return version(self.client(instance))
+        except redis.RedisError:  # a client connects when it is made
+            return ""
 
     def bound(self) -> Bound:
         """Sentinels notice and fail over; with min-replicas-to-write, writes wait until the old master is a replica.
@@ -188,11 +191,12 @@ class Redis(Server):
             raise PlatformError(f"{instance.name} did not report its settings: {type(error).__name__}") from None
 
 
-def version(servers: Server, instance: Instance) -> str:
-    """Return the version of a Redis or Sentinel server; empty when it does not answer."""
+def version(opened: redis.Redis) -> str:
+    """Return the server's version; empty when it does not answer. Closes the client."""
     try:
-        with servers.client(instance) as asked:
-            return str(asked.info("server")["redis_version"])
+        with opened as asked:
+            answer: Any = asked.info("server")
+            return str(answer["redis_version"])
     except (redis.RedisError, KeyError):
         return ""
 

@@ -101,4 +101,10 @@ def pg_bin() -> str:
     return str(Path(beside_path).parent) if beside_path else ""
 
 
-__getattr__ = moved_names(__name__, **dict.fromkeys(("IDENTITY", "PROMOTION_MS"), "products.postgresql.server"))
+__getattr__ = moved_names(
+    __name__,
+    **dict.fromkeys(
+        ("EMPTY_COMMIT", "IDENTITY", "POSITION", "PROMOTION_MS", "REPLICATION", "REPMGR", "TROUBLE"),
+        "products.postgresql.server",
+    ),
+)

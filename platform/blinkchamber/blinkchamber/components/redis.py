@@ -43,4 +43,7 @@ class Redis(server.Redis, Deployed):
         return super().client(instance) if instance else self.client_at(*self._target.endpoint("redis-master"))
 
 
-__getattr__ = moved_names(__name__, **dict.fromkeys(("connection",), "products.redis.server"))
+__getattr__ = moved_names(
+    __name__,
+    **dict.fromkeys(("INFO_MS", "ROLES", "TICK_MS", "TICKS", "connection", "version"), "products.redis.server"),
+)
