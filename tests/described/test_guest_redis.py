@@ -83,10 +83,10 @@ def test_redis_is_refused_before_the_first_write(check, serve, settings, cause):
 def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve, shop, monkeypatch):
     _, entries = serve(watching="sentinel down-after-milliseconds mymaster 60000")
     runs, warning = [], "redis: down-after-milliseconds is 60000, so back_within (30 s) cannot hold"
-    monkeypatch.setattr(from_file, "on", lambda *given: runs.append(given[-1]) or 0)
+    monkeypatch.setattr(from_file, "on", lambda target, *_: runs.append(target) or 0)
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert f"warning: {warning}" in check(0, "run", **entries)
-    assert runs[0].facts["warnings"][0].startswith(warning)
+    assert runs[0].checked["warnings"][0].startswith(warning)
     assert "warning" not in check(0, **entries | {"redis": entries["redis"] | {"back_within": "90s"}})
 
 
