@@ -41,9 +41,9 @@ class Trust(ssl.SSLContext):
             self.load_verify_locations(self._file)
             self._read_at = written_at
 
-    def _options(self, given: dict[str, Any]) -> dict[str, Any]:
+    def _options(self, options: dict[str, Any]) -> dict[str, Any]:
         self.read()
-        return {**given, "server_hostname": self.host} if self.host else given
+        return {**options, "server_hostname": self.host} if self.host else options
 
 
 CHEAP_CURVE = "prime256v1"

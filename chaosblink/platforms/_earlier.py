@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pkgutil
 from typing import Any
 
 from chaosblink.platforms.interface import Target
@@ -14,6 +15,11 @@ class _Completed(Target):
 
     def __init__(self, earlier: object) -> None:
         self._earlier = earlier
+
+    @property
+    def component_classes(self) -> Any:
+        """The chart's classes, with which earlier releases checked such a target."""
+        return pkgutil.resolve_name("blinkchamber.components:ALL")
 
     def __getattribute__(self, name: str) -> Any:
         earlier = object.__getattribute__(self, "_earlier")

@@ -75,20 +75,20 @@ def own_settings() -> Iterator[None]:
                 _kept.clear()
 
 
-def connect(**given: Any) -> psycopg.Connection[Any]:
+def connect(**options: Any) -> psycopg.Connection[Any]:
     """Like `psycopg.connect`, in autocommit mode; psycopg.Error if the connection fails.
 
     No statement is prepared.
     """
     with own_settings():
-        return psycopg.connect(**{**for_libpq(), **given}, autocommit=True, prepare_threshold=None)
+        return psycopg.connect(**{**for_libpq(), **options}, autocommit=True, prepare_threshold=None)
 
 
-async def connect_async(**given: Any) -> Connection:
+async def connect_async(**options: Any) -> Connection:
     """As `connect`, for asyncio."""
     with own_settings():
         return await psycopg.AsyncConnection.connect(
-            **{**for_libpq(), **given}, autocommit=True, prepare_threshold=None
+            **{**for_libpq(), **options}, autocommit=True, prepare_threshold=None
         )
 
 
