@@ -15,14 +15,12 @@ RELEASED = {"redis_wait"}
 """A key of experiment files."""
 LEFT = {
     # the words of recorded runs, which are read without the products
-    "history.py": {"pgpool", "pooler", "postgresql", "redis", "sentinel", "EDGE_REDIS"},
+    "history.py": {"EDGE_REDIS", "pgpool", "postgresql", "redis", "sentinel"},
     "judgement/earlier_runs.py": {"PostgreSQL", "PgPool", "Redis", "Vault"},
     "judgement/checkers/rounds.py": {"redis_set"},
     "report/recovery.py": {"Sentinel"},
     "runs/experiment.py": {"redis_set", "vault"},
-    "runs/for_platform.py": {"redis_set"},
-    "runs/from_file.py": {"redis_set"},
-    "runs/plan.py": {"REDIS_SETS", "redis_set"},
+    "runs/plan.py": {"REDIS_SETS"},
     "runs/storm_plan.py": {"postgresql", "redis", "vault"},
     "platforms/kubernetes/names.py": {"VAULT_INIT"},  # a moved name
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets

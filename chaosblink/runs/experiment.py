@@ -55,7 +55,7 @@ class Experiment:
     """Under fault: the first tag that is a component, else the first action's target."""
     faults: frozenset[str] = frozenset()
     """The action `pod_delete` injects `pod-delete`, `kill_mid_batch` injects `kill`."""
-    redis_set: int = 0
+    set_number: int = 0
     """The set that the first action hits, 0 if the plan chooses it."""
     seconds: int = 0
     """The usual duration of a round, 0 if its `extensions` do not say."""
@@ -84,6 +84,11 @@ class Experiment:
     """The shared method from which it was made for a platform file."""
     only_if_named: bool = False
     """Whether `--all` leaves it out."""
+
+    @property
+    def redis_set(self) -> int:
+        """The name of `set_number` in earlier releases."""
+        return self.set_number
 
     @property
     def takes_a_node(self) -> bool:
@@ -211,7 +216,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         tags=tags,
         component=component,
         faults=frozenset(fault if fault in faults.names() else fault.partition("-")[0] for fault in injected),
-        redis_set=int(found[1]) if victims and (found := re.search(r"@(\d+)", victims[0])) else 0,
+        set_number=int(found[1]) if victims and (found := re.search(r"@(\d+)", victims[0])) else 0,
         seconds=_setting(file, extensions, "round_takes_s", scalars.whole_duration, 0),
         rounds=_setting(file, extensions, "rounds", scalars.whole, ROUNDS, least=1),
         kind_cores=_setting(file, extensions, "kind_cores", scalars.whole, 0),

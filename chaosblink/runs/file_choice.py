@@ -35,7 +35,7 @@ def experiments(parts: Parts, options: Options) -> list[Experiment]:
             why = f"{said} cannot be run with --platform: {why_not_shared(experiment.find(said))}"
             raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
         own = experiment.find(said, description=Description(parts.given))
-        return replace(own, redis_set=1, called=own.file.name)
+        return replace(own, set_number=1, called=own.file.name)
 
     if options.experiments:
         return experiment.named(options, find)

@@ -46,7 +46,7 @@ def _made(method: str, component: str, role: str, description: Description, **se
         experiment.parsed(Path(name), content),
         called=name,
         method=method,
-        redis_set=1,
+        set_number=1,
         only_if_named=methods.shared()[method].only_if_named,
         back_within_s=description.settings(component, name).back_within,
     )

@@ -79,7 +79,7 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
         round=number,
         folder=f"{name}/round-{number:02d}",
         seed=chance.randrange(2**31),
-        set=experiment.redis_set or (first_set + number - 1) % REDIS_SETS + 1,
+        set=experiment.set_number or (first_set + number - 1) % REDIS_SETS + 1,
         delay_ms=chance.randrange(LONGEST_DELAY_MS),
         command=f"chaosblink run {shlex.join([*again.arguments(), *_values()])} {platform}".rstrip(),
     )
