@@ -107,3 +107,24 @@ def test_a_mistake_in_a_kind_is_named(tmp_path, written, said):
     with pytest.raises(PromiseError, match=re.escape(said)) as caught:
         load(file)
     assert str(caught.value).startswith(f"{file}: own-steady-state: ")
+
+
+def test_an_entry_is_like_an_engines_promise_or_one_above(tmp_path):
+    kind = {"methods": ["freeze"], "components": ["vault"]}
+    first = {"id": "a", "like": "writes-back", "sentence": "s", "applies_to": kind, "bound": 1, "reason": "r"}
+    second = {"id": "b", "like": "a", "sentence": "s", "applies_to": kind, "bound": 2}
+    file = tmp_path / "mine.yaml"
+    file.write_text(yaml.safe_dump({"sources": {"vault": "ours"}, "promises": [first, second, {"id": "fault-bites"}]}))
+    _, last, general = load(file)
+    assert (last.checker, last.component, last.reason, last.source, last.bound) == ("outage", "vault", "r", "ours", 2)
+    assert last.experiments == general.experiments == ["vault-leader-freeze"]
+    file.write_text(yaml.safe_dump({"promises": [first | {"like": "writes-bak"}]}))
+    with pytest.raises(PromiseError, match=r"mine\.yaml: a: like: .* did you mean writes-back"):
+        load(file)
+
+
+def test_a_released_files_entries_for_described_platforms_are_ignored(tmp_path):
+    file = one_promise(tmp_path, "{experiments: [storm], anywhere: {tags: [own-file]}}")
+    only_described = {"id": "$component-x", "anywhere": {"tags": ["may-lose"], "bound": "may_lose"}, "bound": None}
+    file.write_text(yaml.safe_dump({"promises": [*yaml.safe_load(file.read_text())["promises"], only_described]}))
+    assert [(each.id, each.experiments) for each in load(file)] == [("own-steady-state", ["storm"])]

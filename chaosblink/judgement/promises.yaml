@@ -1,6 +1,6 @@
 # What the engine asks of every platform. A product adds its own promises in products/NAME/promises.yaml.
-# A bound applies to every round: the largest value counts, never an average. docs/extending.md explains the keys that
-# every file of promises has. This file also has:
+# A bound applies to every round: the largest value counts, never an average. docs/reference/experiments.md
+# explains the keys that every file of promises has. This file also has:
 #
 #   bound      may name the key of the description that holds it: back_within, redundant_within or may_lose
 #   needs      what the platform must have (true) or lack (false):

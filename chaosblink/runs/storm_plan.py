@@ -61,7 +61,6 @@ def victims_among(names: Iterable[str]) -> Victims:
     return {kind.name: tuple(f"{kind.name}/{role}" for role in (kind.leading, *kind.working)) for kind in kinds}
 
 
-VICTIMS = victims_among(("postgresql", "vault", "redis"))
 KINDS: tuple[tuple[str, dict[str, Any]], ...] = (
     ("kill", {"stays_down": True}),
     ("pause", {}),
@@ -86,14 +85,16 @@ def left_out(target: Target) -> dict[str, str]:
     return {name: why for name, _ in KINDS if (why := faults.refusal(name, target))}
 
 
-def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims = VICTIMS) -> list[Wave]:
+def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | None = None) -> list[Wave]:
     """Return the waves of a storm; a longer storm with the same seed begins with the same waves.
 
-    Faults are dealt like cards, so that every kind occurs before any is repeated.
+    Faults are dealt like cards, so that every kind occurs before any is repeated. Without `victims`, every installed
+    store is hit.
     """
+    victims = victims_among(stores.names()) if victims is None else victims
     chance, waves = random.Random(seed), []
     jumping = [store for store in victims if components.KNOWN[store].takes_clock_jumps]
-    kinds = [(name, given, jumping if name == "clock-jump" else [*victims]) for name, given in KINDS]
+    kinds = [(name, arguments, jumping if name == "clock-jump" else [*victims]) for name, arguments in KINDS]
     kinds = [kind for kind in kinds if kind[0] not in without and kind[2]]
     deck = chance.sample(kinds, len(kinds))
     for number in range(1, whole_number("storm: seconds", seconds, WAVE_S, LONGEST_S) // WAVE_S + 1):
@@ -116,3 +117,10 @@ def described(target: Target, seed: int, seconds: int, command: str) -> str:
         *(f"{name} is not run: {why}" for name, why in without.items()),
     ]
     return "\n".join([*map(str, lines), f"replay it with: {command}"])
+
+
+def __getattr__(name: str) -> Victims:
+    """Return `VICTIMS` of earlier releases: those of every installed store."""
+    if name != "VICTIMS":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return victims_among(stores.names())

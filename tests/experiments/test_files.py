@@ -9,14 +9,15 @@ from blinkchamber.components import ALL
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
 from blinkchamber.runs.run import run
-from chaosblink import faults
+from chaosblink import faults, methods
 from chaosblink.clients.workload import bystander_paths, focus_paths
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import Needs
-from chaosblink.judgement import promises
+from chaosblink.judgement import kinds, promises
+from chaosblink.locations import EXPERIMENTS
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.selectors import CONTROL_PLANE, PATTERN
-from chaosblink.runs import experiment
+from chaosblink.runs import experiment, for_platform
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
@@ -123,3 +124,21 @@ def test_an_experiment_of_clusters_is_refused_locally_before_anything_is_brought
     monkeypatch.delenv("CHAOSBLINK_TARGET", raising=False)
     with pytest.raises(PlatformError, match=r"^vault-leader-pod-delete needs a cluster"):
         run("nobody", Options(("vault-leader-pod-delete",)), keep=False, overrides=(), progress=print)
+
+
+def test_a_name_has_the_same_method_with_a_platform_file() -> None:
+    """With BlinkChamber's settings, a described platform gets the very same steps, apart from Redis's sets."""
+    described = for_platform.experiments(methods.installed_description(), ["postgresql", "vault", "identity", "redis"])
+    both = [one for one in EVERY if one.name in described and not one.staging]
+    assert len(both) > 35
+    for one in both:
+        assert str(one.content["method"]).replace("@${set}", "") == str(described[one.name].content["method"])
+    labels = kinds.labels_in(EXPERIMENTS)
+    assert all(labels[name].method == each.method for name, each in described.items() if name in labels)
+
+
+def test_a_files_tags_say_how_its_fault_ends() -> None:
+    """The promises count the time to redundancy by them, so they must follow platform/description.yaml."""
+    for one in (one for one in EVERY if not one.staging):
+        undone = any(step["provider"]["func"] == "revert" for step in one.content["method"])
+        assert ("heals-itself" if undone else "held-then-undone") not in one.tags, one.name

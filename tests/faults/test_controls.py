@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from chaoslib.experiment import run_experiment
 
-from chaosblink import actions, activities, controls
+from chaosblink import actions, activities, controls, probes
 from chaosblink.injection import driver
 from chaosblink.injection import journal as injection_journal
 from chaosblink.platforms import PlatformError
@@ -124,3 +124,28 @@ def test_no_experiment_without_a_platform(monkeypatch: pytest.MonkeyPatch) -> No
     journal = _run(_experiment())
     assert journal["status"] == "interrupted"
     assert journal["run"] == []
+
+
+def _by_method(method: str) -> dict[str, Any]:
+    extension = {"name": "chaosblink", "method": method, "hold_for": "1s"}
+    about = {"title": "t", "description": "d", "tags": ["identity"]}
+    return about | {"extensions": [extension], "controls": [CONTROL], "method": []}
+
+
+def test_the_toolkit_alone_runs_a_file_that_names_a_shared_method(
+    opened: ProcessTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(probes, "steady", lambda components: components == ["identity"])
+    monkeypatch.setattr(probes, "becomes_redundant", lambda component, within: (component, within))
+    journal = _run(_by_method("freeze"))
+    assert (journal["status"], journal["deviated"]) == ("completed", False)
+    assert journal["steady_states"]["before"]["steady_state_met"]
+    ran = [(step["activity"]["provider"]["func"], step["status"]) for step in journal["run"]]
+    assert ran == [("pause", "succeeded"), ("revert", "succeeded"), ("becomes_redundant", "succeeded")]
+    assert driver.residue(opened) == []
+
+
+@pytest.mark.usefixtures("opened")
+def test_the_toolkit_alone_refuses_an_unknown_method(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(probes, "steady", lambda components: components == ["identity"])
+    assert _run(_by_method("frezee"))["status"] == "interrupted"
