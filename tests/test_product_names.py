@@ -19,9 +19,7 @@ LEFT = {
     "judgement/earlier_runs.py": {"PostgreSQL", "PgPool", "Redis", "Vault"},
     "judgement/checkers/rounds.py": {"redis_set"},
     "report/recovery.py": {"Sentinel"},
-    "runs/experiment.py": {"redis_set", "vault"},
-    "runs/plan.py": {"REDIS_SETS"},
-    "runs/storm_plan.py": {"postgresql", "redis", "vault"},
+    "runs/experiment.py": {"redis_set"},
     "platforms/kubernetes/names.py": {"VAULT_INIT"},  # a moved name
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},

@@ -187,7 +187,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         each for each in providers if each.get("module") == "chaosblink.actions" and each["func"] != "revert"
     ]
     if not our_actions and not any(map(_may_inject, providers)):
-        wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: vault/leader}}"
+        wanted = "{type: python, module: chaosblink.actions, func: kill, arguments: {victim: COMPONENT/ROLE}}"
         alone = f"to run it without load and verdicts: `chaos run {file}`"
         raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
     content = by_environment(content, file)

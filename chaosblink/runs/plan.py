@@ -15,7 +15,8 @@ from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run_folder import SECRET
 
-REDIS_SETS = 3
+SETS = 3
+"""The rounds of an experiment that leaves its set open take turns among this many."""
 LONGEST_DELAY_MS = 1000
 """Each round waits up to this long before it injects, so that faults do not fall in step with periodic checks."""
 
@@ -68,7 +69,7 @@ def make(experiments: Iterable[Experiment], options: Options, platform: str = ""
 
 def _planned(experiment: Experiment, number: int, options: Options, platform: str) -> PlannedRound:
     name, seed = experiment.name, options.seed
-    first_set = random.Random(f"{seed}/{name}").randrange(REDIS_SETS)
+    first_set = random.Random(f"{seed}/{name}").randrange(SETS)
     chance = random.Random(f"{seed}/{name}/{number}")
     again = Options((experiment.argument,), seed=seed, only_round=number, weakened=options.weakened)
     again = replace(again, variables=options.variables, var_files=options.var_files)
@@ -79,7 +80,7 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
         round=number,
         folder=f"{name}/round-{number:02d}",
         seed=chance.randrange(2**31),
-        set=experiment.set_number or (first_set + number - 1) % REDIS_SETS + 1,
+        set=experiment.set_number or (first_set + number - 1) % SETS + 1,
         delay_ms=chance.randrange(LONGEST_DELAY_MS),
         command=f"chaosblink run {shlex.join([*again.arguments(), *_values()])} {platform}".rstrip(),
     )
