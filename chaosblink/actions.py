@@ -21,6 +21,7 @@ logger = logging.getLogger("chaostoolkit")
 
 __all__ = [
     "drain",
+    "failover",
     "isolate",
     "kill",
     "pause",
@@ -83,6 +84,14 @@ def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any
                 rollback(open_target())
                 redundant_again(open_target(), victim)
     return effect
+
+
+def failover(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+    """Run the `failover` command of the managed service `victim` names (`postgresql/primary`), or ask the user to.
+
+    Returns once another server answers at its endpoint; fails if no effect shows within its `failover_within`.
+    """
+    return inject_fault("failover", victim, ttl)
 
 
 def pause(victim: str, ttl: float = TTL_S) -> dict[str, Any]:

@@ -17,6 +17,7 @@ from chaoslib.exceptions import InterruptExecution
 from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run, Secrets
 
 from chaosblink import arguments, components, methods
+from chaosblink.environment import SECRETS
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, awaited, mark
 from chaosblink.platforms import PlatformError, in_cluster, open_target
@@ -45,8 +46,6 @@ _rolling_back = threading.Event()
 _holds = threading.Event()
 """Set while the experiment may break the platform: it must not undo the faults of another run."""
 _held = ExitStack()
-SECRETS = "EXPERIMENT_SECRET_"
-"""Prefix of the variables by which a round gives an experiment its secrets."""
 GIVEN = "given by chaosblink"
 """The group of `secrets` with those that a round has taken out of the experiment's file."""
 SHORTEST_SECRET = 4

@@ -48,6 +48,8 @@ NETWORK = ("CURL_CA_BUNDLE", "NETRC", "REQUESTS_CA_BUNDLE", "SSL_CERT_DIR", "SSL
 
 CALLERS = dict(os.environ)
 """The caller's environment when this process began, with all that `isolate` and `forget_network` drop."""
+CARRIED, SECRETS = "EXPERIMENT_CALLERS_", "EXPERIMENT_SECRET_"
+"""Prefixes under which a round gives its experiment the variables that were dropped, and secrets."""
 
 
 def minimal(**extra: str) -> dict[str, str]:
@@ -66,6 +68,15 @@ def for_tools(**extra: str) -> dict[str, str]:
     """Return the caller's environment for a tool, with the system's folders in PATH and answers in English."""
     callers = {name: value for name, value in os.environ.items() if name != "LANGUAGE"}
     return {**callers, "PATH": _joined([*_callers_folders(), *SYSTEM_FOLDERS]), **LANGUAGE, **extra}
+
+
+def of_caller() -> dict[str, str]:
+    """Return the environment for a command of the user, also within an experiment, which has parts under a prefix."""
+    own = {**os.environ, **CALLERS}
+    found = {name: value for name, value in own.items() if not name.startswith((CARRIED, SECRETS, "CHAOSBLINK_"))}
+    for prefix in (CARRIED, SECRETS):
+        found |= {name.removeprefix(prefix): value for name, value in own.items() if name.startswith(prefix)}
+    return found
 
 
 def isolate() -> None:

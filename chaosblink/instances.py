@@ -45,6 +45,8 @@ class Instance:
         return host == self.address or host in names or host.split(".")[0] in names
 
 
+ENDPOINT = "endpoint"
+"""The key of an entry, and the setting of its `Service`, that names a managed service. Its servers are out of reach."""
 FACTS = {
     "data_may_stay": "the test data need not be removed",
     "administrator": "the account may run any command",

@@ -30,6 +30,8 @@ BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE = "by-itself", "after-its-steps", "after-a
 AFTER_FAILOVER, AFTER_RESTART = "after-the-failover", "after-the-restart"
 ENDINGS = (BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE, AFTER_FAILOVER, AFTER_RESTART)
 HELD, HEALS = "held-then-undone", "heals-itself"
+THROUGH_ENDPOINT = "through-endpoint"
+"""The tag of a method for managed services."""
 BOTH_LEAD_S = 5
 """Seconds for which a fault outlasts the failover, so that two leaders would both acknowledge writes."""
 HELD_S = 10
@@ -167,6 +169,11 @@ class _Use:
         return min(self._ttl, 900) + self._redundant_within
 
     @property
+    def _well(self) -> str:
+        """What the probes of redundancy show."""
+        return "in service" if THROUGH_ENDPOINT in self.method.tags else "redundant"
+
+    @property
     def _redundant_within(self) -> int:
         return max(self.settings.redundant_within, self.settings.back_within) + LATE_S
 
@@ -174,7 +181,7 @@ class _Use:
     def _ttl(self) -> int:
         """A time that outlasts the failover and, after a kill, a kubelet's back-off."""
         tags, settings = self.method.tags, self.settings
-        if "kubernetes" in tags or "switchover" in tags:  # the cluster or the store decides how long these take
+        if {"kubernetes", "switchover", "failover"} & {*tags}:  # the cluster or the store decides how long these take
             return settings.ttl or LONGEST_TTL_S
         failover = FAILOVER_S if "staged" in tags else LONGEST_FAILOVER_S  # a stage is awaited for all this time
         back_off = BACK_OFF_S if "kill" in tags else 0
@@ -205,7 +212,7 @@ class _Use:
     def steady_state(self) -> Content:
         """Return the hypothesis: every component involved is redundant, and a login succeeds."""
         verb = "is" if len(self._components) == 1 else "are"
-        title = f"{', '.join(self._components)} {verb} redundant, logins succeed"
+        title = f"{', '.join(self._components)} {verb} {self._well}, logins succeed"
         probes = [_probe(title, "steady", components=self._components)]
         for each in self.settings.cluster_probes if "kubernetes" in self._content["tags"] else ():
             probes.append(_step("probe", each["name"], each["module"], each["func"], each.get("arguments", {})))
@@ -228,7 +235,7 @@ class _Use:
             yield _step("action", "end the fault", "chaosblink.actions", "revert", {})
         for name in self._components:
             yield _probe(
-                f"{name} is redundant again", "becomes_redundant", component=name, within=self._redundant_within
+                f"{name} is {self._well} again", "becomes_redundant", component=name, within=self._redundant_within
             )
 
 

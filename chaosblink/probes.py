@@ -22,6 +22,7 @@ from chaosblink.clients.paths import Logins
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection import driver, journal
 from chaosblink.injection.journal import ROUND, mark
+from chaosblink.instances import ENDPOINT
 from chaosblink.platforms import Target, open_target
 from chaosblink.waiting import Timeout, until
 
@@ -221,7 +222,7 @@ def _logged_in(logins: Logins) -> bool:
 def _redundant(asked: components.Component, before: components.Redundancy | None = None) -> components.Redundancy:
     """Ask, and write the answer to the timeline and the log if it differs from the one before."""
     answer = asked.redundant()
-    if answer != before:
+    if answer != before and not asked.service.has(ENDPOINT):  # an endpoint shows no redundancy
         mark("redundant", {"component": asked.name, "redundant": answer.ok, "why": answer.why})
         logger.info(f"{asked.name} is {'' if answer.ok else 'not '}redundant: {answer.why}")
     return answer

@@ -22,7 +22,8 @@ class Answer:
     attached: bool = True
     """False for a follower that is not connected to a leader."""
     identity: str = ""
-    """What the server calls itself when it acknowledges a write, if not its name."""
+    """What the server calls itself when it acknowledges a write, if not its name. Behind an endpoint, it must differ
+    between servers, because only that shows a failover."""
     trouble: str = field(default="", compare=False)
     """Why it is not in service, to follow its name in a sentence; `Server.answer` sets it."""
 

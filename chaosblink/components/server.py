@@ -15,7 +15,7 @@ from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.entry import CA, Entry
 from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Call, Http, Known, Line, Page, Position, Question
-from chaosblink.instances import Instance, PlatformError, Service, Services, one_line
+from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service, Services, one_line
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
@@ -221,6 +221,10 @@ class Server:
             return replace(answer, trouble=f"is {answer.role or 'not understood'}{status}")
         return answer if answer.attached else replace(answer, trouble="is detached")
 
+    def identified(self, instance: Instance) -> Answer:
+        """Return the role and `identity` of the server that a new connection reaches, or raise as `ask` does."""
+        return self.read(self.ask(instance, self.asks(self.known)), instance, self.known)
+
     def answers(self) -> dict[Instance, Answer]:
         """Query all servers at the same time."""
         instances = self.instances()
@@ -268,7 +272,9 @@ class Server:
                 where = f" in set {number}" if len(sets) > 1 else ""
                 names = ", ".join(one.name for one in leaders)
                 troubles.append(f"{len(leaders)} servers lead{where}: {names}" if names else f"0 servers lead{where}")
-        return Findings(troubles) if troubles else self.replication(led)
+        if troubles or self.service.has(ENDPOINT):
+            return Findings(troubles, "" if troubles else "the endpoint leads to a server that takes writes")
+        return self.replication(led)
 
     def _by_set(self, instances: list[Instance]) -> dict[int, list[Instance]]:
         if not self.has_sets or not instances:

@@ -24,6 +24,8 @@ from chaosblink.platforms.interface import Platform
 ROUND = "CHAOSBLINK_ROUND"
 GO = "CHAOSBLINK_GO"
 """Path of a file. In a round, an experiment starts its method once this file exists."""
+TO_USER = "to_user"
+"""The key that is true in a `mark` whose text the round prints at once."""
 
 
 def awaited(go: Path) -> Path:

@@ -19,6 +19,7 @@ from typing import Any, NamedTuple, TypeVar
 from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, bracket
 from chaosblink.injection import journal
+from chaosblink.injection.at_endpoint import Failover
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.holding import HOLDER
 from chaosblink.platforms.hosts import rules
@@ -26,6 +27,7 @@ from chaosblink.platforms.hosts.process import own_network_id
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Shell, assigned, script
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
+from chaosblink.platforms.place_keys import FAILOVER
 from chaosblink.waiting import Timeout, until
 
 EFFECT_S = 15.0
@@ -299,6 +301,8 @@ class HostsDriver(faults.Driver):
     """Makes the faults of servers outside a cluster."""
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
+        if name == FAILOVER and self.target.parts.managed:
+            return faults.made(name, Failover, self.target, arguments)
         if name not in FAULTS:
             raise FaultError(self.target.cannot(name))
         fault = faults.made(name, FAULTS[name], self.target, arguments)

@@ -8,6 +8,7 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from chaosblink import components, scalars
+from chaosblink.instances import ENDPOINT
 from chaosblink.schemas import Schema, did_you_mean
 from chaosblink.text_files import FileError
 
@@ -114,6 +115,8 @@ class Description:
             for name, entry in content.items()
             if name in components.KNOWN
         }
+        self.managed = {name for name in self._by_component if ENDPOINT in content[name]}
+        """The components of which only an endpoint is known."""
         self._by_pattern = {
             pattern: settings_in(entry, f"{EXPERIMENTS}.{pattern}.")
             for pattern, entry in content.get(EXPERIMENTS, {}).items()

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
+from chaosblink.instances import ENDPOINT
 from chaosblink.platforms.kubernetes import label_selectors
 from chaosblink.schemas import Schema
 
 CLUSTER, CONTAINERS, MACHINES, PROCESSES = "kubernetes", "containers", "machines", "processes"
+FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
+"""The fault of a managed service and the key of its command, and the key of the time in which it must show."""
 
 
 def text(pattern: str, description: str) -> Schema:
@@ -86,6 +89,14 @@ PLACES = {
         | _OUTSIDE
         | _SUDO,
     ),
+    ENDPOINT: Place(
+        (ENDPOINT,),
+        {
+            ENDPOINT: text(ADDRESS, "the host and port that applications write to, as in db.example.com:5432"),
+            FAILOVER: COMMAND,
+            FAILOVER_WITHIN: text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 300s"),
+        },
+    ),
     CLUSTER: Place(
         ("namespace", "selector"),
         {
@@ -97,7 +108,7 @@ PLACES = {
         },
     ),
 }
-"""Each place outside a cluster is named by the key that lists its servers."""
+"""Each place outside a cluster is named by the key that lists its servers, or its endpoint."""
 
 
 def place_of(entry: dict[str, Any]) -> str:

@@ -10,15 +10,17 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from chaosblink import components, scalars, schemas, yaml_files
+from chaosblink import components, plugins, scalars, schemas, yaml_files
 from chaosblink._moved import moved_names
 from chaosblink.components.entry import Entry, Values
-from chaosblink.instances import FACTS, Service, Services
+from chaosblink.instances import ENDPOINT, FACTS, Service, Services
 from chaosblink.platforms.method_settings import EXPERIMENTS, SETTINGS_SCHEMA, Description
 from chaosblink.platforms.place_keys import (
     CLUSTER,
     COMMAND,
     CONTAINERS,
+    FAILOVER,
+    FAILOVER_WITHIN,
     MACHINES,
     NAME,
     PLACES,
@@ -77,6 +79,8 @@ def _entry(name: str, place: str = CLUSTER) -> Schema:
         LOSS: entry.takes_may_lose,
         **dict.fromkeys(("hand_over", *FACTS), entry.has_data),
     }
+    if place == ENDPOINT:
+        takes |= dict.fromkeys(("port", "hand_over", "redundant_within"), False)
     usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", *FACTS)}
     properties = {key: _text(setting.pattern, setting.description) for key, setting in entry.settings.items()}
     properties |= {key: schema for key, schema in (usual | own).items() if takes.get(key, True)}
@@ -160,7 +164,7 @@ class Part:
     def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
         """Return the service with these `Entry.values`, and write its secrets to files in a private folder."""
         settings, secrets = self.entry.for_clients(values, host)
-        settings |= {key: self.given[key] for key in ("hand_over", *FACTS) if key in self.given}
+        settings |= {key: self.given[key] for key in ("hand_over", ENDPOINT, *FACTS) if key in self.given}
         files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
         for name, file in files.items():
             write_private(file, secrets[name].encode())
@@ -174,6 +178,8 @@ class Part:
     @property
     def servers(self) -> dict[str, str]:
         """Outside a cluster, each server's name with the address that the file gives for it, or with none."""
+        if self.place == ENDPOINT:
+            return {f"{self.kind}-{ENDPOINT}": self.service}
         named = self.given.get(self.place, {})
         return dict(named) if isinstance(named, dict) else dict.fromkeys(named, "")
 
@@ -202,12 +208,18 @@ class Parts(dict[str, Part]):
         self.locustfile: str = content.get(LOCUSTFILE, "")
         for kind in (name for name in content if name not in NOT_SERVERS):
             known = {key: value for key, value in content[kind].items() if key in Part.__dataclass_fields__}
-            self[kind] = Part(kind, **{"port": components.KNOWN[kind].port, **known}, given=content[kind])
+            usual = {"port": components.KNOWN[kind].port, "service": content[kind].get(ENDPOINT, "")}
+            self[kind] = Part(kind, **usual | known, given=content[kind])
 
     @property
     def in_cluster(self) -> bool:
         """Whether the servers are pods. A file has all of them in a cluster, or none."""
         return all(part.place == CLUSTER for part in self.values())
+
+    @property
+    def managed(self) -> bool:
+        """Whether it describes managed services. A file has only those, or none."""
+        return any(part.place == ENDPOINT for part in self.values())
 
 
 def with_shared_accounts(services: Services) -> Services:
@@ -230,7 +242,7 @@ def seconds(bound: str) -> int:
 def _typed(key: str, text: Any) -> Any:
     """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
     with suppress(ValueError):
-        if key in (*BOUNDS, LOSS):
+        if key in (*BOUNDS, LOSS, FAILOVER_WITHIN):
             return f"{scalars.whole_duration(text)}s"
         if key == "limit":
             return f"{round(1000 * scalars.duration(text))}ms"
@@ -286,7 +298,11 @@ def _contradictions(parts: Parts) -> Iterator[str]:
         yield str(error)
     if not parts.in_cluster and any(part.place == CLUSTER for part in parts.values()):
         yield "it has servers in a cluster and outside; write a file for each"
+    if parts.managed and any(part.place != ENDPOINT for part in parts.values()):
+        yield "it has managed services and other servers; write a file for each"
     for kind, part in parts.items():
+        if part.place == ENDPOINT and kind not in plugins.installed("stores"):
+            yield f"{kind}.{ENDPOINT}: only a store can be tested through an endpoint"
         if part.place in (MACHINES, PROCESSES):
             yield from _unmanaged(part)
         for address in (part.service, *part.servers.values()) if part.place != CLUSTER else ():
@@ -299,7 +315,7 @@ def _contradictions(parts: Parts) -> Iterator[str]:
             yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
         if not all(secret for secret, _ in part.sources.values()):
             yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
-        for key in ("hand_over", "start", "stop"):
+        for key in ("hand_over", "start", "stop", FAILOVER):
             try:
                 shlex.split(part.given.get(key, ""))
             except ValueError:

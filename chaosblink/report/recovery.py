@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from chaosblink.components import LEADING
 from chaosblink.history import Event, Operation
+from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers.failover import leadership, roles_under_fault
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -67,6 +68,7 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
     if leader and (noticed is None or _when(leader) < _when(noticed)):
         noticed = leader
     follows = _first_fresh_success(recorded, _when(leader)) if leader else None
+    kind = "not visible" if ENDPOINT in recorded.proof else changes.kind
     return Blame(
         (
             _from_event("noticed", noticed, t0),
@@ -74,7 +76,7 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
             Stage("proxy follows", _ms(follows.end, t0), follows.server) if follows else Stage("proxy follows", None),
             Stage("login succeeds", login_ms),
         ),
-        changes.kind if led else NO_LEADER,
+        kind if led else NO_LEADER,
     )
 
 

@@ -22,11 +22,13 @@ from chaosblink.clients.workload import usable_paths
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import NEEDS_LOCAL, REVERT, Staging
-from chaosblink.instances import Service
+from chaosblink.instances import ENDPOINT, Service
 from chaosblink.judgement import kinds, promises
 from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.methods import CONTROL, Description
 from chaosblink.platforms import PlatformError, Target, selectors
+from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT
+from chaosblink.platforms.place_keys import FAILOVER
 from chaosblink.runs.experiment_environment import OURS, as_callers, by_environment, for_commands, with_variables
 from chaosblink.runs.options import Options
 from chaosblink.runs.storm_plan import LONGEST_S, WAVE_S
@@ -106,6 +108,11 @@ class Experiment:
         return "local" in self.tags
 
     @property
+    def sees_recovery(self) -> bool:
+        """Whether the platform shows when it can take the next fault. A managed service does not."""
+        return FAILOVER not in self.faults
+
+    @property
     def argument(self) -> str:
         """Its name on a command line, valid in any current folder."""
         return self.called or (self.name if known().get(self.name) == self.file else str(self.file))
@@ -144,6 +151,8 @@ class Experiment:
                 return target.why_absent(name)
         if self.restarts_in_partition and (why := target.cannot_restart_in_partition()):
             return why
+        if FAILOVER in self.faults and not target.services().get(self.component, Service()).has(ENDPOINT):
+            return NEEDS_ENDPOINT
         if "switchover" in self.faults and not target.services().get(self.component, Service()).value("hand_over"):
             return f"the platform file has no {self.component}.hand_over"
         return "; ".join(filter(None, (faults.refusal(fault, target) for fault in sorted(self.faults))))

@@ -13,8 +13,8 @@ from chaoslib.configuration import load_configuration
 from chaoslib.secret import load_secrets
 
 from chaosblink import scalars
-from chaosblink.controls import GIVEN, SECRETS
-from chaosblink.environment import CALLERS, as_called
+from chaosblink.controls import GIVEN
+from chaosblink.environment import CALLERS, CARRIED, SECRETS, as_called
 from chaosblink.runs import variables
 from chaosblink.text_files import FileError
 
@@ -31,8 +31,6 @@ INSIDE = re.compile(
     re.IGNORECASE | re.VERBOSE,
 )
 """A secret within a URL or a command line (group 2), after the text that gives it away (group 1)."""
-CARRIED = "EXPERIMENT_CALLERS_"
-"""Prefix under which the toolkit has a variable of the caller that our own libraries must not see."""
 _numbers = itertools.count(1)
 
 

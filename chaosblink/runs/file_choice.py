@@ -8,8 +8,10 @@ from pathlib import Path
 
 from chaosblink import components
 from chaosblink.history import BEHIND
-from chaosblink.instances import PlatformError
+from chaosblink.instances import ENDPOINT, PlatformError
 from chaosblink.methods import Description
+from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
+from chaosblink.platforms.place_keys import FAILOVER
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.plugins import installed
 from chaosblink.runs import experiment, for_platform
@@ -60,12 +62,18 @@ def lacking(chosen: Experiment, parts: Parts) -> str:
     """Return what the file lacks for an experiment; empty if it has everything."""
     if why := _missing(chosen.component, parts):
         return why
+    if parts.managed and chosen.faults != {FAILOVER}:
+        return ONLY_FAILOVER
+    if FAILOVER in chosen.faults and not parts.managed:
+        return NEEDS_ENDPOINT
     if "switchover" in chosen.faults and not parts[chosen.component].hand_over:
         return f"the platform file has no {chosen.component}.hand_over"
     return ""
 
 
 def _missing(kind: str, parts: Parts) -> str:
+    if kind in parts and parts[kind].place == ENDPOINT:
+        return ""
     needed = filter(None, (kind, BEHIND.get(kind), components.KNOWN[kind].elected_by))
     return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
 

@@ -14,7 +14,7 @@ from chaosblink.history import BEHIND, OWN_LOAD, OWN_PATH
 from chaosblink.judgement import kinds, promises
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms.method_settings import BOUNDS, Description
-from chaosblink.runs import experiment, storm_plan
+from chaosblink.runs import endpoint_promises, experiment, storm_plan
 from chaosblink.runs.experiment import DEFAULT, Experiment
 
 STORM = "storm"
@@ -29,6 +29,7 @@ def experiments(description: Description, components: Iterable[str], storm_s: in
         for component in components
         for name, method in methods.shared().items()
         for role in method.roles(component)
+        if component in description.managed or methods.THROUGH_ENDPOINT not in method.tags
     ]
     if hit := list(storm_plan.victims_among(description.components)):
         slowest = max(description.settings(store, STORM).redundant_within for store in hit)
@@ -42,8 +43,10 @@ def experiments(description: Description, components: Iterable[str], storm_s: in
 
 def _made(method: str, component: str, role: str, description: Description, **settings: Any) -> Experiment:
     name, content = methods.new(method, component, role, description, **settings)
+    made = experiment.parsed(Path(name), content)
     return replace(
-        experiment.parsed(Path(name), content),
+        made,
+        rounds=made.rounds if made.sees_recovery else 1,
         called=name,
         method=method,
         set_number=1,
@@ -105,7 +108,8 @@ class _Case:
     def promises(self, entry: dict[str, Any]) -> Iterator[Promise]:
         """Yield the promise of an entry, or one for each path of the user's application."""
         if entry.get("for_each") != "path":
-            yield self._filled(entry, self._words(), self._bounds())
+            promise = self._filled(entry, self._words(), self._bounds())
+            yield from endpoint_promises.narrowed(promise) if self._description.managed else [promise]
             return
         for name, path in self._description.paths.items():
             own = {"back_within": scalars.whole_duration(path["back_within"])} if "back_within" in path else {}
@@ -138,7 +142,7 @@ class _Case:
             "event": "the fault" if chosen.file.suffix else kinds.extension(chosen.content)["event"],
             "suffix": "" if DEFAULT in tags else f"-after-{chosen.name.removeprefix(f'{chosen.component}-')}",
             "since": "heal" if methods.HELD in tags else "t0",
-            "side": "before" if DEFAULT in tags else "around",
+            "side": "before" if DEFAULT in tags and not self._description.managed else "around",
             "safe_stores": ",".join(self._safe_stores),
             "copies": dict(self._copies),
         }

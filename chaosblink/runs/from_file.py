@@ -24,6 +24,7 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.platform_file import Parts, seconds
 from chaosblink.report.earlier import Earlier
 from chaosblink.runs import (
+    endpoint_promises,
     experiment,
     file_choice,
     for_platform,
@@ -56,6 +57,8 @@ def table(file: Path) -> str:
     else:
         target = HostsTarget.of(file, usable(parts))
         refused = {name: lacking(each, parts) or _refused(each, target) for name, each in every.items()}
+    if parts.managed:
+        notes = {name: [*notes[name], f"(not checked: {endpoint_promises.UNCHECKED})"] for name in every}
     rows = {name: " ".join([each.title, *notes[name]]) for name, each in every.items() if not refused[name]}
     rows |= {name: why for name, why in refused.items() if why}
     others = [each for each in experiment.every(lambda _: None) if each.name not in rows]
@@ -102,7 +105,7 @@ def check(name: str, file: Path, progress: Progress) -> int:
         return 0
     with _in_use(file, parts, progress) as target:
         _try(target, progress)
-        for why in filter(None, map(target.cannot, POSSIBLE)):
+        for why in dict.fromkeys(filter(None, map(target.cannot, POSSIBLE))):
             progress(f"warning: {why}")
     return 0
 

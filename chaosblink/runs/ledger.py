@@ -17,7 +17,7 @@ from chaosblink.clients.spec import Spec
 from chaosblink.platforms import Target
 
 FOLDER = "scratch"
-PLACE = ("namespace", "selector", "containers", "machines", "processes", "ssh")
+PLACE = ("namespace", "selector", "containers", "machines", "processes", "ssh", "endpoint")
 """The keys of a platform file's entry that decide which servers have the data. Accounts and bounds may change."""
 
 

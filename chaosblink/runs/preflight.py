@@ -17,6 +17,7 @@ from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
 from chaosblink.instances import Instance, PlatformError, one_line, refuse
 from chaosblink.platforms import in_cluster
 from chaosblink.platforms.file_target import FileTarget
+from chaosblink.platforms.hosts.endpoint import only_leader
 from chaosblink.platforms.platform_file import seconds
 from chaosblink.runs import advice, ledger, scratch, trial
 from chaosblink.runs.advice import REMEDIES as REMEDIES
@@ -90,6 +91,8 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
             checked.problems += problems
         elif stores.kind(kind):
             [leader] = [each for each in instances if servers.role(each) == servers.leading]
+            if target.parts.managed:
+                only_leader(servers, leader)
             _remove_earlier(target, kind, checked)
             _store(target, spec, leader, Demand(run_s, seconds(target.parts[kind].back_within)), checked)
     except Exception as error:  # client libraries raise their own types

@@ -25,7 +25,7 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion, what_went_wrong
 from chaosblink.history import OWN_LOAD, PATIENT, SESSIONS, Event, read_events, read_operations, write_lines
-from chaosblink.injection.journal import GO, awaited
+from chaosblink.injection.journal import GO, TO_USER, awaited
 from chaosblink.instances import one_line
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.durability import durability
@@ -37,7 +37,7 @@ from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
-from chaosblink.runs.watch import Unwell
+from chaosblink.runs.watch import Tail, Unwell
 from chaosblink.waiting import Timeout, until
 
 GO_FILE = "go"
@@ -141,8 +141,9 @@ class RoundUnderWay:
                 toolkit.check()
                 self._mark("baseline", event="reached")
                 threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
+                timeline = Tail(self._folder / "timeline.jsonl")
                 self._go.touch()
-                self._until_over(toolkit)
+                self._until_over(toolkit, timeline)
             fault = self._fault()
             self._until_normal(fault)
         self._progress("  reading every store on every server")
@@ -185,11 +186,18 @@ class RoundUnderWay:
         command += ["--hypothesis-strategy", "after-method-only"] if weakened else []
         return Companion("chaos toolkit", [*command, str(file)], self._logs / "chaos.log", environment)
 
-    def _until_over(self, toolkit: Companion) -> None:
+    def _until_over(self, toolkit: Companion, timeline: Tail) -> None:
         """Wait for the toolkit's end. An experiment that lasts too long is ended, and then undoes its faults."""
         within = max(EXPERIMENT_WITHIN, 2.0 * self._experiment.seconds)
+
+        def over() -> bool:
+            for event in timeline.new_lines():
+                if event["data"].get(TO_USER):
+                    self._progress(event["data"]["text"])
+            return toolkit.ended
+
         try:
-            until(lambda: toolkit.ended, within, "the experiment is over", every=0.2)
+            until(over, within, "the experiment is over", every=0.2)
         except Timeout:
             self._mark("mark", text=f"the experiment was not over within {within:g} s and was ended")
             toolkit.stop(ENDED_WITHIN)

@@ -219,7 +219,7 @@ class Session:
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
         """Run the rounds, then repeat at most twice those with late clients, whatever they found."""
         due, done = planned, 0
-        for _ in range(1 + self._repeats):
+        for _ in range(1 + (self._repeats if chosen.sees_recovery else 0)):
             try:
                 if not self._finish(chosen, due):
                     return

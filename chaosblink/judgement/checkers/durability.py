@@ -204,7 +204,8 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
     An acknowledgement lies between start and end of its operation; the end is when a client could rely on it.
     """
     acknowledged = [op for op in recorded.written if op.id in lost]
-    after = [milliseconds(op.end - recorded.hit_at) for op in acknowledged]
+    hit_at = recorded.proof.get("last_answer", recorded.hit_at)  # a provider may act long after its command
+    after = [milliseconds(op.end - hit_at) for op in acknowledged]
     if side == "around":
         return max(map(abs, after), default=0.0), 0
     if side == "before":

@@ -26,7 +26,10 @@ def obtain(target: HostsTarget, yes: bool) -> None:
     if file.exists() and set(servers) <= set(json.loads(file.read_text(encoding="utf-8"))):
         return
     places = {part.place for part in target.parts.values()}
-    click.echo("Runs with this file kill, freeze, stop and cut off these servers, which can lose data:")
+    faults = (
+        "test a failover of these services" if target.parts.managed else "kill, freeze, stop and cut off these servers"
+    )
+    click.echo(f"Runs with this file {faults}, which can lose data:")
     click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
     if not yes and not (sys.stdin.isatty() and click.confirm("Allow this?")):
         raise PlatformError("nothing was changed; --yes allows it")

@@ -152,7 +152,7 @@ class Shell:
                 self.close()
                 raise
         if status:
-            raise Failed(f"{self.host}: {_last_words(output) or f'a command ended with exit code {status}'}")
+            raise Failed(f"{self.host}: {last_words(output) or f'a command ended with exit code {status}'}")
         return output
 
     def _send(self, data: bytes) -> None:
@@ -174,7 +174,7 @@ class Shell:
         return output.decode(errors="replace").strip(), int(status.split()[0])
 
     def _lost(self, output: str) -> str:
-        said = f"{self.host}: {_last_words(output) or 'the connection was lost'}"
+        said = f"{self.host}: {last_words(output) or 'the connection was lost'}"
         if "sudo" in output:
             return f"{said}; `sudo -n sh` must work there without a password"
         if self._process.wait() == 255 and self.host.destination:
@@ -182,5 +182,6 @@ class Shell:
         return said
 
 
-def _last_words(output: str) -> str:
+def last_words(output: str) -> str:
+    """Return the end of a command's output on one line."""
     return " ".join(" ".join(output.strip().splitlines()[-3:]).split())[-300:]

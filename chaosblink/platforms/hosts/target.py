@@ -17,17 +17,23 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from chaosblink.environment import DESCRIPTION, forget_network
-from chaosblink.instances import Instance, Lifetime, PlatformError, Services
+from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Services
 from chaosblink.platforms.file_target import SUMMARY, FileTarget
 from chaosblink.platforms.hosts import accounts, engine
 from chaosblink.platforms.hosts.container import Container
+from chaosblink.platforms.hosts.endpoint import Endpoint
 from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.state import state_root, unwritable, write_private
 
-SERVERS: dict[str, type[HostedServer]] = {CONTAINERS: Container, MACHINES: Machine, PROCESSES: Process}
+SERVERS: dict[str, type[HostedServer]] = {
+    CONTAINERS: Container,
+    MACHINES: Machine,
+    PROCESSES: Process,
+    ENDPOINT: Endpoint,
+}
 POSSIBLE = ("kill", "stop", "pause", "isolate")
 T = TypeVar("T")
 _servers: dict[tuple[str, str], HostedServer] = {}
@@ -160,6 +166,8 @@ class HostsTarget(FileTarget):
         return [] if component in self.parts else [self.why_absent(component)]
 
     def cannot(self, fault: str) -> str:
+        if self.parts.managed:
+            return self._refusal(fault)
         if fault == "switchover":
             return ""
         if fault not in POSSIBLE:

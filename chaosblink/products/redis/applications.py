@@ -22,6 +22,8 @@ def redis_client(spec: Spec) -> Write:
     route = RedisRoute.of(spec)
     address = route.edge_address.split(",")[0]
     client = redis.Redis(address, route.edge_port, **_account(route.username, route.password_file))
+    if not spec.states("redis", "may_overwrite"):
+        return lambda: client.rpush(key(spec.run, "applications"), "written")
     return lambda: client.set(REDIS_KEY, "written")
 
 

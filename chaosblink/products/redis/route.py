@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar, Self
 
 from chaosblink.clients.spec import Route, Spec
-from chaosblink.instances import Service
+from chaosblink.instances import ENDPOINT, Service
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,6 +25,8 @@ class RedisRoute(Route):
     username: str = ""
     sentinel_username: str = ""
     """ACL users; empty for the default one."""
+    managed: bool = False
+    """Whether there are no Sentinels, and `edge_*` is the only way to the master."""
 
     @classmethod
     def described(cls, spec: Spec) -> Self | None:
@@ -33,4 +35,5 @@ class RedisRoute(Route):
         sentinel = spec.services.get("sentinel", Service())
         passwords = (service.files["password"], sentinel.files.get("password", ""))
         users = (service.value("username"), sentinel.value("username"))
-        return cls(*passwords, service.address, service.port, sentinel.value("master"), spec.confirmed, *users)
+        entrance, managed = (service.address, service.port), service.has(ENDPOINT)
+        return cls(*passwords, *entrance, sentinel.value("master"), spec.confirmed, *users, managed)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import Advice
@@ -90,8 +91,13 @@ class Redis(Server):
     def position(cls, ask: Ask, _known: Known) -> Position:
         """Return the replication stream's id and offset. The Sentinels' greetings move it on every two seconds."""
         [text] = ask(Commands((("INFO", "replication"),)))
-        told = dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+        told = _fields(text)
         return Position(int(told["master_repl_offset"]), told["master_replid"])
+
+    def identified(self, instance: Instance) -> Answer:
+        """Every start of a server has a run id of its own."""
+        role, text = self.ask(instance, Commands((("ROLE",), ("INFO", "server"))))
+        return replace(self.read([role], instance, self.known), identity=_fields(text).get("run_id", ""))
 
     @property
     def has_administrator(self) -> bool:
@@ -215,6 +221,10 @@ def connection(address: str, port: int, password: str | None, username: str = ""
         single_connection_client=True,
         **for_redis(),
     )
+
+
+def _fields(info: str) -> dict[str, str]:
+    return dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
 
 
 TICK_MS = 100.0

@@ -43,6 +43,8 @@ class Redis(Store):
 
     def patient_paths(self) -> list[str]:
         """Return paths that confirm each write with WAIT, or a plain one if they cannot or the timed writers do."""
+        if self._route.managed:
+            return [f"{self.name}/{THROUGH_EDGE}"]
         plain = f"{self.name}/{PLAIN}"
         if not self._can_wait():
             return [plain]
@@ -72,6 +74,8 @@ class Redis(Store):
     def serves(self, path: PathSpec) -> bool:
         """An application's account may lack LLEN, and redis-py alone needs an address that follows the master."""
         needs = {"read": self._is_administrator, "redis-py": self._has_entrance and self._may_overwrite}
+        if self._route.managed:
+            needs |= {"redis-py": True, "redis-py+Sentinel": False}
         return needs.get(kind_of(path.path), True)
 
     @property
@@ -113,8 +117,9 @@ class Redis(Store):
         return f"Valkey {told['valkey_version']}" if "valkey_version" in told else str(told["redis_version"])
 
     def settings(self, leader: Instance) -> Settings:
-        watched = self._watched(self.spec.of("sentinel")[0])
-        found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
+        found = {}
+        for watched in map(self._watched, self.spec.of("sentinel")[:1]):
+            found = {name: str(watched[name]) for name in ("down-after-milliseconds", "failover-timeout", "quorum")}
         found |= {name: self._setting(leader, name) for name in ("min-replicas-to-write", "appendonly")}
         return {"replication": "asynchronous"} | found
 

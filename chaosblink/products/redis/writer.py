@@ -276,7 +276,7 @@ class RedisPath:
 
 def _master(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
     store = path.split("/", maxsplit=1)[0]
-    if store == "redis-master":
+    if store == "redis-master" or route.managed:
         return None
     password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
     return MasterOfSet(
@@ -376,7 +376,8 @@ class PatientRedis(RedisPath):
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         super().__init__(spec, path)
         self._kept = Kept(self._connect, path.connections, full=True)
-        self._wait = kind_of(path.path) != PLAIN
+        if not self._route.managed:  # there, it waits only if the timed writers do
+            self._wait = kind_of(path.path) != PLAIN
         self._behind_edge: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
 
     def _server(self, link: Connection) -> str:
@@ -384,7 +385,7 @@ class PatientRedis(RedisPath):
 
     async def _connect(self) -> Connection:
         link = await super()._connect()
-        if not self._master:
+        if not self._master and not self._route.managed:
             told = dict(field.split("=", 1) for field in str(await command(link, "CLIENT", "INFO")).split())
             self._behind_edge[link] = self._spec.name_of("redis", told["laddr"].rpartition(":")[0].strip("[]"))
         link.socket_timeout = None

@@ -1,0 +1,162 @@
+"""The failover of a managed service: the user's command or the user starts it, and the endpoint must show its effect.
+
+It is dated from the command's start, because a provider may act at any moment after that.
+"""
+
+from __future__ import annotations
+
+import shlex
+import subprocess
+import tempfile
+import time
+from contextlib import suppress
+from pathlib import Path
+
+from chaosblink import components, environment, scalars
+from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
+from chaosblink.injection.journal import TO_USER, mark
+from chaosblink.instances import ENDPOINT, Instance
+from chaosblink.platforms.hosts.endpoint import only_leader
+from chaosblink.platforms.hosts.shell import last_words
+from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.platforms.place_keys import FAILOVER, FAILOVER_WITHIN
+from chaosblink.waiting import Timeout, until
+
+WITHIN_S = 300
+"""Seconds for the effect to show and the command to end, unless the entry has `failover_within`."""
+ASK_EVERY_S = 0.25
+"""Each question opens a connection, so that it reaches the server to which the endpoint leads now."""
+
+
+class Failover:
+    """Nothing undoes it, because the new leader stays."""
+
+    def __init__(self, target: HostsTarget) -> None:
+        self._target = target
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        """Return the selected endpoint; the journal gets its leader and the command."""
+        from chaosblink.platforms.selectors import resolve  # imports client libraries that a guardian does not need
+
+        [endpoint] = resolve(self._target, selector, seed)
+        entry = self._target.server(endpoint).entry
+        leader = only_leader(components.of(self._target, endpoint.component), endpoint)
+        place = {"component": endpoint.component, "leader": leader, "entry": entry}
+        return [Victim(endpoint.name, 0, 0.0, {}, place)]
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Return once another server leads and the command has ended, or the endpoint has been down for too long."""
+        [victim] = victims
+        kind, entry = victim.place["component"], victim.place["entry"]
+        within = scalars.whole_duration(entry.get(FAILOVER_WITHIN, WITHIN_S))
+        [endpoint] = self._target.instances(kind)
+        watch = _Watch(components.of(self._target, kind), endpoint, victim.place["leader"])
+        if FAILOVER in entry:
+            _until_done(_Command(entry[FAILOVER], Path(entry["directory"])), watch, within)
+        else:
+            mark("mark", {"text": f"start the failover of {entry[ENDPOINT]} now, within {within} s", TO_USER: True})
+            with suppress(Timeout):
+                until(watch.sees_successor, within, "another server leads", every=ASK_EVERY_S)
+        evidence = watch.evidence(within, scalars.whole_duration(self._target.parts[kind].back_within))
+        proof = {
+            ENDPOINT: entry[ENDPOINT],
+            "signalled": watch.began,
+            "last_answer": watch.last_answer,
+            "victims": [{"instance": victim.instance, **evidence}],
+            "bracket": bracket(watch.began, watch.last_question),
+        }
+        return Effect(FAILOVER, victims, watch.began, proof)
+
+    def revert(self, effect: Effect) -> None:
+        """Do nothing: the new leader stays."""
+
+    def residue(self, victims: list[Victim]) -> list[str]:  # noqa: ARG002
+        """Return nothing: no process is held and no packet dropped."""
+        return []
+
+
+class _Watch:
+    """Asks which server leads behind an endpoint, until it is another one. Times are in ns."""
+
+    def __init__(self, servers: components.Server, endpoint: Instance, leader: str) -> None:
+        self._servers, self._endpoint, self._old, self._new = servers, endpoint, leader, ""
+        self.began = self.last_question = time.monotonic_ns()
+        self.last_answer = self.began
+        """When the old leader was last seen to lead."""
+
+    def sees_successor(self) -> bool:
+        """Ask once more, and return whether another server has answered as the leader."""
+        if not self._new:
+            leader = self._leader()
+            self.last_question = time.monotonic_ns()
+            if leader == self._old:
+                self.last_answer = self.last_question
+            else:
+                self._new = leader
+        return bool(self._new)
+
+    def evidence(self, within: int, back_within: int) -> dict[str, object]:
+        """Return what shows the effect; FaultError if nothing does.
+
+        An outage that is longer than allowed is an effect too, so that a failover which never ends breaks its promise.
+        """
+        if self._new:
+            return {"old_leader": self._old, "new_leader": self._new}
+        if self.last_question - self.last_answer > back_within * 1e9:
+            return {"old_leader": self._old, "no_leader_since": self.last_answer}
+        remedy = f"if the failover takes longer, raise {self._servers.name}.{FAILOVER_WITHIN}"
+        raise FaultError(f"no effect showed, because no other server answered within {within} s; {remedy}")
+
+    def _leader(self) -> str:
+        try:
+            answer = self._servers.identified(self._endpoint)
+        except Exception:  # client libraries raise their own types during an outage
+            return ""
+        return answer.identity if answer.role == self._servers.leading else ""
+
+
+class _Command:
+    """The user's command, with the user's environment and no shell.
+
+    Nothing ends it, not even Ctrl-C: half a failover could leave the service without a leader.
+    """
+
+    def __init__(self, written: str, directory: Path) -> None:
+        words = shlex.split(written)
+        self.output = tempfile.TemporaryFile()  # noqa: SIM115 - a pipe would break when the run ends
+        try:
+            self.process = subprocess.Popen(
+                words,
+                cwd=directory,
+                env=environment.of_caller(),
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                stderr=self.output,
+                start_new_session=True,
+            )
+        except OSError as error:
+            self.output.close()
+            raise FaultError(f"{words[0]} cannot be started: {error.strerror}") from None
+
+    def has_succeeded(self) -> bool:
+        """Return whether it has ended; FaultError with its last words if that was with an error."""
+        if code := self.process.poll():
+            self.output.seek(0)
+            said = last_words(self.output.read().decode(errors="replace"))
+            raise FaultError(f"the command ended with exit code {code}" + (f": {said}" if said else ""))
+        return code is not None
+
+
+def _until_done(command: _Command, watch: _Watch, within: int) -> None:
+    """Watch the endpoint while the command runs, because some commands wait for the end of the failover."""
+
+    def done() -> bool:
+        replaced, code = watch.sees_successor(), command.process.poll()
+        return code is not None and (replaced or code != 0)
+
+    with command.output:
+        with suppress(Timeout):
+            until(done, within, "another server leads", every=ASK_EVERY_S)
+        if not command.has_succeeded():
+            remedy = f"let it end, and raise {FAILOVER_WITHIN}"
+            raise FaultError(f"the command still runs after {within} s (pid {command.process.pid}); {remedy}")

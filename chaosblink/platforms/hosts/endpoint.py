@@ -1,0 +1,55 @@
+"""A managed service, of which only an endpoint is known. It counts as one server: whichever answers there."""
+
+from __future__ import annotations
+
+from chaosblink.components import Server
+from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, one_line
+from chaosblink.platforms.hosts.server import HostedServer, Location, resolved, split_address
+from chaosblink.platforms.hosts.shell import Host
+from chaosblink.platforms.place_keys import FAILOVER
+
+ONLY_FAILOVER = "a managed service allows only its failover, because its servers are out of reach"
+NEEDS_ENDPOINT = "a forced failover needs an entry with an `endpoint` in a platform file"
+CONNECTIONS = 10
+"""New connections that must reach one server. An endpoint that picks one of two at random passes once in 512 times."""
+
+
+class Endpoint(HostedServer):
+    """The address at which a provider offers the service's present leader."""
+
+    @property
+    def host(self) -> Host:
+        return Host()
+
+    def locate(self) -> Location:
+        """Keep the host's name, because providers fail over by giving it another address."""
+        host, port = split_address(self.entry[ENDPOINT])
+        resolved(host)
+        return Location(host, port)
+
+    def lifetime(self) -> Lifetime:
+        """Return a life that never ends: only the product's own protocol tells whether a server runs."""
+        return Lifetime(0, 0.0)
+
+    def described(self) -> str:
+        way = f"command: {self.entry[FAILOVER]}" if FAILOVER in self.entry else "you start the failover by hand"
+        return f"the service at {self.entry[ENDPOINT]}; {way}"
+
+    def cannot(self, fault: str) -> str:
+        return "" if fault == FAILOVER else ONLY_FAILOVER
+
+
+def only_leader(servers: Server, endpoint: Instance) -> str:
+    """Return the leader behind an endpoint; PlatformError unless another answer there would prove a failover."""
+    try:
+        answers = [servers.identified(endpoint) for _ in range(CONNECTIONS)]
+    except Exception as error:  # client libraries raise their own types
+        raise PlatformError(f"the endpoint does not say which server answers: {one_line(error)}") from None
+    if any(answer.role != servers.leading for answer in answers):
+        raise PlatformError(f"the endpoint does not always lead to the {servers.leading}; name the one for writes")
+    identities = {answer.identity for answer in answers}
+    if "" in identities:
+        raise PlatformError(f"{servers.title} does not tell which server answers, so name its servers instead")
+    if len(identities) > 1:
+        raise PlatformError(f"{len(identities)} servers answer at the endpoint, so a failover would not show there")
+    return identities.pop()
