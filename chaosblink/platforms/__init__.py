@@ -6,9 +6,10 @@ import os
 from typing import TYPE_CHECKING, TypeGuard
 
 from chaosblink import plugins
+from chaosblink._moved import moved_names
 from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import Instance, Lifetime, PlatformError, name_at
-from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, FROM_HOST, TARGET, WHOLE_NODE, Target, entrance
+from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET, Target
 
 if TYPE_CHECKING:
     from chaosblink.platforms.kubernetes.target import KubernetesTarget
@@ -16,14 +17,11 @@ if TYPE_CHECKING:
 __all__ = [
     "CONTEXT",
     "DEFAULT_NAME",
-    "FROM_HOST",
     "TARGET",
-    "WHOLE_NODE",
     "Instance",
     "Lifetime",
     "PlatformError",
     "Target",
-    "entrance",
     "in_cluster",
     "name_at",
     "open_target",
@@ -47,3 +45,10 @@ def open_target(name: str | None = None) -> Target:
         raise PlatformError(NAME_A_FILE)
     target: Target = plugins.load("places", place)(name or os.environ.get("CHAOSBLINK_PLATFORM") or DEFAULT_NAME)
     return target
+
+
+__getattr__ = moved_names(
+    __name__,
+    entrance="blinkchamber.chart.description",
+    **dict.fromkeys(("WHOLE_NODE", "FROM_HOST"), "blinkchamber.cluster.chart_names"),
+)

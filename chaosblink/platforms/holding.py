@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import secrets
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from chaosblink.instances import PlatformError
+from chaosblink._moved import moved_names
 from chaosblink.platforms import processes
 
 if TYPE_CHECKING:
@@ -37,7 +36,7 @@ def handed_on(state: Path) -> Iterator[None]:
         os.environ.pop(HOLDER, None)
         if before is not None:
             os.environ[HOLDER] = before
-        if _text(written) == holder:
+        if holder_of(state) == holder:
             written.unlink()
 
 
@@ -46,32 +45,23 @@ def holding(target: Target) -> AbstractContextManager[None]:
 
     PlatformError while another run holds it.
     """
-    return nullcontext() if _held_for_us(target.state / "holder") else target.hold()
+    return nullcontext() if _held_for_us(target.state) else target.hold()
 
 
-def refuse_while_held(state: Path) -> None:
-    """Raise PlatformError while a run holds the local platform in this directory; write nothing there."""
-    with suppress(FileNotFoundError), (state / "lock").open() as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            pid = _text(state / "holder").partition(" ")[0]
-            process = f" (process {pid})" if pid else ""
-            raise PlatformError(
-                f"another run{process} holds platform {state.name!r}; wait for it to end, or end it first"
-            ) from None
-
-
-def _held_for_us(written: Path) -> bool:
+def _held_for_us(state: Path) -> bool:
     holder = os.environ.get(HOLDER)
-    if not holder or _text(written) != holder:
+    if not holder or holder_of(state) != holder:
         return False
     pid, tick, _ = holder.split()
     return str(processes.started(int(pid))) == tick
 
 
-def _text(file: Path) -> str:
+def holder_of(state: Path) -> str:
+    """Return what the run that holds the platform in this directory has written (see `HOLDER`); empty without one."""
     try:
-        return file.read_text()
+        return (state / "holder").read_text()
     except FileNotFoundError:
         return ""
+
+
+__getattr__ = moved_names(__name__, refuse_while_held="blinkchamber.local.target")

@@ -11,16 +11,13 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import filelock
 
+from chaosblink._moved import moved_names
 from chaosblink.instances import Instance, Lifetime, PlatformError, Services
 from chaosblink.platforms.holding import handed_on
 
 if TYPE_CHECKING:
     from chaosblink.judgement.promises import Promise
 
-WHOLE_NODE = "node-"
-"""Prefix of the faults that hit a node with all its instances."""
-FROM_HOST = (WHOLE_NODE, "upgrade")
-"""Prefixes of the faults that a driver on a kind cluster's host injects."""
 DEFAULT_NAME = "blinkchamber"
 TARGET = "CHAOSBLINK_TARGET"
 """Environment: `local` (default), `kind` or `kubernetes`; `nodes` is for the node driver."""
@@ -169,18 +166,6 @@ class Target:
         return path
 
 
-def entrance(target: Target, name: str) -> tuple[str, int]:
-    """Return all addresses of `endpoint(name)`, separated by commas as in libpq's `host`, and the port.
-
-    Locally each edge instance has its own address, and a client tries the next if one refuses, as with several A
-    records; on Kubernetes the edge's Service is one address for all ready instances.
-    """
-    address, port = target.endpoint(name)
-    if target.kind != "local":
-        return address, port
-    return ",".join(edge.address for edge in target.instances("edge")), port
-
-
 class Breakable(Platform, Protocol):
     """Instances whose processes and packets can be reached from here."""
 
@@ -214,3 +199,10 @@ class Supervised(Breakable, Protocol):
 
     def empty(self, instance: Instance) -> int:
         """Remove the data of a stopped instance, and return the number of files removed."""
+
+
+__getattr__ = moved_names(
+    __name__,
+    entrance="blinkchamber.chart.description",
+    **dict.fromkeys(("WHOLE_NODE", "FROM_HOST"), "blinkchamber.cluster.chart_names"),
+)

@@ -15,13 +15,14 @@ from chaoslib.experiment import run_experiment
 from click.testing import CliRunner
 
 from blinkchamber.cli import platform_commands
+from blinkchamber.local.target import refuse_while_held
 from blinkchamber.runs import platform_life
 from chaosblink import actions, activities, controls
 from chaosblink.cli import main, run_commands
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.holding import HOLDER, holding, refuse_while_held
+from chaosblink.platforms.holding import HOLDER, holding
 from tests.faults.process_target import ProcessTarget
 
 RUN = """

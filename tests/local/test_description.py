@@ -1,12 +1,15 @@
 """`chaosblink describe` prints a local platform in the format that users write."""
 
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from blinkchamber.chart.as_platform_file import printed
+from blinkchamber.components import ALL
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget, write_record
+from chaosblink import components
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.platforms import platform_file
 
@@ -32,3 +35,13 @@ def test_the_description_is_a_valid_platform_file(tmp_path: Path, monkeypatch: p
     assert f"password: file:{tmp_path}/chaos-password" in text
     assert "# edge: edge-0 at 127.18.9." in text
     assert SECRET not in text
+
+
+def test_a_run_records_the_version_of_every_component_and_the_stand_ins(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(components, "of", lambda _target, name: SimpleNamespace(version=lambda: f"{name} 1"))
+    target = LocalTarget.__new__(LocalTarget)
+    target.layout = Layout("own", load_values(), "127.18.9", False)
+    target.settings = target.layout.values
+    facts = target.facts()
+    assert facts["versions"] == {name: f"{name} 1" for name in ALL}
+    assert "Kubernetes" in facts["stand_ins"]

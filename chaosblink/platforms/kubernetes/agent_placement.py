@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 
+from chaosblink._moved import moved_names
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
@@ -36,19 +37,6 @@ def confine(agents: Json, nodes: set[str]) -> None:
     terms = [{"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]} for node in sorted(nodes)]
     pod_spec(agents)["affinity"] = {"nodeAffinity": {REQUIRED: {"nodeSelectorTerms": terms}}}
     del pod_spec(agents)["priorityClassName"]
-
-
-def drop_refused_priority(api: Api, agents: Json) -> None:
-    """Remove the priority class if a dry run shows that the cluster reserves it, as GKE does."""
-    spec = pod_spec(agents)
-    box = {"name": "agent", "image": spec["containers"][0]["image"]}
-    tried = {key: spec[key] for key in ("priorityClassName", "serviceAccountName")} | {"containers": [box]}
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "chaosblink-agent-"}, "spec": tried}
-    try:
-        api.ask("try a pod", f"{CORE}/namespaces/{names.NAMESPACE}/pods", "POST", pod, dryRun="All")
-    except PlatformError as error:
-        if re.search("(?i)priority ?class", str(error)):
-            del spec["priorityClassName"]
 
 
 def pulling(api: Api, source: str, objects: list[Json]) -> list[Json]:
@@ -87,3 +75,6 @@ def why_missing(api: Api) -> str:
         if events and not reasons:
             reasons = [" ".join(max(events, key=lambda event: event.get("lastTimestamp") or "")["message"].split())]
     return "; ".join(reasons) or "Kubernetes reports no cause"
+
+
+__getattr__ = moved_names(__name__, drop_refused_priority="blinkchamber.cluster.release_rights")

@@ -9,8 +9,9 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from blinkchamber.chart.description import entrance
 from blinkchamber.locations import CHART
-from chaosblink.platforms import entrance, open_target
+from chaosblink.platforms import open_target
 from chaosblink.products.postgresql.libpq import for_libpq
 
 PERSON = "user-1@blinkchamber.test"

@@ -7,11 +7,12 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from blinkchamber.chart.description import entrance
 from blinkchamber.clients.routes import login_route
 from chaosblink.judgement.checkers import sessions as checker
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.platforms import entrance, open_target
+from chaosblink.platforms import open_target
 from chaosblink.products.identity import sessions
 from chaosblink.products.identity.sessions import Sessions
 from chaosblink.products.postgresql.libpq import for_libpq

@@ -34,6 +34,9 @@ def entry(target: Target, component: str) -> Entry:
     """Return a component's entry: its servers, the settings of its clients, and where their account is."""
     product, service = components.entry_of(component), target.services().get(component, Service())
     settings = {"issuer": f"https://{service.value('host')}", "master": "set-1", **service.settings}
+    if "hand_over" in settings and not in_cluster(target):  # only a cluster's agents send a signal
+        leader = "redis@1" if component == "redis" else component
+        settings["hand_over"] = shlex.join(["chaosblink", "switchover", "--name", target.name, leader])
     keys = [*product.settings, *(("hand_over", *FACTS) if product.has_data else ())]
     files = {name: Path(file) for name, file in service.files.items() if name in _account_of(component)}
     where = _pods(target, component, files) if in_cluster(target) else _processes(target, component, files)

@@ -7,7 +7,7 @@ from blinkchamber.components.postgresql import Postgresql
 from chaosblink._moved import moved_names
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
-from chaosblink.platforms.interface import Target, entrance
+from chaosblink.platforms.interface import Target
 
 
 def services(target: Target) -> Services:
@@ -32,6 +32,18 @@ def services(target: Target) -> Services:
         "sentinel": Service(),
         "identity": Service(*entrance(target, "identity"), {"host": identity.HOST}, ca),
     }
+
+
+def entrance(target: Target, name: str) -> tuple[str, int]:
+    """Return all addresses of `endpoint(name)`, separated by commas as in libpq's `host`, and the port.
+
+    Locally each edge instance has its own address, and a client tries the next if one refuses, as with several A
+    records; on Kubernetes the edge's Service is one address for all ready instances.
+    """
+    address, port = target.endpoint(name)
+    if target.kind != "local":
+        return address, port
+    return ",".join(edge.address for edge in target.instances("edge")), port
 
 
 def _stated(*facts: str) -> dict[str, str]:

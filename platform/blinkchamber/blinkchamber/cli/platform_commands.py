@@ -12,12 +12,12 @@ import click
 
 from blinkchamber.cli.options import instance_argument, name_option, or_in_cluster, values_options
 from blinkchamber.cli.programs import exit_code_of
-from blinkchamber.local.target import LocalTarget, own_state
+from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.options import Duration, clear_errors, progress
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
-from chaosblink.platforms.holding import holding, refuse_while_held
+from chaosblink.platforms.holding import holding
 
 
 @click.command()

@@ -11,10 +11,11 @@ from pathlib import Path
 
 import httpx
 
+from blinkchamber.chart.description import entrance
 from blinkchamber.components.identity import runs_program
 from blinkchamber.components.vault import HOST
 from chaosblink.components import https
-from chaosblink.platforms import Target, entrance, in_cluster
+from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.kubernetes import names
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.state import write_private

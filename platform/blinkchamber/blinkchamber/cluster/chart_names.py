@@ -28,6 +28,10 @@ VAULT_INIT = ("blinkchamber", "vault-init")
 """Namespace and name of the Secret in which the Job vault-setup stores the output of `operator init`."""
 HOST = "CHAOSBLINK_NODE_DRIVER"
 """Variable in the suite's pods: address of the driver of node faults on the cluster's host; empty without one."""
+WHOLE_NODE = "node-"
+"""Prefix of the faults that hit a node with all its instances."""
+FROM_HOST = (WHOLE_NODE, "upgrade")
+"""Prefixes of the faults that a driver on a kind cluster's host injects."""
 PREFIX = "kind-"
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 
 from blinkchamber.cluster.release_listing import namespaces
 from blinkchamber.cluster.release_manifests import render
@@ -11,7 +12,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, names
 from chaosblink.platforms.kubernetes.allowing import Progress
-from chaosblink.platforms.kubernetes.api import Api, Missing
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.granting import all_or_nothing, label
 from chaosblink.platforms.kubernetes.job import pod_variables
@@ -66,7 +67,7 @@ def allow(api: Api, image: str, options: str, nightly: str, progress: Progress) 
             _label(api, namespace)
         applier.apply(made[:1])  # the namespace must exist first
         applier.apply([each for each in objects if each is not daemons])
-        agent_placement.drop_refused_priority(api, daemons)
+        drop_refused_priority(api, daemons)
         applier.apply([daemons])
         allowing.until_agents_are_ready(api)
     progress(f"chaos is allowed in cluster {api.cluster}: {', '.join(namespaces(api))}; agents are ready")
@@ -87,3 +88,16 @@ def _label(api: Api, namespace: str) -> None:
             f"cluster {api.cluster} has no namespace {namespace}: deploy the platform there first "
             f"({SCRIPTS}/deploy-umbrella.sh install --context {api.cluster})"
         ) from None
+
+
+def drop_refused_priority(api: Api, agents: Json) -> None:
+    """Remove the priority class if a dry run shows that the cluster reserves it, as GKE does."""
+    spec = agent_placement.pod_spec(agents)
+    box = {"name": "agent", "image": spec["containers"][0]["image"]}
+    tried = {key: spec[key] for key in ("priorityClassName", "serviceAccountName")} | {"containers": [box]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "chaosblink-agent-"}, "spec": tried}
+    try:
+        api.ask("try a pod", f"{CORE}/namespaces/{names.NAMESPACE}/pods", "POST", pod, dryRun="All")
+    except PlatformError as error:
+        if re.search("(?i)priority ?class", str(error)):
+            del spec["priorityClassName"]

@@ -13,11 +13,11 @@ from typing import Any, NoReturn
 from blinkchamber.chart import capacity
 from blinkchamber.chart.target import ChartTarget
 from blinkchamber.cluster import chart_names, values
+from blinkchamber.cluster.chart_names import FROM_HOST
 from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
 from blinkchamber.cluster.release_rights import command_options, guard
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.interface import FROM_HOST
 from chaosblink.platforms.kubernetes import allowing, names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from blinkchamber.cluster.chart_names import WHOLE_NODE
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places
 from chaosblink.injection.by_agents import AgentFault
-from chaosblink.platforms import WHOLE_NODE
 from chaosblink.platforms.kubernetes.agent_client import Agent
 
 

@@ -15,6 +15,7 @@ from typing import Any
 import psutil
 
 from blinkchamber.chart.target import ChartTarget
+from blinkchamber.cluster.chart_names import WHOLE_NODE
 from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, enter, environment
 from blinkchamber.local.supervisor import Supervisor
@@ -22,7 +23,8 @@ from chaosblink import text_files
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.environment import forget_network
 from chaosblink.instances import Instance, Lifetime, PlatformError
-from chaosblink.platforms.interface import DEFAULT_NAME, WHOLE_NODE
+from chaosblink.platforms.holding import holder_of
+from chaosblink.platforms.interface import DEFAULT_NAME
 from chaosblink.state import ROOTS_STATE, state_root
 from chaosblink.waiting import until
 
@@ -100,6 +102,19 @@ def refuse_while_coming_up(state: Path) -> None:
                     f"platform {state.name!r} is being brought up by process {pid}: wait until it is up, "
                     "or end that process, which removes the platform"
                 ) from None
+
+
+def refuse_while_held(state: Path) -> None:
+    """Raise PlatformError while a run holds the local platform in this directory; write nothing there."""
+    with contextlib.suppress(FileNotFoundError), (state / "lock").open() as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            pid = holder_of(state).partition(" ")[0]
+            process = f" (process {pid})" if pid else ""
+            raise PlatformError(
+                f"another run{process} holds platform {state.name!r}; wait for it to end, or end it first"
+            ) from None
 
 
 class LocalTarget(ChartTarget):

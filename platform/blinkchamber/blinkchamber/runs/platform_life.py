@@ -19,11 +19,10 @@ from blinkchamber.components import ALL
 from blinkchamber.local import bring_up as local
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.network import host as host_address
-from blinkchamber.local.target import LocalTarget, state_of
+from blinkchamber.local.target import LocalTarget, refuse_while_held, state_of
 from chaosblink import components
 from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
-from chaosblink.platforms.holding import refuse_while_held
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs import run_folder
 from chaosblink.waiting import Timeout, until
