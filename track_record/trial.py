@@ -108,7 +108,7 @@ class Trial:
     def observe_postgresql(self) -> None:
         """Start the suite's observer, and wait until it has seen the primary."""
         password, servers = str(self.target.secret_file("chaos-password")), self.target.instances("postgresql")
-        self._accompany("observer", ObserverSpec(str(self.folder), [], servers, postgresql_password_file=password))
+        self._accompany("observer", ObserverSpec(str(self.folder), [], servers, files={"chaos-password": password}))
         until(lambda: '"primary"' in (self.folder / rounds.TIMELINE).read_text(), WITHIN_S, "the primary is observed")
 
     def _accompany(self, name: str, spec: Spec | ObserverSpec) -> None:

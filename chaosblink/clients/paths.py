@@ -32,9 +32,9 @@ class Reader(Protocol):
 class PathKind:
     """The paths that are not a store's, and whose names begin with the name of one entry point."""
 
-    client: ClassVar[Callable[[Spec, PathSpec], Path]]
+    client: Callable[[Spec, PathSpec], Path]
     """Makes the client of one path; ValueError if the platform lacks what it needs."""
-    reader: ClassVar[Callable[[Spec, str], Reader] | None] = None
+    reader: Callable[[Spec, str], Reader] | None = None
     """Makes the final read, if the paths store something in the component of that name."""
     checks_a_password: ClassVar[bool] = False
     """Whether each operation costs a login, so that its rate must follow that of the logins."""

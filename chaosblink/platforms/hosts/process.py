@@ -98,5 +98,5 @@ class Machine(Process):
     def locate(self) -> Location:
         _, *names = self.shell.run("identity").split()
         hostname = self.host.hostname()
-        address = self.written_address(MACHINES) or (resolved(hostname), self.entry["port"])
-        return Location(*address, (self.short_name, hostname, *names))
+        address, port = self.written_address(MACHINES) or (resolved(hostname), self.entry["port"])
+        return Location(address, port, (self.short_name, hostname, *names))

@@ -70,7 +70,7 @@ class HostsTarget(FileTarget):
         for kind, part in parts.items():
             entry = part.given | {"port": part.port, "directory": str(path.parent)}
             if "ssh_config" in entry:
-                entry["ssh_config"] = str(path.parent / Path(entry["ssh_config"]).expanduser())
+                entry["ssh_config"] = str(path.parent / Path(str(entry["ssh_config"])).expanduser())
             entries[kind] = entry | engine.find(entry) if part.place == CONTAINERS else entry
         state = state_root() / "servers" / hashlib.sha256(os.fsencode(path)).hexdigest()[:16]
         return cls(file.stem, state, shlex.join(["--platform", str(file)]), parts.given, entries)

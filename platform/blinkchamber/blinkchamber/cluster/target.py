@@ -78,7 +78,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         return "" if fits else f"needs {cores} cores on kind"
 
     @cached_property
-    def settings(self) -> dict[str, Any]:
+    def settings(self) -> dict[str, Any]:  # type: ignore[override]
         """The release's values."""
         return values.mounted() if names.in_pod() else values.of_release(self.api)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 from collections.abc import Iterator, Mapping
 from functools import cache
+from typing import Any
 
 from blinkchamber.components.deployed import Deployed
 from blinkchamber.locations import CHART
@@ -18,7 +19,7 @@ OF_THE_ENGINE = ("identity", "postgresql", "redis", "sentinel", "vault")
 
 
 @cache
-def _deployed(kind: type[Server]) -> type[Deployed]:
+def _deployed(kind: Any) -> type[Deployed]:
     """Give a plain `Server` the chart's defaults."""
     return kind if issubclass(kind, Deployed) else type(kind.__name__, (kind, Deployed), {})
 

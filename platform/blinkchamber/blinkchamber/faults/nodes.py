@@ -18,6 +18,7 @@ class NodeFault(AgentFault):
     """A fault of one node. For the run, the victims are the instances on it; for the driver, the node itself."""
 
     needs = Needs.WHOLE_NODE
+    _target: ReleaseTarget
 
     def __init__(self, target: ReleaseTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
         if unknown := set(arguments) - {"inbound", "outbound"}:

@@ -9,6 +9,7 @@ import time
 from dataclasses import asdict, dataclass, replace
 
 from blinkchamber.cluster import release_changes
+from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.pods import PodFault, workloads
 from chaosblink.platforms.kubernetes import changes
@@ -34,6 +35,8 @@ class Recorded:
 
 class Rescaling(PodFault):
     """Base of faults that change a Deployment's number of pods, which is recorded in the victims' `place`."""
+
+    _target: ReleaseTarget
 
     def revert(self, effect: Effect) -> None:
         """Restore the Deployment's number and return once exactly that many pods exist, all ready."""

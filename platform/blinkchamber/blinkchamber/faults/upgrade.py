@@ -27,6 +27,8 @@ class Upgrade(PodFault):
     It needs the rights of the person who started the run, so the driver on the host carries it out.
     """
 
+    _target: ReleaseTarget
+
     def __init__(self, target: ReleaseTarget, values: dict[str, str], ttl: float) -> None:
         super().__init__(target)
         self._ttl, self._arguments = ttl, {"values": values}
