@@ -39,8 +39,17 @@ def _interruptible() -> None:
         signal.signal(number, signal.default_int_handler)
 
 
+@pytest.fixture
+def told(request: pytest.FixtureRequest) -> Iterator[list[str]]:
+    """An entry's lines for the summary."""
+    lines: list[str] = []
+    yield lines
+    shortened = [f"  {textwrap.shorten(line, 118)}" for line in lines]
+    request.config.stash.setdefault(FINDINGS, []).extend([request.node.name, *shortened])
+
+
 @pytest.fixture(params=["bad", "ours"])
-def trial(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Trial]:
+def trial(request: pytest.FixtureRequest, tmp_path: Path, told: list[str]) -> Iterator[Trial]:
     """Servers in their own namespaces, none of them started. Their logs stay beside the recording."""
     own = [setting for marker in request.node.iter_markers("values") for setting in marker.args]
     try:
@@ -55,8 +64,7 @@ def trial(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Trial]:
     finally:
         with undisturbed():
             bring_up.down(target.name)
-    lines = [f"  {textwrap.shorten(line, 118)}" for line in made.told]
-    request.config.stash.setdefault(FINDINGS, []).extend([request.node.name, *lines])
+    told += made.told
 
 
 def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
