@@ -77,6 +77,7 @@ def test_a_failover_by_hand_shows_the_writes_that_the_replica_never_got(pair, tm
     assert len(lost) > 100
     assert hit.data["proof"]["victims"][0]["new_leader"] == replica.info()["run_id"]
     assert run.returncode == 1
+    assert "with WAIT: not tested" in (folder.parent / "summary.json").read_text()
     assert not replica.keys()
 
 

@@ -46,6 +46,7 @@ def parameters(address: str, port: int, user: str, database: str, password: str)
         "tcp_user_timeout": 3000,
         **for_libpq(),
         "application_name": "chaosblink",
+        "client_encoding": "UTF8",  # psycopg returns bytes from a database whose encoding is SQL_ASCII
     }
 
 

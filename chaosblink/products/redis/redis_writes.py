@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from chaosblink.history import PATIENT_KINDS, kind_of, store_of
+from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability, is_plain
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -17,10 +18,10 @@ def redis_writes(recorded: Round) -> dict[str, Tally]:
     lost = {operation for copy in copies for operation in (*copy.lost, *copy.lost_plain)}
     read, all_wait = any(copy.role in LEADERS for copy in copies), only_confirmed_count(recorded)
     kinds: dict[str, set[str]] = {"plain": set(), "confirmed": set()}
-    store = recorded.store
+    store, confirming = recorded.store, () if ENDPOINT in recorded.proof else PATIENT_KINDS
     for op in recorded.written:
         if op.outcome == "ok" and store_of(op.path) == store:
-            waited = not is_plain(op) and (all_wait or kind_of(op.path) in PATIENT_KINDS)
+            waited = not is_plain(op) and (all_wait or kind_of(op.path) in confirming)
             kinds["confirmed" if waited else "plain"].add(op.id)
     return {kind: Tally(len(ids), len(ids & lost) if read else None) for kind, ids in kinds.items() if ids}
 
