@@ -15,6 +15,7 @@ TYPED = [
     "conftest.py",
     "defects",
     "examples/etcd",
+    "examples/mongodb",
     "loadtests",
     "measurements",
     "platform/blinkchamber/blinkchamber",

@@ -118,6 +118,14 @@ jobs:
       - name: What a fresh machine lacks
         run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-root-path: /opt/micromamba
+          environment-name: mongodb
+          create-args: -c conda-forge mongodb
+          init-shell: none
+      # Only mongod: the environment's other programs would hide Debian's.
+      - run: ln -s /opt/micromamba/envs/mongodb/bin/mongod /usr/local/bin/mongod
       - run: make track-record OPTIONS=--basetemp=/tmp/track-record
       - uses: actions/upload-artifact@v4
         if: failure()
