@@ -74,8 +74,15 @@ def one_round(file, experiment):
 
 
 def is_proven(judged):
-    """Return whether the fault hit and is gone, and every other promise has a verdict too."""
-    return judged["fault-bites"] == judged["fault-is-gone"] == "pass" and "unknown" not in judged.values()
+    """Return whether the fault hit and is gone, and every other promise has a verdict too.
+
+    While a former master still serves all clients, none writes to the new one. That loses writes, but does not show
+    that both would accept them.
+    """
+    unknown = {promise for promise, verdict in judged.items() if verdict == "unknown"}
+    if judged.get("one-failover-while-held") == judged["nothing-acknowledged-is-lost"] == "fail":
+        unknown.discard("one-leader-acknowledges")
+    return judged["fault-bites"] == judged["fault-is-gone"] == "pass" and not unknown
 
 
 def holds(folder, secret):

@@ -90,18 +90,20 @@ def until_steady(environment):
     until(lambda: patronictl(environment, "list").count(" running ") == 3, 180, "three servers run", every=2)
 
 
-class TestRunningServers:
-    @pytest.fixture(scope="class")
-    def servers(self, podman):
-        compose, environment = ["docker-compose", "--file", EXAMPLE / "compose.yaml"], os.environ | podman
-        try:
-            call(*compose, "up", "--detach", env=environment)
-            until_steady(environment)
-            patronictl(environment, "edit-config", "--force", "-sttl=20", "-sloop_wait=2", "-sretry_timeout=5")
-            yield podman
-        finally:
-            call(*compose, "down", "--timeout=1", env=environment)
+@pytest.fixture(scope="class")
+def servers(podman):
+    """Run the example's servers for one class of tests, with shorter timeouts."""
+    compose, environment = ["docker-compose", "--file", EXAMPLE / "compose.yaml"], os.environ | podman
+    try:
+        call(*compose, "up", "--detach", env=environment)
+        until_steady(environment)
+        patronictl(environment, "edit-config", "--force", "-sttl=20", "-sloop_wait=2", "-sretry_timeout=5")
+        yield podman
+    finally:
+        call(*compose, "down", "--timeout=1", env=environment)
 
+
+class TestRunningServers:
     @pytest.fixture
     def file(self, servers, caller, tmp_path):
         for name, value in servers.items():
