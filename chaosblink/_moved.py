@@ -7,10 +7,12 @@ import sys
 import warnings
 from collections.abc import Callable, Sequence
 from importlib.abc import InspectLoader, Loader, MetaPathFinder
-from importlib.machinery import ModuleSpec
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import find_spec
 from types import CodeType, ModuleType
 from typing import Any
+
+from chaosblink import _retired
 
 MOVED = {
     "agent": "injection.agent",
@@ -196,6 +198,7 @@ MOVED = {
     "report.templates": "report.publish",
     "run_rounds": "judgement.recorded_run",
     "runs.cache_watch": "blinkchamber.runs.cache_watch",
+    "runs.catalogue": "_retired",
     "runs.cluster_life": "blinkchamber.cluster.cluster_life",
     "runs.described": "platforms.kubernetes",
     "runs.described.promises": "runs.for_platform",
@@ -249,6 +252,50 @@ MOVED = {
 }
 """Old module or package to the next one, below `chaosblink` unless it is the plug-in's. The longest match wins."""
 
+LEFT: dict[str, dict[str, str]] = {
+    "blinkchamber.chart.vault_program": {"blinkchamber.chart.programs": "ANSWERS_WITHIN_S"},
+    "blinkchamber.cli.platform_commands": {"blinkchamber.cli.extended": "rollback"},
+    "blinkchamber.cluster.cluster_life": {"runs.jobs": "fetch"},
+    "blinkchamber.conformance.exposure": {"_retired": "SHORTEST writings_in"},
+    "blinkchamber.load.measure": {"clients.locust": "USERS headless own"},
+    "blinkchamber.node_driver.faults": {"blinkchamber.node_driver.verbs": "HostVerbs"},
+    "blinkchamber.node_driver.nodes": {"blinkchamber.node_driver.verbs": "Admission"},
+    "cli": {
+        "cli.completion": "complete",
+        "blinkchamber.cli.platform_commands": "execute logs start status stop",
+        "blinkchamber.cli.suite_commands": "conformance load procedures",
+    },
+    "cli.errors": {"platforms.redaction": "NAMED PATTERNS LEFT_OUT SHORTEST"},
+    "cli.help_page": {"_retired": "TASKS"},
+    "clients.workload": {"products.postgresql.entry": "TABLES"},
+    "components.server": {"_retired": "Described"},
+    "injection.agent.verbs": {"injection.guardian": "Guardian"},
+    "injection.by_agents": {"platforms.kubernetes.agent_client": "CONTACT_EVERY_S"},
+    "judgement.kinds": {"_retired": "ANYWHERE Tags tags_in"},
+    "judgement.recorded_run": {"report.verdict_view": "title"},
+    "platforms.kubernetes.described_target": {"products.postgresql.entry": "TABLES"},
+    "platforms.kubernetes.inventory": {"_retired": "PORTS"},
+    "platforms.kubernetes.job": {"report.junit": "CONFORMANCE"},
+    "platforms.kubernetes.listing": {"blinkchamber.cluster.release_listing": "WORKLOADS_FRESH_S"},
+    "platforms.kubernetes.products": {
+        "_retired": "GUESSES OTHER_KEYS POOLER_PORTS PORT_NAMES PORTS PRODUCTS VARIABLES"
+    },
+    "platforms.platform_file": {"_retired": "IN_THE_FILE KINDS LABEL SCHEMA STORE TLS"},
+    "runs.experiment": {"judgement.kinds": "SUFFIXES"},
+    "runs.experiment_environment": {"_retired": "DROPPED"},
+    "runs.from_file": {"runs.for_platform": "STORM_S"},
+    "runs.plan": {"runs.experiment": "DEFAULT NEEDS_CLUSTER known", "_retired": "REDIS_SETS"},
+    "runs.round": {
+        "runs.scratch": "CLEAN_WITHIN_S",
+        "runs.streams": "LOOK_EVERY_S",
+        "runs.preflight": "STEADY_WITHIN_S",
+    },
+    "runs.run": {"_retired": "Terms versions"},
+    "runs.run_folder": {"blinkchamber.runs.suites": "INTERRUPTED SHIPPED own try_files"},
+    "runs.specs": {"blinkchamber.runs.extras": "EDGE_PATHS NODE_PATHS", "clients.workload": "login_path"},
+}
+"""For a present module, the names that have left it by their new homes. All modules are named as in `MOVED`."""
+
 
 def _full(name: str) -> str:
     return name if name.startswith("blinkchamber") else f"chaosblink.{name}"
@@ -266,10 +313,12 @@ def present_name(name: str) -> str | None:
     return None
 
 
-def moved_names(module: str, **homes: str) -> Callable[[str], Any]:
+def moved_names(module: str, otherwise: Callable[[str], Any] | None = None, /, **homes: str) -> Callable[[str], Any]:
     """Return a module's `__getattr__` for names that have left it; each home is named as in `MOVED`."""
 
     def find(name: str) -> Any:
+        if name not in homes and otherwise:
+            return otherwise(name)
         if name not in homes:
             raise AttributeError(f"module {module!r} has no attribute {name!r}")
         warnings.warn(f"{module}.{name} is now {_full(homes[name])}.{name}", DeprecationWarning, stacklevel=2)
@@ -314,7 +363,31 @@ class _Redirect(MetaPathFinder, Loader):
         return spec.loader.get_code(spec.name) if spec and isinstance(spec.loader, InspectLoader) else None
 
 
+class _Completing(SourceFileLoader):
+    """Imports a present module as usual, and then gives it what earlier releases offered there."""
+
+    @classmethod
+    def find_spec(cls, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
+        """Claim the modules of `LEFT` and of `_retired.CHANGED`."""
+        short = name.removeprefix("chaosblink.")
+        if _full(short) != name or (short not in LEFT and short not in _retired.CHANGED):
+            return None
+        spec = PathFinder.find_spec(name, path)
+        if spec and isinstance(spec.loader, SourceFileLoader):
+            spec.loader = cls(name, spec.loader.path)
+        return spec
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Run the module, and add the old names, members and arguments."""
+        super().exec_module(module)
+        short = module.__name__.removeprefix("chaosblink.")
+        if homes := {name: home for home, names in LEFT.get(short, {}).items() for name in names.split()}:
+            own = vars(module).get("__getattr__")
+            vars(module)["__getattr__"] = moved_names(module.__name__, own, **homes)
+        _retired.restore(module, _retired.CHANGED.get(short, {}))
+
+
 def install() -> None:
     """Install the redirect ahead of Python's file finders."""
     if not any(isinstance(finder, _Redirect) for finder in sys.meta_path):
-        sys.meta_path.insert(0, _Redirect())
+        sys.meta_path[:0] = [_Redirect(), _Completing]
