@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from functools import cache
 from importlib.metadata import EntryPoint, distributions
@@ -13,6 +14,14 @@ from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 
 PREFIX = "chaosblink."
+FOLDERS = {
+    "components": ("components", r"name(: str)? = .{name}."),
+    "faults": ("faults", r"def inject\(|name = .{name}."),
+    "stores": ("clients/stores", r"server(: .*)? = "),
+}
+"""For a group, the engine's folder in which a module needs no entry point, and a line that its class must have."""
+NO_PLUGINS = ("hand_over",)
+"""Modules there that look like one: this is only a way to carry out `switchover`."""
 
 
 @cache
@@ -23,9 +32,25 @@ def _entry_points() -> list[EntryPoint]:
     return [point for package in distributions() for point in package.entry_points if point.group.startswith(PREFIX)]
 
 
+@cache
+def _dropped_in(group: str) -> list[EntryPoint]:
+    """Return an entry point for each module in a group's folder that has a class of its own name, as `PacketLoss`."""
+    if group not in FOLDERS:
+        return []
+    folder, line = FOLDERS[group]
+    found = []
+    for file in sorted((Path(__file__).parent / folder).glob("[a-z]*.py")):
+        name, kind = file.stem.replace("_", "-"), file.stem.title().replace("_", "")
+        its_line = rf"(?m)^class {re.escape(kind)}\b.*\n(([ #].*)?\n)*? +({line.format(name=re.escape(name))})"
+        if file.stem not in NO_PLUGINS and re.search(its_line, file.read_text("utf-8", "replace")):
+            found.append(EntryPoint(name, f"{PREFIX}{folder.replace('/', '.')}.{file.stem}:{kind}", PREFIX + group))
+    return found
+
+
 def installed(group: str) -> dict[str, EntryPoint]:
     """Return the entry points of a group such as `checkers` by name, without importing anything."""
-    return {each.name: each for each in _entry_points() if each.group == PREFIX + group}
+    declared = {each.name: each for each in _entry_points() if each.group == PREFIX + group}
+    return declared | {each.name: each for each in _dropped_in(group) if each.name not in declared}
 
 
 def load(group: str, name: str) -> Any:
@@ -46,3 +71,4 @@ def every(group: str) -> dict[str, Any]:
 def forget() -> None:
     """Read the entry points again at the next call, because `sys.path` has changed."""
     _entry_points.cache_clear()
+    _dropped_in.cache_clear()

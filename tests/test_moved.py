@@ -3,27 +3,88 @@
 import importlib
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
+from blinkchamber.components import ALL
 from blinkchamber.locations import CHART
-from chaosblink import instances
+from chaosblink import _retired, components, faults, instances, plugins
 from chaosblink._moved import present_name
+from chaosblink.clients.paths import path_of
+from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.judgement.checkers import checker
 from chaosblink.platforms import Target
 from chaosblink.platforms._earlier import completed
+from chaosblink.platforms.platform_file import Part
+from chaosblink.runs.experiment import Experiment
 
-RELEASED = (Path(__file__).parent / "released_modules.txt").read_text().split()
+RELEASED = Path(__file__).parent / "released_modules.txt"
+"""Each line has a released module, and then its public names."""
+PRINT_THE_MISSING = """
+import importlib, sys
+for module, *names in map(str.split, sys.stdin):
+    if not module.endswith("__main__"):
+        found = importlib.import_module(module)
+        for name in names:
+            if not hasattr(found, name):
+                print(module, name)
+"""
 
 
-def test_every_module_of_the_release_can_still_be_imported():
+def test_every_released_module_still_has_its_names():
     """In a process of its own: some of them change how Python behaves."""
-    tries = "import importlib, sys\nfor name in sys.argv[1:]: importlib.import_module(name)"
-    names = [name for name in RELEASED if not name.endswith("__main__")]
-    done = subprocess.run([sys.executable, "-c", tries, *names], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
+    command = [sys.executable, "-W", "ignore", "-c", PRINT_THE_MISSING]
+    done = subprocess.run(command, input=RELEASED.read_text(), capture_output=True, text=True)
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
+
+
+def test_released_members_and_arguments_still_work():
+    for module in _retired.CHANGED:
+        importlib.import_module(f"chaosblink.{module}")
+    part = Part("vault", "space", "app=vault", 8200, "vault:8200", "account", "", "mymaster", "kv", host="bao")
+    assert (part.mount, part.host, part.dbname, part.back_within) == ("kv", "bao", "", "30s")
+    assert replace(part, port=1).mount == "kv"
+    assert "vault-leader-kill" in [each.name for each in _retired.of(Part("vault"))]
+    assert Experiment("mine", Path("mine.yaml"), {}, redis_set=2).set_number == 2
+    with pytest.raises(ValueError, match="unknown path"):
+        path_of(Spec("", "", [], []), PathSpec("nothing/fresh", 1, 1), None)
+
+
+DROPPED_IN = {
+    "components/ledger.py": """
+from chaosblink.components.server import Commands, Server
+
+class Ledger(Server):
+    'Answers a ping.'
+
+    name = "ledger"
+    port = 7000
+    question = Commands((("PING",),), needs=("ledger-password",))
+""",
+    "faults/slow_start.py": "class SlowStart:\n    def inject(self, victims): ...\n",
+}
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_a_component_and_a_fault_in_the_engines_folders_need_no_entry_point(tmp_path, monkeypatch):
+    assert all(point.dist for group in plugins.FOLDERS for point in plugins.installed(group).values())
+    for file, text in DROPPED_IN.items():
+        (tmp_path / file).parent.mkdir()
+        (tmp_path / file).write_text(text)
+    for package in (components, faults):
+        folder = tmp_path / package.__name__.rpartition(".")[2]
+        monkeypatch.setattr(package, "__path__", [*package.__path__, str(folder)])
+    monkeypatch.setattr(plugins, "__file__", str(tmp_path / "plugins.py"))
+    monkeypatch.setattr("blinkchamber.components.NAMES", ["ledger"])
+    plugins.forget()
+    try:
+        assert (ALL["ledger"].port, ALL["ledger"].groups[0].stem) == (7000, "ledger")
+        assert faults.class_of("slow-start").__name__ == "SlowStart"
+    finally:
+        plugins.forget()
 
 
 def test_an_old_name_is_the_very_same_module_and_warns():
