@@ -27,11 +27,6 @@ class NodeDriver(faults.Driver):
         return super().fault(name, arguments, ttl)
 
 
-def of_pod(name: str, node: Node, arguments: dict[str, Any]) -> Fault:
-    """Return the fault of that name for the pods of a node; FaultError for an unknown name or argument."""
-    return NodeDriver(node).fault(name, arguments, ttl=1.0)
-
-
 class HeldKill(Kill):
     """A kill after which no new container starts until the fault ends."""
 
