@@ -193,7 +193,7 @@ def _why_no_figure(figure: Figure) -> str:
 
 
 def _matters(old: Figure, test: Ranked) -> bool:
-    least = max(LEAST_SHARE * median(old.known), LEAST_MS * old.unit.startswith("ms"))
+    least = max(LEAST_SHARE * median(old.known), LEAST_MS if old.unit.startswith("ms") else 0)
     return test.shift != 0 and abs(test.shift) >= least
 
 

@@ -46,7 +46,8 @@ def rank_test(old: Sequence[float], new: Sequence[float]) -> Ranked:
     else:
         normal = NormalDist(len(new) * mean(ranks), sqrt(variance(ranks) * len(differences) / len(ranks)))
         greater, less = 1 - normal.cdf(seen - 1), normal.cdf(seen + 1)
-    return Ranked(greater, less, mean((each > 0) - (each < 0) for each in differences), median(differences))
+    signs = [1 if each > 0 else -1 if each < 0 else 0 for each in differences]
+    return Ranked(greater, less, mean(signs), median(differences))
 
 
 @lru_cache(maxsize=16)

@@ -143,7 +143,7 @@ def append(file: Path, run: Entry) -> None:
     if run not in deque(read(file), maxlen=SHOWN):
         open_line = any(not line.endswith(b"\n") for line in _lines(file))
         with file.open("ab") as lines:
-            lines.write(b"\n" * open_line + _line(run).encode())
+            lines.write((b"\n" if open_line else b"") + _line(run).encode())
 
 
 def _line(run: Entry) -> str:
