@@ -27,7 +27,7 @@ size=$(du --summarize --block-size=MB "$folder/venv" | cut -dM -f1)
 ((size < LARGEST_MB)) || fail "the installation takes $size MB, and must take less than $LARGEST_MB"
 uv pip install --python "$folder/venv" hypothesis pytest-timeout
 
-cp -r tests "$folder"
+cp -r tests examples loadtests "$folder" # some tests use the examples, or import a Locust file
 cd "$folder"
 PATH=$folder/venv/bin:$PATH
 chaosblink --help >/dev/null
