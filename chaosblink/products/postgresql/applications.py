@@ -58,7 +58,7 @@ def _database(spec: Spec) -> dict[str, object]:
     route = PostgresqlRoute.of(spec)
     name = own_sweeper().name  # a stock client's COMMIT cannot be marked for the sweeper
     place = {"host": route.address, "port": route.port, "dbname": route.database, "application_name": name}
-    account = {"user": route.user, "password": secret(route.password_file)}
+    account = {"user": route.user, "password": secret(route.password_file), "client_encoding": "UTF8"}
     # Before version 1.21, PgBouncer breaks prepared statements even without a fault.
     pooled = {} if spec.states("postgresql", "takes_prepared_statements") else {"prepare_threshold": None}
     return {**place, **account, **for_libpq(), **secured(route.sslmode, route.ca_file), **pooled}
