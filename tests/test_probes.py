@@ -42,4 +42,5 @@ def test_a_fault_is_held_for_as_long_as_the_servers_wait(
     (tmp_path / "run.json").write_text(json.dumps({"settings": {"redis": {"down-after-milliseconds": down_after}}}))
     monkeypatch.setenv("CHAOSBLINK_ROUND", str(tmp_path / "redis-master-kill/round-01"))
     monkeypatch.setattr(probes, "another_leads", lambda _, within: within)
+    monkeypatch.setattr(probes, "_until_no_dead_server_is_named", lambda *_: None)
     assert probes.fails_over("redis", back_within) == held
