@@ -118,6 +118,7 @@ def test_a_session_killed_while_it_commits_is_unknown(spec: Spec, administrator:
     assert ("unknown", "57P01") in {(op.outcome, op.reason) for op in operations}
 
 
+@pytest.mark.measures_time
 def test_a_cancelled_wait_for_a_standby_is_unknown_although_the_row_is_there(
     spec: Spec, administrator: psycopg.Connection
 ) -> None:
