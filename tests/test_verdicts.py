@@ -362,7 +362,8 @@ def test_a_run_is_judged_by_the_bounds_of_its_own_target(run: Path, target: str)
 
 def test_the_judgement_imports_nothing_that_talks_to_a_server() -> None:
     code = (
-        "import sys, pkgutil, chaosblink.judgement.verdicts, chaosblink.judgement.checkers as c;"
+        "import sys, importlib.metadata; sys.modules.pop('socket', None);"  # its parser of headers imports that
+        "import pkgutil, chaosblink.judgement.verdicts, chaosblink.judgement.checkers as c;"
         "[c.import_module(f'chaosblink.judgement.checkers.{m.name}') for m in pkgutil.iter_modules(c.__path__)];"
         "print([m for m in sys.modules if m.split('.')[0] in "
         "('psycopg', 'redis', 'hvac', 'aiohttp', 'requests', 'kubernetes', 'socket', 'chaoslib', 'psutil')])"
