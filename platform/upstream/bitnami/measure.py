@@ -36,6 +36,8 @@ EXPERIMENTS = [
 VALUES = {"owner": ["owner.yaml"], "safest": ["owner.yaml", "safest.yaml"]}
 PROBLEMS = {"fail": "new finding", "unknown": "missing data"}
 CLUSTER = NAMESPACE = "bitnami"
+STARTS = 3
+"""Attempts of a run that stops at its first check, as it may while a new PgPool still looks for the servers."""
 READY_WITHIN_S = 600
 """The time for a chart's pods to become ready, which includes pulling their images."""
 
@@ -147,8 +149,12 @@ def run(cluster: Cluster, image: str, store: str, experiment: str) -> list[Path]
     where = ("--context", cluster.context, "--platform", str(HERE / f"{store}.yaml"))
     call("chaosblink", "allow", *where, "--image", image, "--yes")
     before = set(RUNS.glob("*/verdicts.json"))
-    subprocess.run(["chaosblink", "run", *where, "--rounds", "1", "--slow-machine", experiment])
-    return [file.parent for file in set(RUNS.glob("*/verdicts.json")) - before]
+    for _ in range(STARTS):
+        done = subprocess.run(["chaosblink", "run", *where, "--rounds", "1", "--slow-machine", experiment])
+        folders = [file.parent for file in set(RUNS.glob("*/verdicts.json")) - before]
+        if folders or done.returncode != Refusal.exit_code:
+            break
+    return folders
 
 
 def surprises(experiment: str, verdicts: list[dict[str, Any]], known: dict[str, list[str]]) -> list[str]:
