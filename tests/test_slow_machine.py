@@ -229,6 +229,13 @@ def test_settings_that_allow_more_than_is_promised_are_never_excused(allows_ms: 
         assert f"its live settings alone allow {allows_ms} ms" in verdict.why
 
 
+@pytest.mark.parametrize(("detects_ms", "verdict"), [(2_000, "not timed"), (7_000, "fail")])
+def test_a_slow_machine_does_not_excuse_a_timer_that_outlasts_the_bound(detects_ms: float, verdict: str) -> None:
+    late = back_after(8, signals(work=2.0))
+    late.settings["detects_in_ms"] = detects_ms
+    assert judged(late).verdict == verdict
+
+
 @pytest.mark.parametrize("name", [name for name in list(MACHINES)[2:] if name != "an early release with late clients"])
 def test_a_good_repeat_does_not_replace_a_late_round(name: str) -> None:
     verdict = judged(back_after(3 * BOUND_S - 0.1, MACHINES[name]), back_after(3, signals(), number=2, repeats=1))

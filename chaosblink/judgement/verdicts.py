@@ -260,6 +260,8 @@ def _excused(recorded: Round, promise: Promise, late: Finding, allowed: Allowed)
     (factor, why), bound = allowance(recorded), configured if promise.bound is None else promise.bound
     if bound is None or late.measured is None:  # without a figure, it never came back
         return late
+    if promise.checker in FROM_T0 and 0 < bound <= (detects := recorded.settings.get("detects_in_ms", 0)):
+        return replace(late, why=f"{late.why}; its failure detector alone waits {detects:g} ms")
     if promise.checker in FROM_T0 and 0 < bound <= unreplaced_ms(recorded) <= late.measured:
         return replace(late, why=f"{late.why}; no other server led before the experiment ended the fault")
     # Where no operation may fail, the figure is a count, and the only time to stretch is that of each operation.
