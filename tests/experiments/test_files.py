@@ -101,7 +101,7 @@ def test_the_list_shows_each_experiment_with_its_default_flag_and_duration() -> 
     assert "yes" not in edge
 
 
-def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why(tmp_path: Path) -> None:
+def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why(tmp_path) -> None:
     target = object.__new__(LocalTarget)
     target.state, target.secret_file = tmp_path, tmp_path.joinpath
     target.layout = Layout("x", load_values(), "127.18.0", namespaces=False)
