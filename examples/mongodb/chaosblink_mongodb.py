@@ -27,7 +27,7 @@ def client_options(servers: list[Instance], service: Service) -> dict[str, Any]:
 
 def connect(instance: Instance, service: Service, timeout_s: float) -> MongoClient[Any]:
     """A short search lets a refused connection show before the observer gives up."""
-    timeouts = dict.fromkeys(("socketTimeoutMS", "connectTimeoutMS"), 1000 * timeout_s)
+    timeouts: dict[str, Any] = dict.fromkeys(("socketTimeoutMS", "connectTimeoutMS"), 1000 * timeout_s)
     return MongoClient(**client_options([instance], service), **timeouts, serverSelectionTimeoutMS=400)
 
 
@@ -73,7 +73,7 @@ class Writer:
 
     def __init__(self, store: Mongodb, path: PathSpec) -> None:
         pool = {"maxIdleTimeMS": 1} if path.path.endswith("/fresh") else {}
-        options = client_options(store.servers, store.service) | pool
+        options: dict[str, Any] = client_options(store.servers, store.service) | pool
         self._client = AsyncMongoClient[Any](**options, serverSelectionTimeoutMS=path.deadline_ms)
         concern = store.option("write_concern")
         self._run, self._concern = store.run, {"w": int(concern) if concern.isdecimal() else concern}

@@ -8,7 +8,7 @@ from chaosblink.components import KNOWN, signs
 @pytest.mark.parametrize(
     ("image", "command", "ports", "kind"),
     [
-        ("docker.io/library/postgres:17", "postgres", [5432], "postgresql"),
+        ("registry.test/library/postgres:17", "postgres", [5432], "postgresql"),
         ("localhost/shop_db", "/usr/bin/patroni /etc/patroni.yml", [], "postgresql"),
         ("redis:7", "redis-server /etc/redis.conf", [6379], "redis"),
         ("redis:7", "redis-server /etc/sentinel.conf --sentinel", [6379], "sentinel"),

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Iterator, Mapping
-from functools import cache
-from typing import Any
 
 from blinkchamber.components.deployed import Deployed
 from blinkchamber.locations import CHART
@@ -18,10 +16,16 @@ OF_THE_ENGINE = ("identity", "postgresql", "redis", "sentinel", "vault")
 """The engine's products. For each, the module of its name here has a subclass that knows our chart."""
 
 
-@cache
-def _deployed(kind: Any) -> type[Deployed]:
-    """Give a plain `Server` the chart's defaults."""
-    return kind if issubclass(kind, Deployed) else type(kind.__name__, (kind, Deployed), {})
+_WITH_DEFAULTS: dict[type[Server], type[Deployed]] = {}
+
+
+def _deployed(kind: type[Server]) -> type[Deployed]:
+    """Give a plain `Server` the chart's defaults, with the same class each time."""
+    if issubclass(kind, Deployed):
+        return kind
+    if kind not in _WITH_DEFAULTS:
+        _WITH_DEFAULTS[kind] = type(kind.__name__, (kind, Deployed), {})
+    return _WITH_DEFAULTS[kind]
 
 
 class _Components(Mapping[str, type[Deployed]]):
