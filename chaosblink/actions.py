@@ -34,6 +34,12 @@ __all__ = [
     "switchover",
 ]
 
+SUCCESSOR_EVERY_S = 1.0
+"""Seconds between two looks for the new leader. Each logs in to every server, which slows the hand-over down.
+
+The observer times the hand-over, on connections that it keeps.
+"""
+
 
 def kill(victim: str, ttl: float = TTL_S, stays_down: bool = False) -> dict[str, Any]:
     """Kill every process of the instance `victim` names (`postgresql/primary`, `redis/master@2`) with SIGKILL at once.
@@ -77,12 +83,13 @@ def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any
     """
     for number in range(1, times + 1):
         with failing():
-            check_successor(open_target(), victim)
+            target = open_target()  # before the fault, because a cluster's API would take CPU from the hand-over
+            check_successor(target, victim)
             effect = inject_fault("switchover", victim, ttl)
-            successor(open_target(), victim, effect["victims"][0])
+            successor(target, victim, effect["victims"][0], every=SUCCESSOR_EVERY_S)
             if number < times:
-                rollback(open_target())
-                redundant_again(open_target(), victim)
+                rollback(target)
+                redundant_again(target, victim)
     return effect
 
 

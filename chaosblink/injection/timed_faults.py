@@ -42,8 +42,8 @@ def switch_over(target: Target, selector: str) -> tuple[str, str, float]:
     return old.instance, new, took
 
 
-def successor(target: Target, selector: str, old: str) -> str:
-    """Return the leader that replaces `old`; Timeout if there is none."""
+def successor(target: Target, selector: str, old: str, every: float = 0.05) -> str:
+    """Return the leader that replaces `old`, asking at intervals of `every` seconds; Timeout if there is none."""
     found = ""
 
     def led() -> bool:
@@ -54,7 +54,7 @@ def successor(target: Target, selector: str, old: str) -> str:
             return False
         return found != old
 
-    until(led, LED_S, f"an instance other than {old} is {selector}", every=0.05)
+    until(led, LED_S, f"an instance other than {old} is {selector}", every=every)
     return found
 
 
