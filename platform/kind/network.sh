@@ -16,9 +16,10 @@ absent_tables() {
 
 # Remove the tables ($@) that did not exist before, unless other programs have added rules since.
 remove_tables() {
-  local table
+  local table others
   for table in "$@"; do
-    if [[ -z $(iptables-save --table "$table" | grep '^-A' | grep -v NETAVARK) ]]; then
+    others=$(iptables-save --table "$table" | grep '^-A' | grep -v NETAVARK) || true
+    if [[ -z $others ]]; then
       nft delete table ip "$table" 2>/dev/null || true
     fi
   done

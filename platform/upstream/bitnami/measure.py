@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any
 
 import click
-import helm_python as helm
 
+from blinkchamber import helm
 from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster.chart_names import kept
 from chaosblink.locations import ROOT, RUNS
@@ -119,11 +119,7 @@ class Cluster:
         """Install a chart into a new namespace, which is deleted afterwards. One that exists is refused."""
         self.kubectl("create", "namespace", NAMESPACE)
         try:
-            with (
-                helm.Config(kube_context=self.context, namespace=NAMESPACE) as client,
-                helm.Chart.load(chart) as loaded,
-            ):
-                client.install(loaded, chart.name, values, wait="watcher", timeout=READY_WITHIN_S)
+            helm.Helm(self.context, NAMESPACE, chart.name).install(chart, values, READY_WITHIN_S)
             yield
         except helm.HelmError as error:
             raise Refusal(f"{chart.name} was not installed: {error}\n{self.kubectl('get', 'pods')}") from None
