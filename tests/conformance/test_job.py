@@ -30,9 +30,8 @@ from pathlib import Path
 from types import SimpleNamespace
 from blinkchamber.conformance import job
 
-job.versions = lambda _: {}
 job.run_folder.place = lambda _: Path(sys.argv[1])
-target = SimpleNamespace(instances=lambda _: [], name="x", kind="local", options="", settings={})
+target = SimpleNamespace(instances=lambda _: [], name="x", kind="local", options="", settings={}, facts=dict)
 sys.exit(job._try(target, "conformance", [Path(sys.argv[2])], ["-n0"], secrets=lambda _: {}))
 """
 
