@@ -16,8 +16,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from chaosblink._moved import moved_names
-
 DESCRIPTION = "CHAOSBLINK_DESCRIPTION"
 """Variable in a run's pod: the platform file. The user's other files are in the same folder."""
 SYSTEM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
@@ -128,29 +126,3 @@ def _callers_folders() -> list[str]:
 
 def _joined(folders: list[str]) -> str:
     return os.pathsep.join(dict.fromkeys(folders))
-
-
-__getattr__ = moved_names(
-    __name__,
-    IN_CHECKOUT="locations",
-    ROOT="locations",
-    PLATFORM="locations",
-    EXPERIMENTS="locations",
-    LOADTESTS="locations",
-    RUNS="locations",
-    CHART="blinkchamber.locations",
-    SUITES="blinkchamber.locations",
-    SCRIPTS="blinkchamber.locations",
-    WRITTEN="version",
-    UNKNOWN="version",
-    commit="version",
-    PACKAGE_SOURCES="pip_settings",
-    for_pip="pip_settings",
-    pip_settings="pip_settings",
-    SPELLED="terminal",
-    ENCODING="terminal",
-    use_utf8="terminal",
-    usual_umask="ownership",
-    give_back="ownership",
-    give_back_at_exit="ownership",
-)

@@ -6,8 +6,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from chaosblink._moved import moved_names
-
 
 class PlatformError(Exception):
     """The platform cannot do what was requested; the message is one line with the next step. Exit code 2."""
@@ -128,6 +126,3 @@ class Lifetime:
     pid: int
     started: float
     id: str = ""
-
-
-__getattr__ = moved_names(__name__, is_ours="platforms._earlier")

@@ -11,7 +11,6 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import PlatformError
 
 FORMAT = 1
@@ -117,19 +116,3 @@ def _pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
         keys = [key for key, _ in pairs]
         raise ValueError(f"the key {next(key for key in keys if keys.count(key) > 1)} occurs twice")
     return found
-
-
-__getattr__ = moved_names(
-    __name__,
-    LOADER="yaml_files",
-    load="yaml_files",
-    load_all="yaml_files",
-    read_yaml="yaml_files",
-    parsed="yaml_files",
-    Schema="schemas",
-    NEAR="schemas",
-    problems="schemas",
-    keys="schemas",
-    below="schemas",
-    did_you_mean="schemas",
-)

@@ -9,10 +9,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from blinkchamber import _retired
+from blinkchamber._moved import present_name
 from blinkchamber.components import ALL
 from blinkchamber.locations import CHART
-from chaosblink import _retired, components, faults, instances, plugins
-from chaosblink._moved import present_name
+from chaosblink import components, faults, instances, plugins
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.judgement.checkers import checker

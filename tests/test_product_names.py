@@ -10,7 +10,6 @@ import chaosblink
 ENGINE = Path(chaosblink.__file__).parent
 PRODUCT = re.compile(r"(?i)\w*(?:redis|sentinel|postgres|pgpool|vault|zitadel)\w*")
 EXAMPLE = re.compile(r"\b(as in|like|such as) .*")
-OLD_NAMES = ("_moved.py", "_retired.py")
 RELEASED = {"redis_wait"}
 """A key of experiment files."""
 LEFT = {
@@ -20,7 +19,6 @@ LEFT = {
     "judgement/checkers/rounds.py": {"redis_set"},
     "report/recovery.py": {"Sentinel"},
     "runs/experiment.py": {"redis_set"},
-    "platforms/kubernetes/names.py": {"VAULT_INIT"},  # a moved name
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},
     "environment.py": {"VAULT_"},
@@ -30,10 +28,8 @@ LEFT = {
 
 
 def words(node: ast.AST) -> Iterator[str]:
-    """Yield the names and texts of code, without docstrings, examples in messages and the homes of moved names."""
+    """Yield the names and texts of code, without docstrings and examples in messages."""
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
-        return
-    if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "moved_names":
         return
     for _, value in ast.iter_fields(node):
         if isinstance(value, str):
@@ -46,7 +42,7 @@ def test_no_code_outside_a_products_folder_names_it() -> None:
     found = {}
     for file in ENGINE.rglob("*.py"):
         name, text = file.relative_to(ENGINE).as_posix(), file.read_text()
-        if not name.startswith("products/") and name not in OLD_NAMES and PRODUCT.search(text):
+        if not name.startswith("products/") and PRODUCT.search(text):
             found[name] = set(words(ast.parse(text))) - RELEASED - LEFT.get(name, set())
     assert {name: named for name, named in found.items() if named} == {}
 

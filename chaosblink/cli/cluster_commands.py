@@ -7,7 +7,6 @@ from pathlib import Path
 
 import click
 
-from chaosblink._moved import moved_names
 from chaosblink.cli.options import clear_errors, name_option, platform_option, progress
 from chaosblink.platforms import NAME_A_FILE, PlatformError
 
@@ -122,6 +121,3 @@ def fetch(name: str, image: str) -> None:
 
     api = connect(name)
     jobs.fetch(api, image or agents_image(api), "", progress())
-
-
-__getattr__ = moved_names(__name__, **dict.fromkeys(("packages",), "blinkchamber.cli.platform_commands"))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import click
 from click.shell_completion import CompletionItem, get_completion_class
 
-from chaosblink._moved import moved_names
 from chaosblink.platforms import PlatformError
 
 VARIABLE = "_CHAOSBLINK_COMPLETE"
@@ -39,8 +38,3 @@ def matching(names: list[str], begun: str) -> list[CompletionItem]:
 def complete(shell: str) -> None:
     """Print the completion script of a shell: source <(chaosblink completion bash)."""
     click.echo(script(click.get_current_context().find_root().command, shell))
-
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("platforms", "instances", "values"), "blinkchamber.cli.completion")
-)

@@ -14,7 +14,6 @@ from typing import Any
 import click
 
 from chaosblink import scalars
-from chaosblink._moved import moved_names
 from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
 
 BAD_INPUT = 2
@@ -136,8 +135,3 @@ def progress() -> Callable[[str], None]:
         click.echo(f"[{time.monotonic() - began:6.1f} s] {text}")
 
     return line
-
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("values_options", "or_in_cluster", "instance_argument"), "blinkchamber.cli.options")
-)

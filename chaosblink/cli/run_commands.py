@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from chaosblink._moved import moved_names
 from chaosblink.cli import completion
 from chaosblink.cli.help_page import BySubject
 from chaosblink.cli.options import Duration, clear_errors, name_option, platform_option, progress
@@ -163,8 +162,3 @@ def folder_for_report(run: Path) -> Path:
     if (place := writable(run)) != run:
         click.echo(f"{run} is {'signed' if is_signed(run) else 'not writable'}: its report goes to {place}", err=True)
     return place
-
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("conformance", "soak", "procedures", "load"), "blinkchamber.cli.suite_commands")
-)

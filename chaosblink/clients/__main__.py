@@ -15,7 +15,6 @@ from pathlib import Path as File
 
 import uvloop
 
-from chaosblink._moved import moved_names
 from chaosblink.clients import stores
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.patient import PatientProber
@@ -93,8 +92,6 @@ def main() -> int:
         uvloop.run(run(spec))
     return 0
 
-
-__getattr__ = moved_names(__name__, PATHS="blinkchamber._retired_clients")
 
 if __name__ == "__main__":
     sys.exit(main())

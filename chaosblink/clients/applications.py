@@ -18,7 +18,6 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from chaosblink._moved import moved_names
 from chaosblink.clients import stores
 from chaosblink.clients.prober import Recorder
 from chaosblink.clients.spec import PathSpec, Spec, read_spec
@@ -97,17 +96,6 @@ def main() -> None:
         asyncio.run(run(spec))
     os._exit(0)
 
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(
-        ("psycopg_pool_client", "sqlalchemy_client", "make_table", "INSERT"), "products.postgresql.applications"
-    ),
-    **dict.fromkeys(("redis_client", "sentinel_client", "REDIS_KEY"), "products.redis.applications"),
-    hvac_client="products.vault.applications",
-    CLIENTS="blinkchamber._retired_clients",
-    SWEEPER="blinkchamber._retired_clients",
-)
 
 if __name__ == "__main__":
     main()

@@ -6,7 +6,6 @@ from collections.abc import Callable
 from typing import Any, ClassVar, Protocol
 
 from chaosblink import plugins
-from chaosblink._moved import moved_names
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec
@@ -99,6 +98,3 @@ def path_of(spec: Spec, path: PathSpec) -> Path:
         raise ValueError(f"unknown path {path.path!r}")
     store = stores.of(spec, store_of(path.path))
     return store.patient_writer(path) if path.patient else store.writer(path)
-
-
-__getattr__ = moved_names(__name__, PATHS="blinkchamber._retired_clients")

@@ -10,7 +10,6 @@ import asyncio
 import contextlib
 import time
 
-from chaosblink._moved import moved_names
 from chaosblink.clients.prober import Prober
 
 RETRY_AFTER_S = 0.5
@@ -64,12 +63,3 @@ class PatientProber(Prober):
                 self._expire(attempt, task)
             raise
         return not task.cancelled() and task.exception() is None
-
-
-__getattr__ = moved_names(
-    __name__,
-    PatientPostgresql="products.postgresql.writer",
-    PatientRedis="products.redis.writer",
-    DirectVault="products.vault.writer",
-    LEADER_WITHIN="products.vault.writer",
-)

@@ -7,8 +7,6 @@ from dataclasses import KW_ONLY, asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, ClassVar, Self
 
-from chaosblink import _retired
-from chaosblink._moved import moved_names
 from chaosblink.companions.address_book import current
 from chaosblink.components.server import Known
 from chaosblink.history import PATIENT_KINDS, kind_of
@@ -65,7 +63,6 @@ class Route:
         return found
 
 
-@_retired.with_routes_as_arguments
 @dataclass(frozen=True, slots=True)
 class Spec:
     """The specification of one client process. `run` must be unique per round, because ids are stored under it.
@@ -118,7 +115,7 @@ class Spec:
 
     def secret(self, name: str) -> str:
         """Return a secret by its file's name; OSError if there is none."""
-        return secret(_retired.password_file(self.routes, name) or str(Path(self.secrets, name)))
+        return secret(str(Path(self.secrets, name)))
 
     def write(self, path: Path) -> Path:
         """Write as JSON (it holds no secrets, only names of their files)."""
@@ -143,30 +140,3 @@ def read_services(content: dict[str, Any]) -> Services:
 def secret(path: str) -> str:
     """Return the value in a secret file, without its trailing newline; OSError when it cannot be read."""
     return Path(path).read_text(encoding="utf-8").strip("\n")
-
-
-__getattr__ = moved_names(
-    __name__,
-    PostgresqlRoute="products.postgresql.route",
-    VaultRoute="products.vault.route",
-    RedisRoute="products.redis.route",
-    **dict.fromkeys(("LoginRoute", "OpenIdRoute"), "products.identity.route"),
-    **dict.fromkeys(("MailRoute", "EventsRoute"), "blinkchamber.clients.routes"),
-    **dict.fromkeys(
-        (
-            "LOGIN",
-            "BYSTANDER",
-            "DEADLINE",
-            "LOGIN_DEADLINE",
-            "PATIENT_PACE",
-            "LAST_ANSWER",
-            "usable_paths",
-            "login_path",
-        ),
-        "clients.workload",
-    ),
-    **dict.fromkeys(("focus_paths", "bystander_paths", "patient_paths", "OUR_STORES"), "blinkchamber._retired_clients"),
-    **dict.fromkeys(("EVENT", "EVENT_DEADLINE", "EDGE_PATHS", "NODE_PATHS"), "blinkchamber.runs.extras"),
-    **dict.fromkeys(("read_book", "update_instances", "follow", "LOOK_EVERY_S"), "companions.address_book"),
-    **dict.fromkeys(("CLUSTER_PACE", "pace", "paced"), "_retired"),
-)

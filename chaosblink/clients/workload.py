@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from chaosblink import components, scalars
-from chaosblink._moved import moved_names
 from chaosblink.clients import extras, stores
 from chaosblink.clients.paths import LOGIN_PATH, Logins, logins_of
 from chaosblink.clients.spec import PathSpec, Spec
@@ -104,11 +103,3 @@ def own_paths(spec: Spec) -> list[PathSpec]:
     own = {name: service for name, service in spec.services.items() if name.startswith(OWN_PATH)}
     limits = {name: scalars.duration(service.settings.get("limit", 0), "ms") for name, service in own.items()}
     return [PathSpec(f"{name}/read", BYSTANDER, max(LOGIN_DEADLINE, ms), limit_ms=ms) for name, ms in limits.items()]
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(("login_route", "mail_route", "events_route"), "blinkchamber.clients.routes"),
-    event_reads="blinkchamber.clients.events",
-    openid_route="blinkchamber._retired_clients",
-)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from chaosblink._moved import moved_names
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.server import Bound, Component, Redundancy, Server
@@ -87,6 +86,3 @@ __all__ = [
     "entry_of",
     "of",
 ]
-__getattr__ = moved_names(
-    __name__, ALL="blinkchamber.components", NAMES="blinkchamber.components", Group="blinkchamber.components.deployed"
-)

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 
 import aiohttp
 
-from chaosblink._moved import moved_names
 from chaosblink.components.questions import Answer, Http, Known, Line, Link, Page, Question
 from chaosblink.components.tls import trust
 from chaosblink.instances import Instance, authority
@@ -155,10 +154,3 @@ class LineLink:
 
     async def close(self) -> None:
         """Do nothing: no connection is kept."""
-
-
-__getattr__ = moved_names(
-    __name__,
-    SqlLink="products.postgresql.link",
-    **dict.fromkeys(("CommandLink", "TIMEOUT_S", "command", "connection"), "products.redis.link"),
-)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, Protocol
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import Instance, Services
 
 
@@ -40,6 +39,3 @@ class Deployment(Protocol):
 
     def log(self, instance: Instance) -> str:
         """Return what the instance has logged."""
-
-
-__getattr__ = moved_names(__name__, LocalPlan="blinkchamber.components.deployed")

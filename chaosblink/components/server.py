@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
-from chaosblink._moved import moved_names
 from chaosblink.components import followers
 from chaosblink.components.advice import Advice
 from chaosblink.components.deployment import Deployment
@@ -352,13 +351,3 @@ class Server:
 
 Component = Server
 """The name in earlier releases."""
-
-__getattr__ = moved_names(
-    __name__,
-    Commands="products.redis.question",
-    Sql="products.postgresql.question",
-    Pooler="products.postgresql.pooler",
-    Foreign="_retired",
-    CATCHES_UP_S="components.followers",
-    Group="blinkchamber.components.deployed",
-)

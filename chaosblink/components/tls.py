@@ -6,8 +6,6 @@ import ssl
 from pathlib import Path
 from typing import Any
 
-from chaosblink._moved import moved_names
-
 TRUSTED_CA = "CHAOSBLINK_TRUSTED_CA"
 """Environment variable: the CA's file if all servers use TLS, else empty. The process that opens a platform sets it,
 also for its children, so that connections need no extra argument."""
@@ -62,6 +60,3 @@ def trust(ca_file: str | Path, host: str = "", curve: str = "") -> Trust:
     context.host, context._file = host, Path(ca_file)
     context.read()
     return context
-
-
-__getattr__ = moved_names(__name__, for_libpq="products.postgresql.libpq", for_redis="products.redis.tls")

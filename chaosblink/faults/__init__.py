@@ -10,7 +10,6 @@ from collections.abc import Callable
 from typing import Any
 
 from chaosblink import plugins
-from chaosblink._moved import moved_names
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
 
 OF_AGENTS = ("isolate", "kill", "pause", "slow-disk", "switchover")
@@ -97,11 +96,3 @@ def made(name: str, kind: Callable[..., Fault], target: Any, arguments: dict[str
     except TypeError as error:
         raise FaultError(f"{name}: {error}") from None
     return kind(target, **arguments)
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(
-        ("IN_NAMESPACES", "NAMES", "OF_NODES", "OF_CLUSTER", "OF_RELEASE", "BY_CLUSTER", "MODULES"), "_retired"
-    ),
-)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import time
 
-from chaosblink._moved import moved_names
 from chaosblink.faults.effect import Effect, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
@@ -60,6 +59,3 @@ class SlowDisk(DiskFault):
 
     def _injection(self, _instance: Instance) -> list[str]:
         return ["fsync,fdatasync", f"delay_enter={self._ms}ms"]
-
-
-__getattr__ = moved_names(__name__, FullDisk="blinkchamber.faults.full_disk")

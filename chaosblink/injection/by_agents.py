@@ -8,7 +8,6 @@ from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
 from chaosblink import faults
-from chaosblink._moved import moved_names
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection import journal
@@ -122,6 +121,3 @@ def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
     if isinstance(value, list):
         return [_on_our_clock(inner, reply, moment) for inner in value]
     return reply.earliest(value) if moment and isinstance(value, int) else value
-
-
-__getattr__ = moved_names(__name__, NodeFault="blinkchamber.faults.nodes", ReplacedCa="blinkchamber.faults.replace_ca")

@@ -6,7 +6,6 @@ import time
 from dataclasses import dataclass
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.history import PROMOTING
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
@@ -52,11 +51,3 @@ def promoted(target: Target, old: Instance, within: float) -> Sighting:
         raise PlatformError(f"the failover did not reach the stage {PROMOTING}: {timeout}") from None
     assert found
     return found
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(
-        ("Failover", "logged_at", "POLL_S", "LONGEST_LINE", "CLOCK", "OLDEST_S"), "blinkchamber.faults.failover_logs"
-    ),
-)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
@@ -62,10 +61,3 @@ def redundant_again(target: Target, selector: str) -> None:
     """Wait until the selected component is redundant again; Timeout after a minute."""
     component = components.of(target, selector.partition("/")[0])
     until(lambda: component.redundant().ok, 60.0, f"{component.name} is redundant", every=0.2)
-
-
-__getattr__ = moved_names(
-    __name__,
-    consumer_mid_batch="blinkchamber.actions",
-    **dict.fromkeys(("WITHIN_S", "HOLD", "WAITS", "IN_HAND", "EVENTS_DATABASE"), "blinkchamber.clients.mid_batch"),
-)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from statistics import median
 
-from chaosblink._moved import moved_names
 from chaosblink.history import MACHINE, Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import disturbance, others_share, sees_others, stalls
@@ -87,6 +86,3 @@ def _slowed(client: Client, stretch: float, stalled: list[Span]) -> list[Operati
     answered = [op for op in client.operations if op.outcome == "ok" or op.reason == TOO_SLOW]
     slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit / stretch)
     return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit / 2]
-
-
-__getattr__ = moved_names(__name__, OTHERS_SHARE="_retired")

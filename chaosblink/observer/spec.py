@@ -7,7 +7,6 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from chaosblink._retired import with_password_files_as_arguments
 from chaosblink.clients.spec import read_services, secret
 from chaosblink.components.server import CA, Known
 from chaosblink.instances import Instance, Services
@@ -38,7 +37,6 @@ class AgentCpu:
     """Component by name of the pod."""
 
 
-@with_password_files_as_arguments
 @dataclass(frozen=True, slots=True)
 class ObserverSpec:
     """One observer's settings; it appends to `timeline.jsonl` in `folder` (the round's).

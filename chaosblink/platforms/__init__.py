@@ -6,7 +6,6 @@ import os
 from typing import TYPE_CHECKING, TypeGuard
 
 from chaosblink import plugins
-from chaosblink._moved import moved_names
 from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import Instance, Lifetime, PlatformError, name_at
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET, Target
@@ -45,10 +44,3 @@ def open_target(name: str | None = None) -> Target:
         raise PlatformError(NAME_A_FILE)
     target: Target = plugins.load("places", place)(name or os.environ.get("CHAOSBLINK_PLATFORM") or DEFAULT_NAME)
     return target
-
-
-__getattr__ = moved_names(
-    __name__,
-    entrance="blinkchamber.chart.description",
-    **dict.fromkeys(("WHOLE_NODE", "FROM_HOST"), "blinkchamber.cluster.chart_names"),
-)

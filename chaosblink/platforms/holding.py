@@ -9,7 +9,6 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from chaosblink._moved import moved_names
 from chaosblink.platforms import processes
 
 if TYPE_CHECKING:
@@ -62,6 +61,3 @@ def holder_of(state: Path) -> str:
         return (state / "holder").read_text()
     except FileNotFoundError:
         return ""
-
-
-__getattr__ = moved_names(__name__, refuse_while_held="blinkchamber.local.target")

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import filelock
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import Instance, Lifetime, PlatformError, Services
 from chaosblink.platforms.holding import handed_on
 
@@ -199,10 +198,3 @@ class Supervised(Breakable, Protocol):
 
     def empty(self, instance: Instance) -> int:
         """Remove the data of a stopped instance, and return the number of files removed."""
-
-
-__getattr__ = moved_names(
-    __name__,
-    entrance="blinkchamber.chart.description",
-    **dict.fromkeys(("WHOLE_NODE", "FROM_HOST"), "blinkchamber.cluster.chart_names"),
-)

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components, plugins, scalars, schemas, yaml_files
-from chaosblink._moved import moved_names
 from chaosblink.components.entry import Entry, Values
 from chaosblink.instances import ENDPOINT, FACTS, Service, Services
 from chaosblink.platforms.method_settings import EXPERIMENTS, SETTINGS_SCHEMA, Description
@@ -338,11 +337,3 @@ def _unmanaged(part: Part) -> Iterator[str]:
     told_apart = "{name}" in str(part.given.get("unit", part.given.get("pid_file")))
     if part.place == PROCESSES and len(part.servers) > 1 and not told_apart:
         yield f"{part.kind}: write {{name}} in its unit or pid_file, where the servers differ"
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(("ISSUER", "LOGIN", "ZITADEL"), "products.identity.entry"),
-    Kind="_retired",
-    kind_of="_retired",
-)

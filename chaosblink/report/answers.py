@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import Any
 
-from chaosblink._moved import moved_names
 from chaosblink.history import LOCUST, OWN_PATH
 from chaosblink.judgement.checkers import meaning
 from chaosblink.judgement.checkers.coverage import LOGIN
@@ -276,6 +275,3 @@ def _importance(judged: Judged) -> tuple[int, bool, float]:
 def _figure(verdict: dict[str, Any], name: str) -> float | None:
     value = (verdict.get("measured") or {}).get(name)
     return value if isinstance(value, int | float) and not isinstance(value, bool) else None
-
-
-__getattr__ = moved_names(__name__, WRONG_DATA="_retired", REDIS_WRITES="_retired")

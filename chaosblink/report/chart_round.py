@@ -10,7 +10,6 @@ from itertools import groupby
 from statistics import fmean, median
 from typing import Any, TypeVar
 
-from chaosblink._moved import moved_names
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.rounds import Round
@@ -273,6 +272,3 @@ def _bin_ms(recorded: Round, path: str) -> float:
     """Return 100 ms, or two intervals of a slower path, so that jitter leaves no bin empty."""
     settings = recorded.settings.get("paths", {}).get(path, {})
     return max(BIN_MS, 2 * float(settings.get("interval_ms") or 0))
-
-
-__getattr__ = moved_names(__name__, metrics="blinkchamber.metrics_chart")

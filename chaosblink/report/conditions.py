@@ -7,7 +7,6 @@ from datetime import datetime
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink._moved import moved_names
 from chaosblink.judgement import promises
 from chaosblink.judgement.earlier_runs import WORDS
 from chaosblink.judgement.recorded_run import Run
@@ -141,6 +140,3 @@ def text(value: Any) -> str:
     if isinstance(value, list) and not any(isinstance(inner, dict | list) for inner in value):
         return ", ".join(map(str, value)) or _NOT_RECORDED
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
-
-
-__getattr__ = moved_names(__name__, FAILOVER_SCRIPTS="judgement.earlier_runs")

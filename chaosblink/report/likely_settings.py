@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.components.advice import Failure
 from chaosblink.instances import PlatformError
 
@@ -28,6 +27,3 @@ def _explained(row: dict[str, Any], settings: dict[str, Any]) -> list[str]:
         return []
     failure = Failure(row["promise"], row["why"], row["measured"], row.get("bound"))
     return list(advice.likely_settings(settings[kind], failure))
-
-
-__getattr__ = moved_names(__name__, LOST="components.advice")

@@ -13,7 +13,6 @@ from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
 from rich.table import Column, Table
 from rich.text import Text
 
-from chaosblink._moved import moved_names
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.report.answers import Answer, seconds
 from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
@@ -204,6 +203,3 @@ def markdown(summary: Summary) -> Iterator[str]:
 def plain(text: str) -> str:
     """Put text on one line and escape it for Markdown and HTML."""
     return _PUNCTUATION.sub(r"\\\g<0>", " ".join(text.split()))
-
-
-__getattr__ = moved_names(__name__, OUR_SCRIPTS="judgement.earlier_runs")

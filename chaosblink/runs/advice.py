@@ -6,7 +6,6 @@ import re
 import socket
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.platforms import Target
 
@@ -51,6 +50,3 @@ def _connects(address: str, port: int) -> bool:
     except OSError:
         return False
     return True
-
-
-__getattr__ = moved_names(__name__, IN_MESH="platforms.kubernetes.described_target")

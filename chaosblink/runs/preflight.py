@@ -9,7 +9,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec, Spec
@@ -156,6 +155,3 @@ def _line(target: FileTarget, kind: str, error: Exception) -> str:
     text = one_line(error)
     remedy = advice.remedy(target, kind, f"{text} {type(error).__name__}")
     return f"{kind}: {text}; {remedy}" if remedy else f"{kind}: {text}"
-
-
-__getattr__ = moved_names(__name__, LOGIN_WITHIN_S="products.identity.trial")

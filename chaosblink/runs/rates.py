@@ -9,7 +9,6 @@ from typing import Any
 
 import msgspec
 
-from chaosblink._moved import moved_names
 from chaosblink.clients.locust import USERS
 from chaosblink.clients.paths import kind as kind_of_path
 from chaosblink.clients.spec import PathSpec
@@ -152,6 +151,3 @@ def _operations(path: str) -> str:
 
 def _per_second(rate: Rate) -> str:
     return f"{round(1000 / rate.interval_ms, 2):g}"
-
-
-__getattr__ = moved_names(__name__, NEED_A_LOGIN="blinkchamber._retired_clients")

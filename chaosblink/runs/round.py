@@ -18,7 +18,6 @@ from typing import Any
 import psutil
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.clients import extras, stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
@@ -314,7 +313,3 @@ def write_round(run: Path, planned: PlannedRound, experiment: Experiment, **abou
     """Write round.json: what was planned, and the result."""
     told = {**asdict(planned), "component": experiment.component, **about}
     (run / planned.folder / "round.json").write_text(json.dumps(told, indent=1))
-
-
-_RETIRED = ("Calm", "CALM_S", "FEW", "NEEDED", "STAYS_UP")
-__getattr__ = moved_names(__name__, MOVER="blinkchamber.runs.extras", **dict.fromkeys(_RETIRED, "_retired"))

@@ -10,7 +10,6 @@ from pathlib import Path
 import click
 
 from chaosblink import plugins
-from chaosblink._moved import moved_names
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import promises, reruns, verdicts
@@ -279,6 +278,3 @@ def _rates(target: Target, folder: Path | None, progress: Progress) -> rates.Rat
     found = costs.measured_rates(target, progress)
     progress(found.summary)
     return found
-
-
-__getattr__ = moved_names(__name__, **dict.fromkeys(("run",), "blinkchamber.runs.run"))

@@ -20,7 +20,6 @@ import click
 import psutil
 
 from chaosblink import __version__, text_files
-from chaosblink._moved import moved_names
 from chaosblink.history import CACHE_USE
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.locations import RUNS
@@ -165,8 +164,3 @@ def _machine() -> dict[str, Any]:
         "cores": psutil.cpu_count(),
         "memory_gib": round(psutil.virtual_memory().total / 2**30, 1),
     }
-
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("STAND_INS", "LOCAL_STAND_INS", "OPTIONAL_STAND_INS"), "blinkchamber.chart.stand_ins")
-)

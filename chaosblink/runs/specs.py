@@ -10,7 +10,6 @@ from contextlib import contextmanager, suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from chaosblink._moved import moved_names
 from chaosblink.clients import extras
 from chaosblink.clients.workload import clients
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
@@ -87,8 +86,3 @@ def address_book(target: Target, folder: Path) -> Iterator[str]:
     finally:
         over.set()
         thread.join(10)
-
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("events_route", "login_route", "mail_route"), "blinkchamber.clients.routes")
-)

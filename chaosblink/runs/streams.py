@@ -18,7 +18,6 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from chaosblink._moved import moved_names
 from chaosblink.clients import locust, stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
@@ -257,7 +256,3 @@ def _lines(path: Path) -> Iterator[dict[str, Any]]:
         for line in lines:
             if line.endswith("\n"):
                 yield json.loads(line)
-
-
-_RETIRED = ("Calm", "CALM_S", "FEW", "NEEDED", "OPEN", "STAYS_UP")
-__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))

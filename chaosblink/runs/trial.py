@@ -7,7 +7,6 @@ from collections.abc import Callable
 
 import aiohttp
 
-from chaosblink._moved import moved_names
 from chaosblink.clients import workload
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https.own_path import HttpPath
@@ -54,7 +53,3 @@ async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
     if attempt.step == "connect":
         return f"no connection within {attempt.deadline_s:g} s; check url, and {advice.if_unreachable}"
     return f"the server accepts the connection, but does not answer within {attempt.deadline_s:g} s"
-
-
-_OF_LOGINS = ("logins", "REMEDIES", "ROLE", "LOGIN_WITHIN_S", "REACHED_WITHIN_S")
-__getattr__ = moved_names(__name__, **dict.fromkeys(_OF_LOGINS, "products.identity.trial"))

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 
 from chaosblink import components, plugins
-from chaosblink._moved import moved_names
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
 from chaosblink.clients.stores.store import Acknowledged, Settings, Store, Write
@@ -53,12 +52,3 @@ def guarded(spec: Spec, written: Iterable[str]) -> Iterator[None]:
         for name in filter(is_store, dict.fromkeys(written)):
             guards.enter_context(of(spec, name).guarding())
         yield
-
-
-__getattr__ = moved_names(
-    __name__,
-    SHIPPED="blinkchamber._retired_clients",
-    Postgresql="products.postgresql.store",
-    Redis="products.redis.store",
-    Vault="products.vault.store",
-)

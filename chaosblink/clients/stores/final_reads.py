@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.clients import paths
 from chaosblink.clients.paths import Reader
 from chaosblink.clients.spec import Spec
@@ -96,10 +95,3 @@ def _read(store: str, instance: Instance, role: str, reader: Reader, positions: 
 
 def _failed(store: str, instance: Instance, role: str, why: str) -> FinalRead:
     return FinalRead(store, instance.name, role, time.monotonic_ns(), [], False, " ".join(why.split())[:200])
-
-
-__getattr__ = moved_names(
-    __name__,
-    LIST_WITHIN_S="products.vault.store",
-    **dict.fromkeys(("READERS", "Rows", "Lists", "Secrets"), "blinkchamber._retired_clients"),
-)

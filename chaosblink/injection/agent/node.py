@@ -12,7 +12,6 @@ from typing import Any, Generic, Self, TypeVar
 
 import psutil
 
-from chaosblink._moved import moved_names
 from chaosblink.injection import journal
 from chaosblink.injection.agent.hold import POD_LOGS, Hold
 from chaosblink.injection.agent.partition import Network, Partition, Places
@@ -312,6 +311,3 @@ class Node(Subjects[Pod]):
             if not own.samefile("/proc/self/ns/net"):
                 return next((pin.name for pin in self._pins.iterdir() if pin.exists() and pin.samefile(own)), "")
         return ""
-
-
-__getattr__ = moved_names(__name__, Machine="blinkchamber.node_driver.nodes")

@@ -10,7 +10,6 @@ from pathlib import Path
 
 import psutil
 
-from chaosblink._moved import moved_names
 from chaosblink.platforms import PlatformError
 
 TABLE = "inet chaosblink"
@@ -145,6 +144,3 @@ def _nft(network: Network, arguments: list[str], script: str = "") -> str:
     if done.returncode:
         raise PlatformError(f"nft refused: {' '.join(done.stderr.split())[:300]}")
     return done.stdout
-
-
-__getattr__ = moved_names(__name__, Uplink="blinkchamber.node_driver.nodes")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Literal
 
-from chaosblink._moved import moved_names
 from chaosblink.history import APPLICATIONS
 from chaosblink.judgement.checkers.finding import Finding, checks, unknown
 from chaosblink.judgement.checkers.outage import judged, worst
@@ -21,6 +20,3 @@ def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystand
     if not chosen:
         return unknown(f"no stock client wrote to {recorded.store}")
     return worst([judged(recorded, recorded.clients[path], bound) for path in chosen])
-
-
-__getattr__ = moved_names(__name__, LONG_NS="_retired", GOES_ON="_retired")

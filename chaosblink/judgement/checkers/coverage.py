@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from itertools import pairwise
 from math import inf
 
-from chaosblink._moved import moved_names
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.finding import milliseconds
@@ -170,7 +169,3 @@ def _of_others(event: Event) -> bool:
 
 def _watched_until(recorded: Round) -> float:
     return inf if recorded.t0 is None else recorded.t0 + WATCHED_NS
-
-
-_RETIRED = ("OTHERS_SHARE", "SUCCESSES", "BYSTANDER_SUCCESSES", "LOGINS_WITHOUT_LOAD")
-__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))

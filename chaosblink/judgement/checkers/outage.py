@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import groupby, pairwise
 
-from chaosblink._moved import moved_names
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
@@ -314,7 +313,3 @@ def below_configured(recorded: Round, bound: float | None, paths: Sequence[str])
     if allowed is None:
         return unknown(recorded.lacks() or f"round.json has no configured bound for {recorded.component}")
     return check(recorded, allowed, paths=paths)
-
-
-_RETIRED = ("STAYS_UP_NS", "STAYS_UP_SUCCESSES", "STAYS_UP_SLOW_NS")
-__getattr__ = moved_names(__name__, **dict.fromkeys(_RETIRED, "_retired"))

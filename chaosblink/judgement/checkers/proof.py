@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any, Literal
 
-from chaosblink._moved import moved_names
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
 from chaosblink.judgement.checkers.durability import LEADERS
@@ -168,6 +167,3 @@ def recording(recorded: Round, bound: float) -> Finding:
     if thin or missing > bound:
         return Finding("unknown", missing, "; ".join(thin) or f"{missing:g} % of due operations were not issued")
     return Finding("pass", missing, f"{len(paths)} paths checked, at most {missing:g} % of due operations not issued")
-
-
-__getattr__ = moved_names(__name__, refused="blinkchamber.checkers.injector")

@@ -9,7 +9,6 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from chaosblink._moved import moved_names
 from chaosblink.history import (
     APPLICATIONS,
     BEHIND,
@@ -255,6 +254,3 @@ def _object(file: Path) -> dict[str, Any]:
     if not isinstance(content, dict):
         raise HistoryError(f"{file.name} is not a JSON object")
     return content
-
-
-__getattr__ = moved_names(__name__, STORES="_retired")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
@@ -75,6 +74,3 @@ def why_missing(api: Api) -> str:
         if events and not reasons:
             reasons = [" ".join(max(events, key=lambda event: event.get("lastTimestamp") or "")["message"].split())]
     return "; ".join(reasons) or "Kubernetes reports no cause"
-
-
-__getattr__ = moved_names(__name__, drop_refused_priority="blinkchamber.cluster.release_rights")

@@ -6,7 +6,6 @@ import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from chaosblink._moved import moved_names
 from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_placement, names
@@ -75,8 +74,3 @@ def until_agents_are_ready(api: Api) -> None:
         until(ready, AGENTS_WITHIN_S, "every node's agent is ready", every=1.0)
     except Timeout as timeout:
         raise PlatformError(f"{timeout}; {agent_placement.why_missing(api)}") from None
-
-
-__getattr__ = moved_names(
-    __name__, **dict.fromkeys(("allow", "guard", "command_options"), "blinkchamber.cluster.release_rights")
-)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Json, Later, Missing
@@ -97,11 +96,3 @@ def restart(api: Api, kind: str, namespace: str, name: str) -> None:
     body = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: now}}}}}
     path = f"{APPS}/namespaces/{namespace}/{WORKLOADS[kind]}/{name}"
     api.ask(f"restart {kind} {namespace}/{name}", path, "PATCH", body)
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(
-        ("scale", "account", "made_again", "delete_account", "apply_account"), "blinkchamber.cluster.release_changes"
-    ),
-)

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from chaosblink import components
-from chaosblink._moved import moved_names
 from chaosblink.components.signs import IN_FRONT
 from chaosblink.instances import Instance, PlatformError, authority, refuse
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Json, Missing
@@ -130,11 +129,3 @@ def _find_service(api: Api, part: Part) -> None:
 def check(api: Api, parts: Parts) -> None:
     """Raise PlatformError unless the cluster has everything that the file names."""
     refuse(problems(api, parts))
-
-
-__getattr__ = moved_names(
-    __name__,
-    ZITADEL="products.identity.entry",
-    DescribedTarget="platforms.kubernetes.described_target",
-    DescribedJob="platforms.kubernetes.described_job",
-)

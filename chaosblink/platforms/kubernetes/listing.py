@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import Instance
 from chaosblink.platforms.kubernetes.api import Api, Away, Json
 from chaosblink.platforms.kubernetes.names import COMPONENT
@@ -111,11 +110,3 @@ def _why(status: Json) -> str:
             return f"not on a node: {condition.get('message', '')}"
     running = [box["name"] for box in boxes if "running" in box["state"] and not box["ready"]]
     return f"{', '.join(running)} runs and is not ready" if running else str(status.get("phase"))
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(
-        ("PORTS", "NOWHERE", "PART_OF", "workloads", "pods", "unready"), "blinkchamber.cluster.release_listing"
-    ),
-)

@@ -10,7 +10,6 @@ from typing import Any
 import jinja2
 
 from chaosblink import yaml_files
-from chaosblink._moved import moved_names
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPLY, Api, Json, Missing
@@ -67,6 +66,3 @@ class Applier:
             what = f"delete {each['kind']} {each['metadata']['name']}"
             with contextlib.suppress(Missing):
                 self.api.ask(what, self.api.path_of(each), "DELETE", {"propagationPolicy": "Background"})
-
-
-__getattr__ = moved_names(__name__, **dict.fromkeys(("config_map",), "blinkchamber.cluster.release_manifests"))

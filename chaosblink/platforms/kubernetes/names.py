@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import PlatformError
 
 NAMESPACE = "chaosblink"
@@ -47,11 +46,3 @@ def mounted(*parts: str) -> Path:
     if not path.exists():
         raise PlatformError(f"this pod has no {'/'.join(parts)}: it is missing in its Secret or ConfigMap")
     return path
-
-
-_OF_THE_CHART = (
-    *("PLATFORM_NAMESPACES", "LATER", "STARTS_AS_ROOT", "RELEASE", "PART_OF", "IDENTITY", "INJECTOR", "APP_ROLE"),
-    *("CONFORMANCE_ACCOUNT", "STRANGER", "SECRETS", "CA", "VALUES", "VAULT_INIT", "HOST", "PREFIX"),
-    *("is_kind", "selects_kind", "cluster_of", "kept", "kept_images"),
-)
-__getattr__ = moved_names(__name__, **dict.fromkeys(_OF_THE_CHART, "blinkchamber.cluster.chart_names"))

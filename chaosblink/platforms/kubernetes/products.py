@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import re
 
-from chaosblink._moved import moved_names
-
 CHANGING = re.compile("hash$|version$|chart$|active$|sealed$|initialized$|standby$|pod-name$|pod-index$")
 """Labels that change with an upgrade or a failover."""
 FOLLOWERS = ("replica", "slave", "standby")
@@ -17,11 +15,3 @@ READS = re.compile(r"-(ro|r|repl|replicas?|read|readonly|standbys?|slaves?)$")
 """Services with such names lead to servers that refuse writes."""
 LOGIN_PORTS = (3000,)
 """The ports of a login page that runs in pods of its own."""
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(
-        ("COMPONENT", "INSTANCE", "IN_FRONT", "NAME", "UNKNOWN", "Product", "Variables"), "components.signs"
-    ),
-    CRUNCHY="products.postgresql.signs",
-)

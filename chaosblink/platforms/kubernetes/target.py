@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from chaosblink._moved import moved_names
 from chaosblink.instances import Instance, Lifetime, PlatformError
 from chaosblink.platforms.holding import handed_on
 from chaosblink.platforms.interface import Target
@@ -113,6 +112,3 @@ class KubernetesTarget(Target):
     @property
     def _token(self) -> Path:
         return self.state / "agent-token"
-
-
-__getattr__ = moved_names(__name__, **dict.fromkeys(("ENDPOINTS", "state_of"), "blinkchamber.cluster.target"))

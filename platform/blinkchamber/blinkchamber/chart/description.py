@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from blinkchamber.components import identity, vault
 from blinkchamber.components.postgresql import Postgresql
-from chaosblink._moved import moved_names
 from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.instances import Service, Services
 from chaosblink.platforms.interface import Target
@@ -48,6 +47,3 @@ def entrance(target: Target, name: str) -> tuple[str, int]:
 
 def _stated(*facts: str) -> dict[str, str]:
     return dict.fromkeys(facts, "yes")
-
-
-__getattr__ = moved_names(__name__, printed="blinkchamber.chart.as_platform_file")

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink._moved import moved_names
 from chaosblink.components.server import Bound, Library
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance
@@ -73,6 +72,3 @@ class Identity(server.Identity, Deployed):
         """The longest time for which the edge may route to a dead node: until its health checks have failed."""
         leaves = edge.leave_ms(self._target)
         return Bound(leaves, "edge: check interval + (fall - 1) x fast interval", {"edge_ms": leaves})
-
-
-__getattr__ = moved_names(__name__, **dict.fromkeys(("discovery",), "products.identity.server"))

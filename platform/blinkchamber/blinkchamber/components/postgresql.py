@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink._moved import moved_names
 from chaosblink.components.server import Bound, Library
 from chaosblink.history import PROMOTING, REJOINING
 from chaosblink.instances import Instance
@@ -99,12 +98,3 @@ def pg_bin() -> str:
         return str(found[-1])
     beside_path = shutil.which("repmgr")
     return str(Path(beside_path).parent) if beside_path else ""
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(
-        ("EMPTY_COMMIT", "IDENTITY", "POSITION", "PROMOTION_MS", "REPLICATION", "REPMGR", "TROUBLE"),
-        "products.postgresql.server",
-    ),
-)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, ClassVar
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink._moved import moved_names
 from chaosblink.instances import Instance
 from chaosblink.products.redis import server
 
@@ -41,9 +40,3 @@ class Redis(server.Redis, Deployed):
     def client(self, instance: Instance | None = None) -> redis.Redis:
         """Reach the master of set 1 through the edge."""
         return super().client(instance) if instance else self.client_at(*self._target.endpoint("redis-master"))
-
-
-__getattr__ = moved_names(
-    __name__,
-    **dict.fromkeys(("INFO_MS", "ROLES", "TICK_MS", "TICKS", "connection", "version"), "products.redis.server"),
-)

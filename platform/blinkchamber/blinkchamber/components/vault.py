@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink._moved import moved_names
 from chaosblink.components.server import CA, PATIENCE_S, Bound, Library
 from chaosblink.instances import Instance, authority
 from chaosblink.products.vault import server
@@ -69,6 +68,3 @@ class Vault(server.Vault, Deployed):
     def bound(self) -> Bound:
         """Add the time until the edge follows."""
         return super().bound().plus("edge check", edge_ms=edge.follow_ms(self._target))
-
-
-__getattr__ = moved_names(__name__, **dict.fromkeys(("TAKEOVER_MS",), "products.vault.server"))

@@ -9,7 +9,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from blinkchamber.cluster import cert_manager, chart_names, generated
-from chaosblink._moved import moved_names
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import Api, Missing
 from chaosblink.platforms.kubernetes.changes import restart
@@ -55,6 +54,3 @@ class Secrets:
 
     def install(self, server: str, certificate: bytes, key: bytes) -> None:
         generated.put_secret(self._api, *PLACES[server], {"tls.crt": certificate, "tls.key": key}, generated.TLS)
-
-
-__getattr__ = moved_names(__name__, WEBHOOK="blinkchamber.cluster.generated")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, replace
 from functools import partial, wraps
 from pathlib import Path
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 OTHERS_SHARE = 0.25
 SUCCESSES = NEEDED = 100
@@ -96,52 +96,41 @@ ROUTES = {
     "openid": "chaosblink.products.identity.route:OpenIdRoute",
 }
 """The fields that a client's `Spec` had for routes, in their order."""
-S = TypeVar("S")
 
 
-def with_routes_as_arguments(spec: type[S]) -> type[S]:
-    """Let `Spec` take and offer routes as fields, as callers and stored files of earlier releases have them."""
-    initialise: Any = spec.__init__
-
-    def take_routes(self: Any, *values: Any, **named: Any) -> None:
-        named.pop("tidy", None)  # the services' facts have replaced it
-        old = dict(zip(ROUTES, values[4:], strict=False)) | {name: named.pop(name) for name in ROUTES.keys() & named}
-        routes = {name: route if isinstance(route, dict) else asdict(route) for name, route in old.items() if route}
-        initialise(self, *values[:4], **named | {"routes": named.get("routes", {}) | routes})
-
-    def offer_route(self: Any, name: str) -> Any:
-        if name == "tidy":
-            return not any(service.states("data_may_stay") for service in self.services.values())
-        if name not in ROUTES:
-            raise AttributeError(name)
-        return pkgutil.resolve_name(ROUTES[name]).find(self)
-
-    spec.__init__, spec.__getattr__ = take_routes, offer_route  # type: ignore[method-assign, attr-defined]
-    return spec
+def _take_routes(initialise: Callable[..., None], spec: Any, *values: Any, **named: Any) -> None:
+    """Let `Spec` take routes as fields, as callers and stored files of earlier releases have them."""
+    named.pop("tidy", None)  # the services' facts have replaced it
+    old = dict(zip(ROUTES, values[4:], strict=False)) | {name: named.pop(name) for name in ROUTES.keys() & named}
+    routes = {name: route if isinstance(route, dict) else asdict(route) for name, route in old.items() if route}
+    initialise(spec, *values[:4], **named | {"routes": named.get("routes", {}) | routes})
 
 
-def with_password_files_as_arguments(spec: type[S]) -> type[S]:
+def _offer_route(spec: Any, name: str) -> Any:
+    if name == "tidy":
+        return not any(service.states("data_may_stay") for service in spec.services.values())
+    if name not in ROUTES:
+        raise AttributeError(name)
+    return pkgutil.resolve_name(ROUTES[name]).find(spec)
+
+
+def _secret(read: Callable[..., str], spec: Any, name: str) -> str:
+    """Read a chart's password from its route's file, in a `Spec` that has routes instead of services."""
+    route = {"chaos-password": "postgresql", "redis-password": "redis"}.get(name, "")
+    file = spec.routes.get(route, {}).get("password_file")
+    return str(_now("clients.spec:secret")(file)) if file else read(spec, name)
+
+
+def _take_password_files(initialise: Callable[..., None], spec: Any, *values: Any, **named: Any) -> None:
     """Let `ObserverSpec` take two passwords' files as its sixth and seventh fields, as in earlier releases."""
-    initialise: Any = spec.__init__
-
-    def take_files(self: Any, *values: Any, **named: Any) -> None:
-        old = dict(zip(("redis_password_file", "postgresql_password_file"), values[5:], strict=False))
-        redis = named.pop("redis_password_file", old.get("redis_password_file"))
-        postgresql = named.pop("postgresql_password_file", old.get("postgresql_password_file"))
-        if redis or postgresql:
-            named["files"] = {"redis-password": redis or "", "chaos-password": postgresql or ""}
-        if redis and not named.get("secrets"):
-            named["secrets"] = str(Path(redis).parent)
-        initialise(self, *values[:5], *values[7:], **named)
-
-    spec.__init__ = take_files  # type: ignore[method-assign]
-    return spec
-
-
-def password_file(routes: dict[str, dict[str, Any]], secret: str) -> str:
-    """Return the file of a chart's password in a `Spec` that has routes instead of services; empty if it has none."""
-    route = {"chaos-password": "postgresql", "redis-password": "redis"}.get(secret, "")
-    return str(routes.get(route, {}).get("password_file", ""))
+    old = dict(zip(("redis_password_file", "postgresql_password_file"), values[5:], strict=False))
+    redis = named.pop("redis_password_file", old.get("redis_password_file"))
+    postgresql = named.pop("postgresql_password_file", old.get("postgresql_password_file"))
+    if redis or postgresql:
+        named["files"] = {"redis-password": redis or "", "chaos-password": postgresql or ""}
+    if redis and not named.get("secrets"):
+        named["secrets"] = str(Path(redis).parent)
+    initialise(spec, *values[:5], *values[7:], **named)
 
 
 def Foreign(target: Any, kind: Any) -> Any:
@@ -315,11 +304,17 @@ _WRITER = _with_last("sweeper", 2, _use_sweeper)
 CHANGED: dict[str, dict[str, Any]] = {
     "clients.__main__": {"run": _with_last("sweeper", 1, _use_sweeper)},
     "clients.paths": {"path_of": _WRITER},
-    "clients.spec": {"read_services": _renamed("given", "content")},
+    "clients.spec": {
+        "read_services": _renamed("given", "content"),
+        "Spec.__init__": Also(_take_routes),
+        "Spec.__getattr__": _offer_route,
+        "Spec.secret": Also(_secret),
+    },
     "faults.disks": {"DiskFault.lacks": staticmethod(lambda: _now("blinkchamber.faults.local:_lacks")("slow-disk"))},
     "faults.isolate": {"Isolate.ending": _ending},
     "judgement.checkers.rounds": {"Round.described": property(lambda self: bool(self.settings.get("described")))},
     "observer.spec": {
+        "ObserverSpec.__init__": Also(_take_password_files),
         "ObserverSpec.redis_password_file": property(lambda self: self.files.get("redis-password", "")),
         "ObserverSpec.postgresql_password_file": property(lambda self: self.files.get("chaos-password", "")),
     },
