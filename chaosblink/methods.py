@@ -220,8 +220,9 @@ class _Use:
 
     def steps(self) -> Iterator[Content]:
         """Yield the steps that inject the fault, hold it, end it, and wait for redundancy."""
-        is_shared = "method" in extension(self._content)
-        steps = substitute(self.method.steps, self._words(), None) if is_shared else deepcopy(self.method.steps)
+        steps = deepcopy(self.method.steps)
+        if "method" in extension(self._content):
+            steps = substitute([_in_full(step) for step in steps], self._words(), None)
         if self.ends == AFTER_A_WHILE:
             steps[-1]["pauses"] = {"after": self.settings.hold_for or HELD_S}
         yield from steps
@@ -253,6 +254,13 @@ def _method_of(content: Content) -> Method:
     if steps or "ends" in own:
         raise PlatformError(f"it names the method {name} and has its own steps or `ends`: remove one of them")
     return shared()[name]
+
+
+def _in_full(step: Content) -> Content:
+    """Return a step of a shared method, which only names its `action` or `probe`, as the Chaos Toolkit needs it."""
+    kind = "action" if "action" in step else "probe"
+    full = _step(kind, step["name"], step.get("module", f"chaosblink.{kind}s"), step[kind], step.get("arguments", {}))
+    return full | {"pauses": step["pauses"]} if "pauses" in step else full
 
 
 def _probe(name: str, function: str, **arguments: Any) -> Content:

@@ -9,6 +9,6 @@ tags: [kill, power, one-component, leader-goes-once, restarted]
 kills: true
 ends: after-the-restart
 steps:
-  - type: action
-    name: kill every server
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "${component}/*", ttl: "${ttl}"}}
+  - name: kill every server
+    action: kill
+    arguments: {victim: "${component}/*", ttl: "${ttl}"}

@@ -3,6 +3,6 @@ event: a ${title} follower comes back with an empty disk
 description: The disk of a follower is replaced, and it must copy all data.
 ends: by-itself
 steps:
-  - type: action
-    name: replace the disk of a follower
-    provider: {type: python, module: chaosblink.actions, func: disk_loss, arguments: {victim: "${follower}", ttl: "${ttl}"}}
+  - name: replace the disk of a follower
+    action: disk_loss
+    arguments: {victim: "${follower}", ttl: "${ttl}"}

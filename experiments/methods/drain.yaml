@@ -7,6 +7,6 @@ tags: [drain, kubernetes, every-store]
 leader_tags: [leader-goes-once, leader-pod-deleted]
 ends: after-the-failover
 steps:
-  - type: action
-    name: cordon the node and evict its pods
-    provider: {type: python, module: chaosblink.actions, func: drain, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: cordon the node and evict its pods
+    action: drain
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

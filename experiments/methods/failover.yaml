@@ -7,6 +7,6 @@ hits: [leader]
 tags: [failover, through-endpoint, default, one-component, leader-goes-once]
 ends: by-itself
 steps:
-  - type: action
-    name: have the ${title} service fail over
-    provider: {type: python, module: chaosblink.actions, func: failover, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: have the ${title} service fail over
+    action: failover
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

@@ -7,10 +7,6 @@ kills: true
 ends: after-the-restart
 configuration: {stage: promoting, delay: 0}
 steps:
-  - type: action
-    name: kill ${the_server}, and a follower at the stage
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: staged
-      arguments: {victim: "${victim}", ttl: "${ttl}", stage: "${stage}", delay_s: "${delay}", fault: kill, then: kill, whom: follower}
+  - name: kill ${the_server}, and a follower at the stage
+    action: staged
+    arguments: {victim: "${victim}", ttl: "${ttl}", stage: "${stage}", delay_s: "${delay}", fault: kill, then: kill, whom: follower}

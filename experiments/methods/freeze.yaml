@@ -9,6 +9,6 @@ leader_tags: [leader-returns]
 other_tags: [leader-untouched]
 ends: after-the-failover
 steps:
-  - type: action
-    name: freeze ${the_server}
-    provider: {type: python, module: chaosblink.actions, func: pause, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: freeze ${the_server}
+    action: pause
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

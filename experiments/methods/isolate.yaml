@@ -10,10 +10,6 @@ other_tags: [leader-untouched]
 ends: after-the-failover
 configuration: {clients: false} # true cuts the clients off too
 steps:
-  - type: action
-    name: cut ${the_server} off
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: isolate
-      arguments: {victim: "${victim}", ttl: "${ttl}", clients: "${clients}"}
+  - name: cut ${the_server} off
+    action: isolate
+    arguments: {victim: "${victim}", ttl: "${ttl}", clients: "${clients}"}

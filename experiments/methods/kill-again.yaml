@@ -7,16 +7,12 @@ tags: [kill, again, one-component, restarted]
 kills: true
 ends: after-the-restart
 steps:
-  - type: action
-    name: kill ${the_server}
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "${victim}", ttl: "${ttl}"}}
-  - type: probe
-    name: there is a new leader
-    provider:
-      type: python
-      module: chaosblink.probes
-      func: becomes_led
-      arguments: {component: "${component}", within: "${redundant_within}"}
-  - type: action
-    name: kill the new leader
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: kill ${the_server}
+    action: kill
+    arguments: {victim: "${victim}", ttl: "${ttl}"}
+  - name: there is a new leader
+    probe: becomes_led
+    arguments: {component: "${component}", within: "${redundant_within}"}
+  - name: kill the new leader
+    action: kill
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

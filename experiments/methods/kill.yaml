@@ -9,10 +9,6 @@ other_tags: [leader-untouched]
 kills: true
 ends: after-the-failover
 steps:
-  - type: action
-    name: kill ${the_server}
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: kill
-      arguments: {victim: "${victim}", ttl: "${ttl}", stays_down: "${stays_down}"}
+  - name: kill ${the_server}
+    action: kill
+    arguments: {victim: "${victim}", ttl: "${ttl}", stays_down: "${stays_down}"}

@@ -7,10 +7,6 @@ tags: [freeze, staged, one-component, ended-at-a-stage, held-then-undone]
 ends: by-itself
 configuration: {stage: promoting, delay: 0}
 steps:
-  - type: action
-    name: freeze ${the_server} and thaw it at the stage
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: staged
-      arguments: {victim: "${victim}", ttl: "${ttl}", stage: "${stage}", delay_s: "${delay}", fault: pause, then: revert}
+  - name: freeze ${the_server} and thaw it at the stage
+    action: staged
+    arguments: {victim: "${victim}", ttl: "${ttl}", stage: "${stage}", delay_s: "${delay}", fault: pause, then: revert}

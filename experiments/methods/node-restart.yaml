@@ -7,6 +7,6 @@ tags: [kill, default, one-component]
 kills: true
 ends: after-the-restart
 steps:
-  - type: action
-    name: kill ${the_server}
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: kill ${the_server}
+    action: kill
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

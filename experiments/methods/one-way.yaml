@@ -6,10 +6,6 @@ hits: [leader]
 tags: [partition, one-component, leader-returns]
 ends: after-the-failover
 steps:
-  - type: action
-    name: drop all packets to ${the_server}
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: isolate
-      arguments: {victim: "${victim}", ttl: "${ttl}", outbound: false}
+  - name: drop all packets to ${the_server}
+    action: isolate
+    arguments: {victim: "${victim}", ttl: "${ttl}", outbound: false}

@@ -6,10 +6,6 @@ tags: [partition, staged, one-component, ended-at-a-stage, held-then-undone]
 ends: by-itself
 configuration: {stage: promoting, delay: 0}
 steps:
-  - type: action
-    name: cut ${the_server} off and mend the network at the stage
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: staged
-      arguments: {victim: "${victim}", ttl: "${ttl}", stage: "${stage}", delay_s: "${delay}", fault: isolate, then: revert}
+  - name: cut ${the_server} off and mend the network at the stage
+    action: staged
+    arguments: {victim: "${victim}", ttl: "${ttl}", stage: "${stage}", delay_s: "${delay}", fault: isolate, then: revert}

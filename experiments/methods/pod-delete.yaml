@@ -7,6 +7,6 @@ leader_tags: [leader-goes-once, leader-pod-deleted]
 other_tags: [leader-untouched]
 ends: by-itself
 steps:
-  - type: action
-    name: delete the pod
-    provider: {type: python, module: chaosblink.actions, func: pod_delete, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: delete the pod
+    action: pod_delete
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

@@ -8,10 +8,6 @@ leader_tags: [leader-goes-once, leader-pod-deleted]
 other_tags: [leader-untouched]
 ends: by-itself
 steps:
-  - type: action
-    name: delete the pod by force
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: pod_delete
-      arguments: {victim: "${victim}", ttl: "${ttl}", force: true}
+  - name: delete the pod by force
+    action: pod_delete
+    arguments: {victim: "${victim}", ttl: "${ttl}", force: true}

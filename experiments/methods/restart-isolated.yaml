@@ -7,21 +7,12 @@ hits: [leader]
 tags: [partition, kill, one-component, leader-returns]
 ends: after-its-steps
 steps:
-  - type: action
-    name: cut ${the_server} off and kill it
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: isolate
-      arguments: {victim: "${victim}", ttl: "${ttl}", clients: false, restart: true}
-  - type: probe
-    name: another server leads, or no failover comes
-    provider:
-      type: python
-      module: chaosblink.probes
-      func: fails_over
-      arguments: {component: "${component}", within: "${back_within}"}
-  - type: probe
-    name: the killed server has been restarted
-    provider: {type: python, module: chaosblink.probes, func: runs_again}
+  - name: cut ${the_server} off and kill it
+    action: isolate
+    arguments: {victim: "${victim}", ttl: "${ttl}", clients: false, restart: true}
+  - name: another server leads, or no failover comes
+    probe: fails_over
+    arguments: {component: "${component}", within: "${back_within}"}
+  - name: the killed server has been restarted
+    probe: runs_again
     pauses: {after: 30}

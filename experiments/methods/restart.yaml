@@ -5,6 +5,6 @@ hits: [leader]
 tags: [kill, one-component, leader-goes-once, restarted]
 ends: after-the-restart
 steps:
-  - type: action
-    name: kill ${the_server}
-    provider: {type: python, module: chaosblink.actions, func: kill, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: kill ${the_server}
+    action: kill
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

@@ -5,10 +5,6 @@ hits: [leader, server]
 tags: [restart, kubernetes, one-component, every-pod-replaced]
 ends: by-itself
 steps:
-  - type: action
-    name: replace every pod
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: rolling_restart
-      arguments: {victim: "${component}/*", ttl: "${ttl}"}
+  - name: replace every pod
+    action: rolling_restart
+    arguments: {victim: "${component}/*", ttl: "${ttl}"}

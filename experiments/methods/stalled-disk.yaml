@@ -5,10 +5,6 @@ hits: [leader]
 tags: [disk, one-component, leader-returns]
 ends: after-the-failover
 steps:
-  - type: action
-    name: stall the disk of ${the_server}
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: slow_disk
-      arguments: {victim: "${victim}", ttl: "${ttl}", ms: 5000}
+  - name: stall the disk of ${the_server}
+    action: slow_disk
+    arguments: {victim: "${victim}", ttl: "${ttl}", ms: 5000}

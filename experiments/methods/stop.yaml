@@ -7,6 +7,6 @@ leader_tags: [leader-goes-once]
 other_tags: [leader-untouched]
 ends: after-the-failover
 steps:
-  - type: action
-    name: stop ${the_server}
-    provider: {type: python, module: chaosblink.actions, func: stop, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: stop ${the_server}
+    action: stop
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

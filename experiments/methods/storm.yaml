@@ -6,10 +6,7 @@ description: >-
 tags: [storm]
 ends: by-itself
 steps:
-  - type: action
-    name: inject the waves of the storm
-    provider:
-      type: python
-      module: chaosblink.runs.storm
-      func: storm
-      arguments: {seconds: 150, recovers_within: "${recovers_within}"}
+  - name: inject the waves of the storm
+    action: storm
+    module: chaosblink.runs.storm
+    arguments: {seconds: 150, recovers_within: "${recovers_within}"}

@@ -6,10 +6,6 @@ only_if_named: true
 tags: [switchover, one-component, many-switchovers]
 ends: by-itself
 steps:
-  - type: action
-    name: have ${the_server} hand over
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: switchover
-      arguments: {victim: "${victim}", ttl: "${ttl}", times: 20}
+  - name: have ${the_server} hand over
+    action: switchover
+    arguments: {victim: "${victim}", ttl: "${ttl}", times: 20}

@@ -5,6 +5,6 @@ hits: [leader]
 tags: [switchover, one-component, leader-goes-once]
 ends: by-itself
 steps:
-  - type: action
-    name: have ${the_server} hand over
-    provider: {type: python, module: chaosblink.actions, func: switchover, arguments: {victim: "${victim}", ttl: "${ttl}"}}
+  - name: have ${the_server} hand over
+    action: switchover
+    arguments: {victim: "${victim}", ttl: "${ttl}"}

@@ -3,10 +3,6 @@ event: two ${title} servers are killed at once
 description: SIGKILL for two servers at once, drawn by the seed. They stay down for a while.
 ends: after-a-while
 steps:
-  - type: action
-    name: kill two servers
-    provider:
-      type: python
-      module: chaosblink.actions
-      func: kill
-      arguments: {victim: "${component}/any:2", ttl: "${ttl}", stays_down: true}
+  - name: kill two servers
+    action: kill
+    arguments: {victim: "${component}/any:2", ttl: "${ttl}", stays_down: true}
