@@ -19,21 +19,6 @@ from chaosblink.platforms import open_target
 
 logger = logging.getLogger("chaostoolkit")
 
-__all__ = [
-    "drain",
-    "failover",
-    "isolate",
-    "kill",
-    "pause",
-    "pod_delete",
-    "revert",
-    "rolling_restart",
-    "slow_disk",
-    "staged",
-    "stop",
-    "switchover",
-]
-
 SUCCESSOR_EVERY_S = 1.0
 """Seconds between two looks for the new leader. Each logs in to every server, which slows the hand-over down.
 

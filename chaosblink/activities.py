@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import atexit
+import json
 import logging
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 from typing import Any
 
 from chaoslib.exceptions import ActivityFailed
 
+from chaosblink import components
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
@@ -55,3 +58,12 @@ def inject_fault(fault: str, victim: str, ttl: float, **arguments: Any) -> dict[
         effect = inject(target, fault, victim, ttl=float(ttl), **arguments).report()
     logger.info(f"{fault}: {', '.join(effect['victims'])} ({victim}), undone at the latest in {ttl:g} s")
     return effect
+
+
+def detects_in_s(round_folder: Path, component: str) -> float:
+    """Return the failure detector's timeout from the settings that a round's run has recorded; 0 if it is not known."""
+    try:
+        run = json.loads((round_folder.parents[1] / "run.json").read_text())
+        return components.KNOWN[component].detects_in_s(run["settings"][component])
+    except (AttributeError, LookupError, OSError, TypeError, ValueError):
+        return 0.0

@@ -32,7 +32,9 @@ LIMITED = ("ms", "percent", "seconds", "inbound", "outbound")
 
 
 def add_activities(module: dict[str, Any], group: str) -> None:
-    """Add the functions in the `__all__` of a group's entry points to a module, unless it already has that name."""
+    """Give a module an `__all__`: its own public functions, and those of other names in that of each entry point."""
+    own = [name for name, each in module.items() if getattr(each, "__module__", None) == module["__name__"]]
+    module["__all__"] = sorted(name for name in own if not name.startswith("_"))
     for plugin in plugins.every(group).values():
         added = {name: getattr(plugin, name) for name in plugin.__all__ if name not in module}
         module.update(added, __all__=sorted([*module["__all__"], *added]))
@@ -62,16 +64,16 @@ def _signature(function: Callable[..., Any]) -> inspect.Signature:
     return inspect.signature(function, eval_str=True)
 
 
-def converted(function: Callable[..., Any], given: dict[str, Any]) -> dict[str, Any]:
+def converted(function: Callable[..., Any], values: dict[str, Any]) -> dict[str, Any]:
     """Return those arguments that the function has, each with its type; PlatformError for a doubtful one."""
     found = {}
     for name, parameter in _signature(function).parameters.items():
-        if name not in given or (given[name] is None and parameter.default in (None, False, "")):
+        if name not in values or (values[name] is None and parameter.default in (None, False, "")):
             continue
         try:
-            found[name] = _as(parameter.annotation, name, given[name])
+            found[name] = _as(parameter.annotation, name, values[name])
         except ValueError as wanted:
-            raise PlatformError(f"{name} takes {wanted}, not {given[name]!r}") from None
+            raise PlatformError(f"{name} takes {wanted}, not {values[name]!r}") from None
     return found
 
 

@@ -5,7 +5,6 @@ Plug-ins add theirs to this module through the entry point `chaosblink.probes`.
 
 from __future__ import annotations
 
-import json
 import logging
 import os
 import time
@@ -15,9 +14,9 @@ from pathlib import Path
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import components
-from chaosblink.activities import failing
+from chaosblink.activities import detects_in_s, failing
 from chaosblink.arguments import add_activities, convert_calls
-from chaosblink.clients import workload
+from chaosblink.clients import extras, workload
 from chaosblink.clients.paths import Logins
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection import driver, journal
@@ -35,19 +34,6 @@ FAILOVER_S, LONGEST_FAILOVER_S = 180.0, 600.0
 """Seconds for which `fails_over` holds a fault at least, and at most because of the servers' own settings."""
 RESTS_FOR, LONGEST_REST_S = 5, 2.0
 """A check of redundancy logs in to every server, which slows their recovery. It rests five times as long as it took."""
-
-__all__ = [
-    "another_leads",
-    "becomes_led",
-    "becomes_redundant",
-    "fails_over",
-    "healthy",
-    "login_succeeds",
-    "nothing_left",
-    "redundant",
-    "runs_again",
-    "steady",
-]
 
 
 def steady(components: list[str], within: float | None = None) -> bool | str:
@@ -144,7 +130,8 @@ def fails_over(component: str, within: float = 30.0) -> bool:
 
     It waits for three minutes, or for twice the time after which the servers say that they detect a failure.
     """
-    led = another_leads(component, max(within, FAILOVER_S, min(2 * _detects_in_s(component), LONGEST_FAILOVER_S)))
+    detects_s = detects_in_s(Path(os.environ.get(ROUND, "")), component)
+    led = another_leads(component, max(within, FAILOVER_S, min(2 * detects_s, LONGEST_FAILOVER_S)))
     if led and (electors := components.KNOWN[component].elected_by):
         _until_no_dead_server_is_named(electors, within)
     return led
@@ -162,15 +149,6 @@ def _until_no_dead_server_is_named(electors: str, within: float) -> None:
 
     with suppress(Timeout):  # the checkers deal with an elector that never learns of it
         until(lambda: not dead or announced(), within, "no elector names the dead server", every=0.2)
-
-
-def _detects_in_s(component: str) -> float:
-    """Return the failure detector's timeout from the settings that the run has recorded; 0 if it is not known."""
-    try:
-        run = json.loads((Path(os.environ[ROUND]).parents[1] / "run.json").read_text())
-        return components.KNOWN[component].detects_in_s(run["settings"][component])
-    except (LookupError, OSError, TypeError, ValueError):
-        return 0.0
 
 
 def runs_again(within: float = BACK_OFF_S) -> float:
@@ -231,7 +209,7 @@ def _redundant(asked: components.Component, before: components.Redundancy | None
 def _patience(within: float | None) -> float:
     if within is not None:
         return within
-    return STEADY_WITHIN_S if _target().kind == "local" else STEADY_IN_CLUSTER_S
+    return STEADY_IN_CLUSTER_S if extras.of(_target()).servers_move else STEADY_WITHIN_S
 
 
 def _component(name: str) -> components.Component:

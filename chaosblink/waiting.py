@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import TypeVar
 
 import tenacity
@@ -40,3 +42,27 @@ def require(condition: Callable[[], T], within: float, what: str, every: float =
         return until(condition, within, what, every)
     except Timeout as timeout:
         raise PlatformError(str(timeout)) from None
+
+
+@contextmanager
+def repeated(
+    chore: Callable[[], None], every: float, *ignored: type[Exception], ends_within: float = 0
+) -> Iterator[None]:
+    """Do a chore in the background every so many seconds, also after an `ignored` error.
+
+    The end of the block waits up to `ends_within` seconds for a turn that is under way.
+    """
+    over = threading.Event()
+
+    def repeat() -> None:
+        while not over.wait(every):
+            with suppress(*ignored):
+                chore()
+
+    thread = threading.Thread(target=repeat, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join(ends_within)

@@ -67,3 +67,10 @@ def test_a_command_of_another_package_takes_the_place_of_the_engines(monkeypatch
     group = help_page.ByTask("x", tasks=cli.TASKS)
     assert CliRunner().invoke(group, ["check"]).output == "theirs\n"
     assert help_page.OTHERS not in page(group)
+
+
+@pytest.mark.parametrize("words", [["--help"], ["up"], ["run"]])
+def test_an_installation_without_entry_points_is_told_to_reinstall(monkeypatch: pytest.MonkeyPatch, words) -> None:
+    monkeypatch.setattr(plugins, "_entry_points", list)
+    result = CliRunner().invoke(help_page.ByTask("x", tasks=cli.TASKS), words)
+    assert (result.exit_code, result.output) == (2, f"chaosblink: {help_page.REINSTALL}\n")

@@ -11,6 +11,7 @@ import pytest
 
 from blinkchamber import _retired
 from blinkchamber._moved import present_name
+from blinkchamber._retired_targets import completed
 from blinkchamber.components import ALL
 from blinkchamber.locations import CHART
 from chaosblink import components, faults, instances, plugins
@@ -18,7 +19,6 @@ from chaosblink.clients.paths import path_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.judgement.checkers import checker
 from chaosblink.platforms import Target
-from chaosblink.platforms._earlier import completed
 from chaosblink.platforms.platform_file import Part
 from chaosblink.runs.experiment import Experiment
 

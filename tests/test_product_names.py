@@ -18,7 +18,6 @@ LEFT = {
     "judgement/earlier_runs.py": {"PostgreSQL", "PgPool", "Redis", "Vault"},
     "judgement/checkers/rounds.py": {"redis_set"},
     "report/recovery.py": {"Sentinel"},
-    "runs/experiment.py": {"redis_set"},
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},
     "environment.py": {"VAULT_"},

@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from chaosblink import __version__, environment, terminal
-from chaosblink.cli import cluster_commands, combine_command, completion, run_commands, signoff_commands
+from chaosblink.cli import cluster_commands, completion, run_commands, signoff_commands
 from chaosblink.cli.help_page import ByTask, Tasks
 from chaosblink.locations import ROOT, RUNS
 from chaosblink.ownership import give_back_at_exit
@@ -23,7 +23,7 @@ TASKS: Tasks = {
     },
     "Decide on a release": {
         run_commands.report: "Judge a run again and write its report.",
-        combine_command.combine: "Join several runs into one report.",
+        run_commands.combine: "Join several runs into one report.",
         signoff_commands.compare: "Say which figures really changed between two runs.",
         signoff_commands.sign: "Record and sign your decision on a run.",
         signoff_commands.verify: "Check a run's signature and list what has changed since.",

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from chaosblink.cli.options import clear_errors, name_option, platform_option, progress
+from chaosblink.cli.options import name_option, platform_option, progress
 from chaosblink.platforms import NAME_A_FILE, PlatformError
 
 
@@ -17,7 +17,6 @@ from chaosblink.platforms import NAME_A_FILE, PlatformError
 @click.option("--container", "containers", multiple=True, metavar="NAME", help="Describe this container (repeatable).")
 @click.option("--engine", type=click.Choice(["docker", "podman"]), help="[default: the first that answers]")
 @click.option("--ssh", default="", metavar="HOST", help="The machine that runs the containers [default: this one].")
-@clear_errors
 def describe(name: str, project: str, containers: tuple[str, ...], engine: str | None, ssh: str) -> None:
     """Print a first file for --platform with the servers of a Compose project, of containers or of a cluster.
 
@@ -41,7 +40,6 @@ def describe(name: str, project: str, containers: tuple[str, ...], engine: str |
 @click.command()
 @name_option
 @platform_option
-@clear_errors
 def check(name: str, file: Path | None) -> None:
     """Try a platform file without any fault, as every run does first.
 
@@ -69,7 +67,6 @@ def check(name: str, file: Path | None) -> None:
     help="With --platform: also grant the rights for these faults (repeatable).",
 )
 @click.option("--yes", is_flag=True, help="With --platform: grant the listed rights without asking.")
-@clear_errors
 def allow(name: str, image: str, file: Path | None, yes: bool, pull_secret: str, also: tuple[str, ...]) -> None:
     """Allow chaos in a cluster: label the platform's namespaces, install the agents and what a run needs.
 
@@ -98,7 +95,6 @@ def allow(name: str, image: str, file: Path | None, yes: bool, pull_secret: str,
 
 @click.command()
 @name_option
-@clear_errors
 def disallow(name: str) -> None:
     """Undo all faults in a cluster, then remove the agents, accounts and labels."""
     from chaosblink.platforms.kubernetes import allowing, described_rights
@@ -112,7 +108,6 @@ def disallow(name: str) -> None:
 @click.command()
 @name_option
 @click.option("--image", default="", help="The suite's image [default: that of the agents].")
-@clear_errors
 def fetch(name: str, image: str) -> None:
     """Download all run folders left in a cluster: of nightly runs, and of runs whose command was interrupted."""
     from chaosblink.platforms.kubernetes.api import connect

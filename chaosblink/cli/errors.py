@@ -12,13 +12,14 @@ import sys
 import tempfile
 import threading
 import traceback
-from collections.abc import Container
+from collections.abc import Callable, Container
 from pathlib import Path
 from typing import Any, NoReturn
 
 import click
 
 from chaosblink import __version__
+from chaosblink.cli.options import BAD_INPUT, clear_errors
 from chaosblink.instances import PlatformError
 from chaosblink.locations import RUNS
 from chaosblink.platforms.redaction import without_secrets
@@ -27,7 +28,6 @@ from chaosblink.text_files import FULL, REMEDIES, unwritten
 from chaosblink.version import commit
 from chaosblink.waiting import Timeout
 
-BAD_INPUT = 2
 SILENT = {"ConnectionError", "OperationalError", "TimeoutError", "TransportError", "VaultDown"}
 """Exceptions of client libraries (psycopg, redis, hvac, requests, httpx) for a server that does not answer."""
 DIAGNOSES = ("status", "doctor")
@@ -38,6 +38,14 @@ FULL_BELOW = 2**20
 
 class CommandLine(click.Group):
     """A group of commands; an unforeseen error becomes one line that names a file with the details."""
+
+    def __init__(self, *arguments: Any, guard: Callable[..., Any] = clear_errors, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._guard = guard
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run a command within the `guard`, which comes from `clear_errors_of`."""
+        return self._guard(super().invoke)(ctx)
 
     def main(self, *arguments: Any, **options: Any) -> Any:
         """Run the command line, as click does."""

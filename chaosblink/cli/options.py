@@ -61,7 +61,7 @@ def _interrupt_once() -> None:
             raise KeyboardInterrupt
 
     signal.signal(signal.SIGTERM, interrupt)
-    if signal.getsignal(signal.SIGINT) is signal.default_int_handler:  # a background job ignores it
+    if callable(signal.getsignal(signal.SIGINT)):  # a background job ignores it
         signal.signal(signal.SIGINT, interrupt)
 
 

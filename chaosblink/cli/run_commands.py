@@ -1,7 +1,8 @@
-"""Commands that test a platform and judge it: `run`, `rollback`, `report`."""
+"""Commands that test a platform and judge it: `run`, `rollback`, `report`, `combine`."""
 
 from __future__ import annotations
 
+import shutil
 import sys
 from collections.abc import Callable
 from dataclasses import fields
@@ -11,10 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from chaosblink import text_files
 from chaosblink.cli import completion
 from chaosblink.cli.help_page import BySubject
-from chaosblink.cli.options import Duration, clear_errors, name_option, platform_option, progress
-from chaosblink.cli.signoff_commands import earlier_options
+from chaosblink.cli.options import Duration, name_option, platform_option, progress
+from chaosblink.cli.signoff_commands import FOLDER, earlier_options
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.runs.options import Options
 
@@ -56,7 +58,6 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
     "--yes", is_flag=True, help="With --platform, outside a cluster: break the listed servers without asking."
 )
 @earlier_options
-@clear_errors
 def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) -> None:
     """Run experiments on the platform and write the report.
 
@@ -110,7 +111,6 @@ def _run_in_place(target: Target, listing: bool, choices: dict[str, Any]) -> int
 @click.command()
 @name_option
 @platform_option
-@clear_errors
 def rollback(name: str, file: Path | None = None) -> None:
     """Undo every fault a run left behind, and prove that it is gone.
 
@@ -126,12 +126,11 @@ def rollback(name: str, file: Path | None = None) -> None:
 
 
 @click.command()
-@click.argument("run", metavar="FOLDER", type=click.Path(exists=True, file_okay=False, path_type=Path))
+@click.argument("run", metavar="FOLDER", type=FOLDER)
 @click.option(
     "--promises", type=click.Path(path_type=Path), metavar="FILE", help="Judge the run by this file's promises."
 )
 @earlier_options
-@clear_errors
 def report(run: Path, promises: Path | None, baseline: Path | None, history: Path | None) -> None:
     """Judge a run again from its folder alone, write its report and print the verdict.
 
@@ -162,3 +161,65 @@ def folder_for_report(run: Path) -> Path:
     if (place := writable(run)) != run:
         click.echo(f"{run} is {'signed' if is_signed(run) else 'not writable'}: its report goes to {place}", err=True)
     return place
+
+
+@click.command()
+@click.argument("folders", nargs=-1, required=True, metavar="FOLDER...", type=FOLDER)
+@click.option(
+    "--expect",
+    multiple=True,
+    metavar="NAME",
+    help="An experiment, or `conformance`, that fails the run if no folder has it (repeatable).",
+)
+@click.option(
+    "--into", type=click.Path(path_type=Path), metavar="FOLDER", help="A new folder [default: in reports/runs]."
+)
+@earlier_options
+def combine(
+    folders: tuple[Path, ...], expect: tuple[str, ...], into: Path | None, baseline: Path | None, history: Path | None
+) -> None:
+    """Combine runs of different experiments into one run with one report, which can be signed.
+
+    The runs must have the same commit, target, values, server versions and promises. Their folders are not changed.
+    Name all experiments with --expect, so that a folder that is missing cannot go unnoticed.
+    Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when the runs do not fit.
+    """
+    from chaosblink.report import combining
+    from chaosblink.report.earlier import Earlier
+    from chaosblink.report.publish import kept, print_table, publish
+
+    if wrong := [name for name in expect if not combining.is_name(name)]:
+        raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")
+    earlier, shards = Earlier.named(baseline, history), combining.read_shards(folders)
+    absent = combining.missing(shards, expect)
+    run = _new_folder(into, folders, shards[0].run.target)
+    try:
+        combining.write(shards, absent, run)
+        page = publish(run, earlier)
+    except BaseException as error:
+        shutil.rmtree(run, ignore_errors=True)  # a part of the recordings could pass for the whole
+        if isinstance(error, OSError):
+            raise text_files.FileError(f"{run} cannot be made: {error}; check permissions and disk space") from None
+        raise
+    print_table(run)
+    if absent:
+        click.echo(f"no folder has {', '.join(absent)}")
+    click.echo(f"report: {page}")
+    sys.exit(earlier.exit_code(run) if kept(run) else 1)
+
+
+def _new_folder(into: Path | None, inputs: tuple[Path, ...], target: str) -> Path:
+    from chaosblink.runs import run_folder
+
+    place = into or run_folder.parent()
+    if inside := [folder for folder in inputs if place.resolve().is_relative_to(folder.resolve())]:
+        raise PlatformError(f"{place} would change {inside[0]}: name a folder outside it with --into")
+    if not into:
+        return run_folder.place(f"{'local' if target == 'local' else 'kubernetes'}-combined")
+    try:
+        into.mkdir(parents=True)
+    except FileExistsError:
+        raise PlatformError(f"{into} exists: name a new folder") from None
+    except OSError as error:
+        raise text_files.unwritten(into, error) from None
+    return into

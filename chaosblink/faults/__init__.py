@@ -22,6 +22,9 @@ class Driver:
     For another kind of target, name a subclass in the entry point `chaosblink.drivers`.
     """
 
+    controls_machine = False
+    """Whether it has the servers' supervisor, logs and network, as experiments with the tag `local` need."""
+
     def __init__(self, target: Any) -> None:
         self.target = target
 

@@ -26,7 +26,7 @@ from chaosblink.instances import ENDPOINT, Service
 from chaosblink.judgement import kinds, promises
 from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.methods import CONTROL, Description
-from chaosblink.platforms import PlatformError, Target, selectors
+from chaosblink.platforms import PlatformError, Target, in_cluster, selectors
 from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT
 from chaosblink.platforms.place_keys import FAILOVER
 from chaosblink.runs.experiment_environment import OURS, as_callers, by_environment, for_commands, with_variables
@@ -88,11 +88,6 @@ class Experiment:
     """Whether `--all` leaves it out."""
 
     @property
-    def redis_set(self) -> int:
-        """The name of `set_number` in earlier releases."""
-        return self.set_number
-
-    @property
     def takes_a_node(self) -> bool:
         """Whether it breaks a whole node with everything that runs there."""
         return any(map(faults.takes_a_node, self.faults))
@@ -138,14 +133,15 @@ class Experiment:
 
     def refused_by(self, target: Target) -> str:
         """Return the capability that the platform lacks for it, empty when it can be run there."""
-        if self.needs_cluster and target.kind != "kubernetes":
+        if self.needs_cluster and not in_cluster(target):
             return NEEDS_CLUSTER
-        if self.storm_s and target.kind != "local" and self.needs_local:
-            return STORM_IS_LOCAL
-        if self.staging and target.kind != "local" and (self.needs_local or self.staging.refused_by(target)):
-            return NEEDS_LOCAL
-        if self.local_because and target.kind != "local":
-            return self.local_because
+        if not faults.driver_of(target).controls_machine:
+            if self.storm_s and self.needs_local:
+                return STORM_IS_LOCAL
+            if self.staging and (self.needs_local or self.staging.refused_by(target)):
+                return NEEDS_LOCAL
+            if self.local_because:
+                return self.local_because
         for name in (*self.tags, self.component):
             if name in components.KNOWN and not target.instances(name):
                 return target.why_absent(name)

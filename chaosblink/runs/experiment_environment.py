@@ -163,7 +163,7 @@ class _References:
             raise FileError(f"{self._file}: Vault did not return the secret {entry.get('path')}: {why}") from None
 
     def _refer(self, value: str) -> str:
-        name = f"given_{len(self.literals)}"
+        name = f"literal_{len(self.literals)}"
         self.literals[name] = self._put(value, secret=True)
         return f"${{{name}}}"
 

@@ -8,18 +8,32 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
-from chaosblink import methods, scalars
+from chaosblink import methods, plugins, scalars
 from chaosblink.clients import stores
+from chaosblink.clients.paths import LOGIN_PATH
 from chaosblink.history import BEHIND, OWN_LOAD, OWN_PATH
 from chaosblink.judgement import kinds, promises
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms.method_settings import BOUNDS, Description
-from chaosblink.runs import endpoint_promises, experiment, storm_plan
+from chaosblink.runs import experiment, storm_plan
 from chaosblink.runs.experiment import DEFAULT, Experiment
 
 STORM = "storm"
 STORM_S = 150
 """The length of a storm that is named as an experiment."""
+ONLY_LEADER = "an endpoint shows only the server that leads"
+UNCHECKED = "the other servers' data, two leaders at once, the number of leader changes, and redundancy"
+NEED_SERVERS = ("single_leader", "failover", "redundancy")
+"""The checkers that compare servers. With one endpoint they would pass whatever happens."""
+ENDPOINT_SENTENCES = {
+    "nothing-acknowledged-is-lost": (
+        "No acknowledged write is lost or duplicated behind the endpoint, and no refused write is stored"
+    ),
+    "fault-bites": "There is proof that the failover had an effect",
+    "fault-is-gone": "The run leaves nothing on the service",
+}
+"""For promises whose usual sentence says more than is checked."""
+ON_FOLLOWERS = "The other servers have every write that the leader has"
 
 
 def experiments(description: Description, components: Iterable[str], storm_s: int = 0) -> dict[str, Experiment]:
@@ -99,7 +113,7 @@ class _Case:
             "may_lose": bool(store and self._may_lose(self._store)),
             "names_servers": all(each and each.names_servers for each in hit),
             "applications": bool(store and store.stock_clients),
-            "logins": "identity" in self._description.components,
+            "logins": plugins.load("paths", LOGIN_PATH).component in self._description.components,
         }
         met = (facts[key] == wanted or bool(facts[key]) is wanted for key, wanted in entry.get("needs", {}).items())
         kind = entry["applies_to"]
@@ -109,7 +123,7 @@ class _Case:
         """Yield the promise of an entry, or one for each path of the user's application."""
         if entry.get("for_each") != "path":
             promise = self._filled(entry, self._words(), self._bounds())
-            yield from endpoint_promises.narrowed(promise) if self._description.managed else [promise]
+            yield from _narrowed(promise) if self._description.managed else [promise]
             return
         for name, path in self._description.paths.items():
             own = {"back_within": scalars.whole_duration(path["back_within"])} if "back_within" in path else {}
@@ -146,6 +160,21 @@ class _Case:
             "safe_stores": ",".join(self._safe_stores),
             "copies": dict(self._copies),
         }
+
+
+def _narrowed(promise: Promise) -> Iterator[Promise]:
+    """Yield the part of a promise that an endpoint shows, and the rest, which stays in the report as not run."""
+    unchecked = replace(promise, checker="not_run", arguments={"why": ONLY_LEADER})
+    if promise.checker in NEED_SERVERS:
+        yield unchecked
+    elif promise.id in ENDPOINT_SENTENCES:
+        yield replace(promise, sentence=ENDPOINT_SENTENCES[promise.id], case_name=None)
+    else:
+        yield promise
+    if promise.checker in ("durability", "bounded_loss") and promise.arguments["stores"] == "under-fault":
+        yield replace(
+            unchecked, id="followers-lose-nothing", sentence=ON_FOLLOWERS, case_name=None, bound=0, unit="writes"
+        )
 
 
 def _with_words(value: Any, words: dict[str, Any]) -> Any:

@@ -6,15 +6,15 @@ is imported on demand, because a cluster's client takes half a second of CPU.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
 import click
 
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, refuse
 from chaosblink.methods import Description
 from chaosblink.platforms import in_cluster, open_target, platform_file
 from chaosblink.platforms.file_target import FileTarget
@@ -23,23 +23,12 @@ from chaosblink.platforms.hosts.target import POSSIBLE, HostsTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.platform_file import Parts, seconds
 from chaosblink.report.earlier import Earlier
-from chaosblink.runs import (
-    endpoint_promises,
-    experiment,
-    file_choice,
-    for_platform,
-    leftovers,
-    locustfiles,
-    preflight,
-    run_folder,
-    scratch,
-)
+from chaosblink.runs import experiment, file_choice, for_platform, ledger, locustfiles, preflight, run_folder, scratch
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.file_choice import lacking, usable
 from chaosblink.runs.options import Options
-from chaosblink.runs.run import check_options, on
+from chaosblink.runs.run import Progress, check_options, on
 
-Progress = Callable[[str], None]
 AROUND_FAULT_S = 60
 """Seconds that a round is assumed to need before its fault and after the recovery."""
 
@@ -58,7 +47,7 @@ def table(file: Path) -> str:
         target = HostsTarget.of(file, usable(parts))
         refused = {name: lacking(each, parts) or _refused(each, target) for name, each in every.items()}
     if parts.managed:
-        notes = {name: [*notes[name], f"(not checked: {endpoint_promises.UNCHECKED})"] for name in every}
+        notes = {name: [*notes[name], f"(not checked: {for_platform.UNCHECKED})"] for name in every}
     rows = {name: " ".join([each.title, *notes[name]]) for name, each in every.items() if not refused[name]}
     rows |= {name: why for name, why in refused.items() if why}
     others = [each for each in experiment.every(lambda _: None) if each.name not in rows]
@@ -100,28 +89,34 @@ def check(name: str, file: Path, progress: Progress) -> int:
         from chaosblink.runs import from_job
 
         return from_job.check(name, file, parts, progress)
-    if parts.in_cluster:
-        _try(_of_this_pod(name), progress)
-        return 0
-    with _in_use(file, parts, progress) as target:
-        _try(target, progress)
-        for why in dict.fromkeys(filter(None, map(target.cannot, POSSIBLE))):
+    with nullcontext(_of_this_pod(name)) if parts.in_cluster else _in_use(file, parts, progress) as target:
+        default = [each for each in file_choice.experiments(target.parts, Options()) if not lacking(each, target.parts)]
+        with scratch.renewed(target), target.hold():
+            preflight.tried(target, progress, _length_s(default, target.parts, rounds=1))
+        for why in () if parts.in_cluster else dict.fromkeys(filter(None, map(target.cannot, POSSIBLE))):
             progress(f"warning: {why}")
     return 0
 
 
 def rollback(name: str, file: Path) -> int:
-    """Undo what a killed run or check has left, and return the exit code of `chaosblink rollback`."""
+    """Undo what a killed run or check has left, its scratch data too; PlatformError for anything that stays."""
     parts = platform_file.read(file)
     if _needs_a_job(parts):
         from chaosblink.runs import from_job
 
         return from_job.rollback(name, file, parts)
-    if parts.in_cluster:
-        leftovers.roll_back(_of_this_pod(name), click.echo)
-        return 0
-    with HostsTarget.of(file, usable(parts)).in_use({}) as target:
-        leftovers.roll_back(target, click.echo)
+    in_use = nullcontext(_of_this_pod(name)) if parts.in_cluster else HostsTarget.of(file, usable(parts)).in_use({})
+    with in_use as target, target.hold(), scratch.renewed(target):
+        click.echo("\n".join(undo_all(target)) or "no fault was left")
+        notes = scratch.noted(target)
+        left = scratch.remove_noted(target, notes, scratch.PATIENCE_S)
+        still = ledger.read(target.state)
+    gone = dict.fromkeys(f"removed {scratch.described(note)}" for note in notes if note not in still)
+    if gone or not notes:
+        click.echo("\n".join(gone) or "no scratch data was left")
+    for note in (each for each in still if not each.is_on(target)):
+        click.echo(f"warning: {scratch.elsewhere(note)}")
+    refuse(f"could not remove {line}" for line in left)
     return 0
 
 
@@ -153,12 +148,6 @@ def _refused(chosen: Experiment, target: HostsTarget) -> str:
     return why or (target.cannot_restart_in_partition() if chosen.restarts_in_partition else "")
 
 
-def _try(target: FileTarget, progress: Progress) -> None:
-    default = [each for each in file_choice.experiments(target.parts, Options()) if not lacking(each, target.parts)]
-    with _checked(target, progress, _length_s(default, target.parts, rounds=1)):
-        return
-
-
 def _length_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int:
     """Return how long the experiments last if every round uses up its bounds."""
 
@@ -169,15 +158,6 @@ def _length_s(chosen: list[Experiment], parts: Parts, rounds: int | None) -> int
     return sum((rounds or each.rounds) * round_s(each) for each in chosen)
 
 
-@contextmanager
-def _checked(target: FileTarget, progress: Progress, run_s: int) -> Iterator[dict[str, preflight.Checked]]:
-    """Check the platform for a run of this length, and keep its credentials valid until the block ends."""
-    with scratch.renewed(target):
-        with target.hold():
-            checked = preflight.tried(target, progress, run_s)
-        yield checked
-
-
 def _tried_and_run(
     target: FileTarget, chosen: list[Experiment], options: Options, progress: Progress, earlier: Earlier
 ) -> int:
@@ -185,7 +165,9 @@ def _tried_and_run(
     parts = target.parts
     possible, place = [each for each in chosen if not lacking(each, parts)], next(iter(parts.values())).place
     versions = {"kubernetes": target.version()} if in_cluster(target) else {}
-    with _checked(target, progress, _length_s(possible, parts, options.rounds)) as checked:
+    with scratch.renewed(target):
+        with target.hold():
+            checked = preflight.tried(target, progress, _length_s(possible, parts, options.rounds))
         target.promised = for_platform.promised(possible, Description(parts.given), target.copies)
         target.checked = {
             "target": f"{place}/{target.name}",  # runs are compared only if their targets are equal

@@ -89,11 +89,11 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
 def _values() -> list[str]:
     """Return the running command's options for values, which a repeat needs unless the platform stays up."""
     context = click.get_current_context(silent=True)
-    given = context.params if context and not context.params.get("keep") else {}
+    chosen = context.params if context and not context.params.get("keep") else {}
     return [
         word
         for name, flag in (("files", "--values"), ("sets", "--set"), ("texts", "--set-string"))
-        for value in map(str, given.get(name, ()))
+        for value in map(str, chosen.get(name, ()))
         for word in (flag, f"{value.partition('=')[0]}=..." if "=" in value and SECRET.search(value) else value)
     ]
 

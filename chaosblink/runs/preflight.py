@@ -2,27 +2,50 @@
 
 from __future__ import annotations
 
+import asyncio
+import re
 import secrets
+import socket
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
+import aiohttp
+
 from chaosblink import components
 from chaosblink.clients import stores, workload
+from chaosblink.clients.connections import Attempt, Refused
+from chaosblink.clients.https.own_path import HttpPath
 from chaosblink.clients.paths import logins_of
+from chaosblink.clients.quotes import unanswered
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
+from chaosblink.components.advice import PlaceAdvice
+from chaosblink.history import OWN_PATH, store_of
 from chaosblink.instances import Instance, PlatformError, one_line, refuse
-from chaosblink.platforms import in_cluster
+from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import only_leader
 from chaosblink.platforms.platform_file import seconds
-from chaosblink.runs import advice, ledger, scratch, trial
-from chaosblink.runs.advice import REMEDIES as REMEDIES
+from chaosblink.runs import ledger, locustfiles, scratch
+from chaosblink.runs.streams import own_locustfile
 from chaosblink.waiting import Timeout, until
 
 STEADY_WITHIN_S = 20.0
+CONNECTS_WITHIN_S = 3.0
+REMEDIES = {
+    "certificate verify failed": "check ca.crt",
+    "certificate required": "add tls.crt and tls.key",
+    "wrong version number": "the server speaks no TLS, so leave out ca.crt",
+    "HTTP request to an HTTPS server": "add ca.crt",
+    "Connection refused|Connect call failed": "check the port",
+    "servers lead": "the entry must name exactly one leader and its followers",
+    "is detached|is not ready|servers run|no new writes": "repair it, or leave it out of the platform file",
+}
+"""Messages of TLS libraries, the kernel and our checks that have one cause. A product's own remedies come first."""
+SILENCE = re.compile(r"(?i)time ?out|timed out|unreachable|no route to host")
+HANG_UP = re.compile(r"(?i)reset by peer|closed by server|closed the connection|disconnected|EOF|broken pipe")
 
 
 @dataclass(slots=True)
@@ -56,7 +79,7 @@ def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0)
         if not note.is_on(target):
             progress(f"warning: {scratch.elsewhere(note)}")
     problems = [line for each in found.values() for line in each.problems]
-    refuse(problems + trial.application(target, progress))
+    refuse(problems + _application(target, progress))
     return found
 
 
@@ -135,23 +158,86 @@ def _until_followed(store: Store, leader: Instance, servers: list[Instance]) -> 
         try:
             store.wait(follower, position)
         except Timeout as timeout:
-            remedy = "repair it, or leave it out of the platform file"
-            raise PlatformError(f"{follower.name} receives no new writes: {timeout}; {remedy}") from None
+            step = "repair it, or leave it out of the platform file"
+            raise PlatformError(f"{follower.name} receives no new writes: {timeout}; {step}") from None
 
 
 def _by_remedy(target: FileTarget, kind: str, troubles: list[str]) -> Iterator[str]:
     """Yield one line for all servers that need the same remedy, and one for each server without a remedy."""
     by_remedy = defaultdict(list)
     for line in troubles:
-        by_remedy[advice.remedy(target, kind, line)].append(line)
+        by_remedy[remedy(target, kind, line)].append(line)
     yield from (f"{kind}: {line}" for line in by_remedy.pop("", ()))
-    for remedy, (first, *others) in by_remedy.items():
-        yield f"{kind}: {first}{f', and {len(others)} more' if others else ''}; {remedy}"
+    for step, (first, *others) in by_remedy.items():
+        yield f"{kind}: {first}{f', and {len(others)} more' if others else ''}; {step}"
 
 
 def _line(target: FileTarget, kind: str, error: Exception) -> str:
     if isinstance(error, PlatformError):
         return str(error) if str(error).startswith(kind) else f"{kind}: {error}"
     text = one_line(error)
-    remedy = advice.remedy(target, kind, f"{text} {type(error).__name__}")
-    return f"{kind}: {text}; {remedy}" if remedy else f"{kind}: {text}"
+    step = remedy(target, kind, f"{text} {type(error).__name__}")
+    return f"{kind}: {text}; {step}" if step else f"{kind}: {text}"
+
+
+def remedy(target: Target, kind: str, said: str) -> str:
+    """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
+    product, place = components.KNOWN[kind].advice(), getattr(target, "advice", PlaceAdvice())
+    for pattern, step in (*product.remedies.items(), *REMEDIES.items()):
+        if re.search(pattern, said, re.IGNORECASE):
+            return step.replace("{accounts}", place.accounts).replace("{clients}", place.clients)
+    named = [each for each in target.instances(kind) if said.startswith(f"{each.name} ")]
+    servers = named or target.instances(kind)
+    if HANG_UP.search(said):
+        return place.if_it_hangs_up(servers) or product.if_it_hangs_up
+    if not SILENCE.search(said):
+        return ""
+    addresses = [(each.address, each.port) for each in servers]
+    if not named and (service := target.services()[kind]).address:
+        addresses.append((service.address, service.port))
+    if all(_connects(*address) for address in addresses):
+        return "its port accepts connections, so the network lets them pass"
+    return f"no connection is made: {place.if_unreachable}"
+
+
+def _connects(address: str, port: int) -> bool:
+    try:
+        socket.create_connection((address, port), CONNECTS_WITHIN_S).close()
+    except OSError:
+        return False
+    return True
+
+
+def _application(target: FileTarget, progress: Callable[[str], None]) -> list[str]:
+    """Try each path and the locustfile; return a line for each that fails."""
+    problems = []
+    if target.parts.paths:
+        spec = workload.clients(target, "check", target.state, [])
+        for path in workload.own_paths(spec):
+            name = f"paths.{store_of(path.path).removeprefix(OWN_PATH)}"
+            if problem := asyncio.run(_path(spec, path, getattr(target, "advice", PlaceAdvice()))):
+                problems.append(f"{name}: {problem}")
+            else:
+                progress(f"{name}: answers as expected")
+    if locustfile := own_locustfile():
+        bound_s = min(seconds(part.back_within) for part in target.parts.values()) if target.parts else 30
+        problems += locustfiles.problems(locustfile, bound_s, progress)
+    return problems
+
+
+async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
+    client = HttpPath(spec, path)
+    for _ in range(2):  # one slow answer decides nothing
+        attempt = Attempt("check", 0, 0, path.deadline_ms / 1000)
+        try:
+            await asyncio.wait_for(client.operate(attempt), attempt.deadline_s)
+        except TimeoutError:
+            continue
+        except Refused:
+            return client.last_refusal
+        except (aiohttp.ClientError, OSError, ValueError) as error:
+            return unanswered(error, "use http, or a certificate of a public CA")
+        return ""
+    if attempt.step == "connect":
+        return f"no connection within {attempt.deadline_s:g} s; check url, and {advice.if_unreachable}"
+    return f"the server accepts the connection, but does not answer within {attempt.deadline_s:g} s"

@@ -18,6 +18,7 @@ from typing import Any
 import psutil
 
 from chaosblink import components
+from chaosblink.activities import detects_in_s
 from chaosblink.clients import extras, stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
@@ -153,7 +154,7 @@ class RoundUnderWay:
         about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
         if all(name.partition("-")[2] in ("", "1") for name in stores.written_to(self.told)):
             about["one_set"] = True  # the servers' names then need not tell their set
-        if detects_s := self._detects_in_s():
+        if detects_s := detects_in_s(self._folder, self._experiment.component):
             about["detects_in_ms"] = 1000 * detects_s
         about["patient_paths"] = [path.path for path in self._patient]
         if self._way_of_logins:
@@ -258,14 +259,6 @@ class RoundUnderWay:
             self._mark("mark", text=str(error))
             return {}
         return {component: {"ms": bound.ms, "formula": bound.formula, "inputs": bound.inputs}}
-
-    def _detects_in_s(self) -> float:
-        """Return the failure detector's timeout from the settings that the check has found; 0 if it is not known."""
-        component = self._experiment.component
-        try:
-            return components.KNOWN[component].detects_in_s((self._target.checked or {})["settings"][component])
-        except (AttributeError, LookupError, ValueError):
-            return 0.0
 
     def _mark(self, kind: str, **data: Any) -> None:
         write_lines(self._folder / "timeline.jsonl", [Event(time.monotonic_ns(), kind, data)])

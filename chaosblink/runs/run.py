@@ -15,7 +15,6 @@ from chaosblink.injection.driver import rollback
 from chaosblink.judgement import promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.platforms._earlier import completed
 from chaosblink.report import summary
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.junit import add_failure, excuse_failures
@@ -166,7 +165,6 @@ class Session:
         progress: Progress,
         folder: Path | None,
     ) -> None:
-        target = completed(target)
         self._target, self._weakened, self._progress = target, options.weakened, progress
         self._repeats = 0 if options.slow_machine else verdicts.TIMING_REPEATS  # repeats only serve the times
         self._chosen = {each.name: each for each in chosen}

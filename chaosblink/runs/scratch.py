@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -22,6 +21,7 @@ from chaosblink.platforms import Target
 from chaosblink.runs import ledger
 from chaosblink.runs.ledger import Note
 from chaosblink.runs.streams import Streams
+from chaosblink.waiting import repeated
 
 CLEAN_WITHIN_S = 45.0
 """Seconds to wait for a leader that removes the data after an interrupt: half of the pod's grace period."""
@@ -42,7 +42,7 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
     written: list[Spec] = []
     within = PATIENCE_S
     try:
-        with _repeated(partial(_watch, target, written)):
+        with repeated(partial(_watch, target, written), TENDED_EVERY_S, Exception):  # client libraries raise any type
             yield written
     except KeyboardInterrupt:
         within = CLEAN_WITHIN_S
@@ -133,7 +133,7 @@ def renewed(target: Target) -> Iterator[None]:
                 if not stores.of(spec, name).renew_credentials():
                     done.add(name)
 
-    with _repeated(renew):
+    with repeated(renew, TENDED_EVERY_S, Exception):
         yield
 
 
@@ -142,20 +142,3 @@ def _watch(target: Target, written: list[Spec]) -> None:
         now = replace(spec, instances=target.instances())
         for name in stores.written_to(now):
             stores.of(now, name).watch_policy()
-
-
-@contextmanager
-def _repeated(chore: Callable[[], None]) -> Iterator[None]:
-    """Do a chore in the background every few seconds; one that fails is done again at its next turn."""
-    over = threading.Event()
-
-    def repeat() -> None:
-        while not over.wait(TENDED_EVERY_S):
-            with suppress(Exception):  # client libraries raise their own types
-                chore()
-
-    threading.Thread(target=repeat, daemon=True).start()
-    try:
-        yield
-    finally:
-        over.set()

@@ -4,18 +4,15 @@ from __future__ import annotations
 
 import json
 import os
-import threading
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import asdict
 from pathlib import Path
 
 from chaosblink.clients import extras
-from chaosblink.clients.workload import clients
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
 from chaosblink.platforms import PlatformError, Target, in_cluster
-
-__all__ = ["address_book", "agents", "clients", "observer"]
+from chaosblink.waiting import repeated
 
 LOOK_EVERY_S = 1.0
 """Seconds between two checks for moved instances."""
@@ -62,7 +59,7 @@ def address_book(target: Target, folder: Path) -> Iterator[str]:
     if not extras.of(target).servers_move:
         yield ""
         return
-    path, over, written = folder / "instances.json", threading.Event(), ""
+    path, written = folder / "instances.json", ""
 
     def write() -> None:
         nonlocal written
@@ -73,16 +70,6 @@ def address_book(target: Target, folder: Path) -> Iterator[str]:
             part.replace(path)
             written = now
 
-    def follow() -> None:
-        while not over.wait(LOOK_EVERY_S):
-            with suppress(PlatformError):  # keep the last state until the API answers again
-                write()
-
     write()
-    thread = threading.Thread(target=follow, daemon=True)
-    thread.start()
-    try:
+    with repeated(write, LOOK_EVERY_S, PlatformError, ends_within=10):  # the last state stays until the API answers
         yield str(path)
-    finally:
-        over.set()
-        thread.join(10)

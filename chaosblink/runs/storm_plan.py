@@ -117,10 +117,3 @@ def described(target: Target, seed: int, seconds: int, command: str) -> str:
         *(f"{name} is not run: {why}" for name, why in without.items()),
     ]
     return "\n".join([*map(str, lines), f"replay it with: {command}"])
-
-
-def __getattr__(name: str) -> Victims:
-    """Return `VICTIMS` of earlier releases: those of every installed store."""
-    if name != "VICTIMS":
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return victims_among(stores.names())

@@ -11,7 +11,7 @@ import os
 import sys
 import time
 from bisect import bisect_left
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from operator import itemgetter
@@ -22,7 +22,7 @@ from chaosblink.clients import locust, stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.environment import DESCRIPTION
-from chaosblink.history import APPLICATIONS, BEHIND
+from chaosblink.history import APPLICATIONS, BEHIND, read_requests
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Target
@@ -249,10 +249,5 @@ def _merge(path: Path, added: list[dict[str, Any]], field: str) -> None:
     path.write_text("".join(json.dumps(line, separators=(",", ":")) + "\n" for line in together))
 
 
-def _lines(path: Path) -> Iterator[dict[str, Any]]:
-    if not path.exists():
-        return
-    with path.open(encoding="utf-8") as lines:
-        for line in lines:
-            if line.endswith("\n"):
-                yield json.loads(line)
+def _lines(path: Path) -> list[dict[str, Any]]:
+    return read_requests(path) if path.exists() else []

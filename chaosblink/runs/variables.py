@@ -46,7 +46,7 @@ def of_pair(pair: str, configuration: dict[str, Any]) -> dict[str, Any]:
 def check_used(
     pairs: tuple[str, ...], files: list[Path], complain: Callable[[str], None], var_files: tuple[str, ...] = ()
 ) -> None:
-    """Complain of given values that none of the experiments' files reads; FileError if another name is surely meant."""
+    """Complain of values that none of the experiments' files reads; FileError if another name is surely meant."""
     if not pairs and not var_files:
         return
     reads = _Reads.of(files)

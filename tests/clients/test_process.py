@@ -123,8 +123,8 @@ def test_the_observer_writes_roles_views_and_cpu(
         ["redis", "sentinel"],
         instances,
         {"redis-master-0": Processes(directory=home)},
-        redis_password_file=secret,
-        postgresql_password_file=secret,
+        secrets=str(password_file.parent),
+        files={"redis-password": secret, "chaos-password": secret},
     )
     with started("chaosblink.observer", spec.write(tmp_path / "spec.json")) as process:
         until(lambda: _said(tmp_path, "role", "redis-master-0", "master"), 10, "the master is seen")

@@ -8,7 +8,7 @@ import pytest
 from chaosblink import plugins
 from chaosblink.platforms import platform_file
 from chaosblink.report.likely_settings import sentences
-from chaosblink.runs.advice import remedy
+from chaosblink.runs.preflight import remedy
 from chaosblink.text_files import FileError
 from tests.described.shop import box
 

@@ -8,7 +8,7 @@ import pytest
 from chaosblink.clients.spec import PathSpec
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.instances import Service
-from chaosblink.runs import locustfiles, trial
+from chaosblink.runs import locustfiles, preflight
 from chaosblink.text_files import FileError
 from tests.described.provider import serving
 
@@ -115,6 +115,6 @@ def test_a_syntax_error_is_found_without_a_cluster(tmp_path):
 )
 def test_a_path_is_tried_once_and_its_server_is_quoted(shop, path, more, said):
     spec = SimpleNamespace(services={"http-cart": Service(settings={"url": shop.url + path, **more})})
-    line = asyncio.run(trial._path(spec, PathSpec("http-cart/read", 200, 5000), PlaceAdvice()))
+    line = asyncio.run(preflight._path(spec, PathSpec("http-cart/read", 200, 5000), PlaceAdvice()))
     assert said in line if said else not line
     assert len(shop.seen) == 1

@@ -153,7 +153,7 @@ def test_a_custom_action_may_call_ours(tmp_path: Path, monkeypatch: pytest.Monke
 def test_the_victim_may_come_from_the_configuration(tmp_path: Path) -> None:
     kill = KILL | {"provider": _python("chaosblink.actions", "kill", victim="${who}")}
     mine = _found(tmp_path, tags=[], method=[kill], configuration={"who": "redis/master@2"})
-    assert (mine.component, mine.redis_set) == ("redis", 2)
+    assert (mine.component, mine.set_number) == ("redis", 2)
 
 
 def test_the_victim_may_come_from_a_probe(tmp_path: Path) -> None:

@@ -23,7 +23,7 @@ def test_five_minutes_have_every_fault_and_never_two_in_one_store():
 
 def test_faults_that_the_platform_lacks_are_named_and_not_drawn():
     target = SimpleNamespace(
-        services=lambda: dict.fromkeys(storm_plan.VICTIMS),
+        services=lambda: dict.fromkeys(["postgresql", "redis", "vault"]),
         kind="local",
         cannot=lambda fault: "loopback" if fault == "isolate" else "",
     )

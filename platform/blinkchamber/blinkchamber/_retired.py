@@ -41,15 +41,6 @@ OTHER_KEYS = {"username": ("user",), "password": ("redis-password", "valkey-pass
 OF_PRODUCTS = {"master": "mymaster", "mount": "secret", "host": "", "issuer": "", "username": "", "dbname": ""}
 """The fields that a `Part` had for the keys of single products, with their defaults."""
 Tags = Mapping[str, tuple[str, ...]]
-WRONG_DATA = {
-    **dict.fromkeys(("transfers", "reads_in_order"), "wrong reads"),
-    **dict.fromkeys(("single_leader", "storm_leaders"), "two leaders"),
-    **dict.fromkeys(("refused", "no_majority"), "writes that had to be refused"),
-    "events_once": "events twice",
-    "events_in_order": "events out of order",
-    "restored": "a wrong restore",
-    "sessions": "broken sessions",
-}
 
 
 def _now(name: str) -> Any:
@@ -219,6 +210,7 @@ _DERIVED: dict[str, Callable[[], Any]] = {
     "PRODUCTS": lambda: tuple(product for signs in _signs().values() for product in signs.products),
     "SCHEMA": lambda: _now("platforms.platform_file:schema")({name: {} for name in _now("components:describable")()}),
     "TASKS": _tasks,
+    "VICTIMS": lambda: _now("runs.storm_plan:victims_among")(_now("clients.stores:names")()),
     "VARIABLES": lambda: {kind: signs.variables for kind, signs in _signs().items()},
 }
 
@@ -265,6 +257,12 @@ def _use_terms(terms: Terms, values: tuple[Any, ...], named: dict[str, Any]) -> 
     target.promised, target.checked = terms.promises, terms.facts
 
 
+def _session(initialise: Callable[..., None], session: Any, target: Any, *values: Any, **named: Any) -> None:
+    """Take terms, and a target that is no subclass of `Target`."""
+    target = _now("blinkchamber._retired_targets:completed")(target)
+    _with_last("terms", 6, _use_terms).adapt(initialise, session, target, *values, **named)
+
+
 def _part(initialise: Callable[..., None], *values: Any, **named: Any) -> None:
     """Take the products' keys as fields, and put them into the entry."""
     later = ("master", "mount", "host", "issuer", *STORE[:2], "given", *IN_THE_FILE, "keys", "may_lose", "hand_over")
@@ -302,6 +300,7 @@ def _ending(isolate: Any, effect: Any) -> Any:
 _TYPED = _renamed("given", "typed")
 _WRITER = _with_last("sweeper", 2, _use_sweeper)
 CHANGED: dict[str, dict[str, Any]] = {
+    "arguments": {"converted": _renamed("given", "values")},
     "clients.__main__": {"run": _with_last("sweeper", 1, _use_sweeper)},
     "clients.paths": {"path_of": _WRITER},
     "clients.spec": {
@@ -341,6 +340,7 @@ CHANGED: dict[str, dict[str, Any]] = {
     },
     "runs.experiment": {
         "Experiment.__init__": _renamed("redis_set", "set_number"),
+        "Experiment.redis_set": property(lambda self: self.set_number),
         "Experiment.too_heavy": lambda self, target, cores: (
             f"needs {self.kind_cores} cores on kind"
             if cores < self.kind_cores and _now("blinkchamber.cluster.chart_names:selects_kind")(target.options)
@@ -350,7 +350,7 @@ CHANGED: dict[str, dict[str, Any]] = {
     "runs.run": {
         "on": _with_last("terms", 5, _use_terms),
         "opened": _with_last("terms", 5, _use_terms),
-        "Session.__init__": _with_last("terms", 6, _use_terms),
+        "Session.__init__": Also(_session),
     },
 }
 """For a present module, the members that its classes have lost, and the functions whose arguments have changed."""

@@ -19,7 +19,6 @@ from chaosblink.products.redis.store import Redis as Lists
 from chaosblink.products.vault.store import Vault as Secrets
 
 OUR_STORES = ("postgresql", "vault", "redis-1", "redis-2", "redis-3")
-NEED_A_LOGIN = ("dovecot",)
 SHIPPED = {"postgresql": Rows, "vault": Secrets, "redis": Lists}
 READERS = {**SHIPPED, "dovecot": Mailboxes, "videoapp": Uploads}
 PATHS = {name: kind.client for name, kind in plugins.every("paths").items()}

@@ -10,14 +10,13 @@ from pathlib import Path
 import pytest
 
 from chaosblink import components
-from chaosblink.clients import applications
+from chaosblink.clients import applications, workload
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers import applications as checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import open_target
 from chaosblink.products.postgresql.applications import make_table, psycopg_pool_client
 from chaosblink.products.postgresql.route import PostgresqlRoute
-from chaosblink.runs import specs
 from tests.platform.conftest import Cli
 
 BOUND_MS = 12_000
@@ -29,7 +28,7 @@ def test_a_pool_recovers_through_the_entrance_but_not_on_the_old_primary(
 ) -> None:
     assert cli("status", "--name", platform, "--within", "60").returncode == 0
     target = open_target(platform)
-    told = specs.clients(target, "stock-clients", tmp_path, [])
+    told = workload.clients(target, "stock-clients", tmp_path, [])
     postgresql = components.of(target, "postgresql")
     [primary] = [each for each in postgresql.instances() if postgresql.role(each) == "primary"]
     alone = told.using(replace(PostgresqlRoute.of(told), address=primary.address))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from blinkchamber.cli import doctor, extended, hunt_command, suite_commands
+from blinkchamber.cli import doctor, extended, suite_commands
 from blinkchamber.cli import platform_commands as platform
 from chaosblink.cli.help_page import Tasks
 
@@ -20,7 +20,7 @@ TASKS: Tasks = {
         platform.down: "Remove the platform with all its state.",
     },
     "Test BlinkChamber (`run` does, without --platform)": {
-        hunt_command.hunt: "Search every stage of a failover for races.",
+        suite_commands.hunt: "Search every stage of a failover for races.",
         suite_commands.conformance: "Test the rules that a healthy platform keeps.",
         suite_commands.soak: "Send thousands of events, mails or films during kills.",
         suite_commands.load: "Simulate users, or find how many the platform can serve.",

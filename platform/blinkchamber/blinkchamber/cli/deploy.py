@@ -35,7 +35,7 @@ upstream_option = click.option(
 )
 
 
-@click.group(cls=CommandLine, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=CommandLine, guard=clear_errors, context_settings={"help_option_names": ["-h", "--help"]})
 def main() -> None:
     """Deploy BlinkChamber on a Kubernetes cluster, or remove it."""
     use_utf8()
@@ -48,7 +48,6 @@ def main() -> None:
 @within_option
 @upstream_option
 @click.option("--allow-chaos", is_flag=True, help="Allow chaos there (a kind cluster always allows it).")
-@clear_errors
 @values_options
 def install(
     context: str, overrides: tuple[str, ...], images: Path | None, within: int, upstream: bool, allow_chaos: bool
@@ -70,7 +69,6 @@ def install(
 @context_option
 @images_option
 @within_option
-@clear_errors
 @values_options
 def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, within: int) -> None:
     """Change values or images; all values given before stay (as `helm upgrade --reset-then-reuse-values`)."""
@@ -84,7 +82,6 @@ def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, withi
 @context_option
 @click.option("--revision", type=int, help="Which one (default: the previous).")
 @within_option
-@clear_errors
 def rollback(context: str, revision: int | None, within: int) -> None:
     """Return to an earlier revision."""
     from blinkchamber.cluster.release import Release
@@ -95,7 +92,6 @@ def rollback(context: str, revision: int | None, within: int) -> None:
 @main.command()
 @context_option
 @click.option("--purge", is_flag=True, help="Also remove volumes, secrets and namespaces.")
-@clear_errors
 def uninstall(context: str, purge: bool) -> None:
     """Remove the platform; without --purge the next installation finds its data again."""
     from blinkchamber.cluster import upstream as products
@@ -109,7 +105,6 @@ def uninstall(context: str, purge: bool) -> None:
 
 @main.command()
 @context_option
-@clear_errors
 def secrets(context: str) -> None:
     """Create missing namespaces, secrets and certificates, including those of the mail servers."""
     from blinkchamber.cluster.release import Release, values
@@ -119,7 +114,6 @@ def secrets(context: str) -> None:
 
 @main.command()
 @context_option
-@clear_errors
 def status(context: str) -> None:
     """Show each workload's ready and wanted pods. Exit code 0 if all are ready, 1 if not, 2 if nothing is installed."""
     from blinkchamber.cluster.release import RELEASE, Release
@@ -139,7 +133,6 @@ def status(context: str) -> None:
 
 @main.command()
 @context_option
-@clear_errors
 def test(context: str) -> None:
     """Run the chart's own test on what is deployed."""
     from blinkchamber.cluster.release import Release

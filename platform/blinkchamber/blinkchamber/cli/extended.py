@@ -17,7 +17,7 @@ import click
 from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_options
 from blinkchamber.local.target import standing
 from chaosblink.cli import cluster_commands, run_commands
-from chaosblink.cli.options import clear_errors, progress
+from chaosblink.cli.options import progress
 from chaosblink.platforms import TARGET, PlatformError, open_target
 
 SUBJECTS = {
@@ -55,7 +55,6 @@ def _place() -> str:
 @_extends(run_commands.run, subjects=SUBJECTS)
 @name_option
 @click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
-@clear_errors
 @values_options
 def run(keep: bool, overrides: tuple[str, ...], **choices: Any) -> None:
     """Without --platform, it uses the running BlinkChamber, or else starts one and removes it at the end."""
@@ -79,7 +78,6 @@ def run(keep: bool, overrides: tuple[str, ...], **choices: Any) -> None:
 
 @_extends(run_commands.rollback)
 @name_option
-@clear_errors
 def rollback(name: str, file: Path | None) -> None:
     if not file and _place() in PLACES:
         or_in_cluster(name, "rollback")
@@ -87,7 +85,6 @@ def rollback(name: str, file: Path | None) -> None:
 
 
 @_extends(run_commands.report)
-@clear_errors
 def report(run: Path, **options: Any) -> None:
     """The folder of `load --find-knee` gets its page again."""
     from blinkchamber.load import load_page
@@ -101,7 +98,6 @@ def report(run: Path, **options: Any) -> None:
 @_extends(cluster_commands.describe)
 @name_option
 @click.option("--own", is_flag=True, help="Print the description of the BlinkChamber there [default for a local one].")
-@clear_errors
 def describe(name: str, own: bool, **options: Any) -> None:
     from blinkchamber.chart import as_platform_file
 
@@ -121,7 +117,6 @@ def check(**options: Any) -> None:
 @name_option
 @_image_option
 @click.option("--nightly", default="", metavar="SCHEDULE", help='Also run the suites from a CronJob ("0 2 * * *").')
-@clear_errors
 def allow(name: str, image: str, nightly: str, **options: Any) -> None:
     from blinkchamber.cluster import release_rights, values
     from chaosblink.platforms.kubernetes.api import connect
@@ -140,7 +135,6 @@ def allow(name: str, image: str, nightly: str, **options: Any) -> None:
 
 @_extends(cluster_commands.disallow)
 @name_option
-@clear_errors
 def disallow(name: str) -> None:
     from blinkchamber.cluster import release_rights
     from chaosblink.platforms.kubernetes import described_rights
@@ -154,7 +148,6 @@ def disallow(name: str) -> None:
 @_extends(cluster_commands.fetch)
 @name_option
 @_image_option
-@clear_errors
 def fetch(name: str, image: str) -> None:
     from blinkchamber.cluster import values
     from chaosblink.platforms.kubernetes.api import connect

@@ -42,10 +42,7 @@ def name_option(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def values_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add Helm's options for the chart's values; the command gets them checked, as `overrides`.
-
-    Apply it below `clear_errors`.
-    """
+    """Add Helm's options for the chart's values; the command gets them checked, as `overrides`."""
 
     @functools.wraps(command)
     def wrapped(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...], **others: Any) -> Any:

@@ -14,7 +14,7 @@ from blinkchamber.cli.options import instance_argument, name_option, or_in_clust
 from blinkchamber.cli.programs import exit_code_of
 from blinkchamber.local.target import LocalTarget, own_state, refuse_while_held
 from blinkchamber.locations import SCRIPTS
-from chaosblink.cli.options import Duration, clear_errors, progress
+from chaosblink.cli.options import Duration, progress
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
@@ -34,7 +34,6 @@ from chaosblink.platforms.holding import holding
     is_flag=True,
     help="First remove a kind cluster that no longer answers, as after a reboot. Its data is lost.",
 )
-@clear_errors
 @values_options
 def up(name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False) -> None:
     """Bring up a new platform and wait until every part is healthy and redundant."""
@@ -54,7 +53,6 @@ def up(name: str, overrides: tuple[str, ...], network: str, replace_unreachable:
 @name_option
 @click.option("--json", "as_json", is_flag=True, help="Print JSON for other programs.")
 @click.option("--within", default=0, type=Duration(), help="Wait this long (30, 90s, 2m) for full redundancy.")
-@clear_errors
 def status(name: str, as_json: bool, within: float) -> None:
     """Show address, role and health of every instance, as the servers report them.
 
@@ -74,7 +72,6 @@ def status(name: str, as_json: bool, within: float) -> None:
 @click.command(name="watch")
 @name_option
 @click.option("--seconds", default=None, type=Duration(0.001), help="Stop after this time (30, 90s, 2m).")
-@clear_errors
 def watch_live(name: str, seconds: float | None) -> None:
     """Show roles and login success live until Ctrl-C: a table on a terminal, a line per change in a pipe."""
     from rich.console import Console
@@ -86,7 +83,6 @@ def watch_live(name: str, seconds: float | None) -> None:
 
 @click.command()
 @name_option
-@clear_errors
 def down(name: str) -> None:
     """Remove the platform with its processes, network and state, even if it is half dead."""
     from blinkchamber.cluster import cluster_life
@@ -104,7 +100,6 @@ def down(name: str) -> None:
 @name_option
 @instance_argument
 @click.option("--lines", default=50, type=click.IntRange(0), show_default=True, help="Number of lines; 0 for all.")
-@clear_errors
 def logs(name: str, instance: str, lines: int) -> None:
     """Print an instance's last log lines."""
     target = open_target(name)
@@ -114,7 +109,6 @@ def logs(name: str, instance: str, lines: int) -> None:
 @click.command()
 @name_option
 @instance_argument
-@clear_errors
 def stop(name: str, instance: str) -> None:
     """Shut one instance down and keep it down until `start`."""
     target = _local(name, f"{instance} cannot be kept down alone: scale its workload instead")
@@ -124,7 +118,6 @@ def stop(name: str, instance: str) -> None:
 @click.command()
 @name_option
 @instance_argument
-@clear_errors
 def start(name: str, instance: str) -> None:
     """Start a stopped instance."""
     target = _local(name, f"in a cluster, only the kubelet can start {instance}")
@@ -156,7 +149,6 @@ class Wrapper(click.Command):
 @name_option
 @instance_argument
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
-@clear_errors
 def execute(name: str, instance: str, command: tuple[str, ...]) -> None:
     """Run a command where an instance runs: chaosblink exec vault-0 vault status.
 
@@ -201,7 +193,6 @@ def _instance(target: Target, name: str) -> Instance:
 
 @click.command(name="restore-drill")
 @name_option
-@clear_errors
 def restore_drill(name: str) -> None:
     """Restore every store's backup into temporary servers, and compare it with what was written.
 
@@ -223,7 +214,6 @@ def restore_drill(name: str) -> None:
 @click.command()
 @name_option
 @click.argument("component")
-@clear_errors
 def switchover(name: str, component: str) -> None:
     """Move a component's leadership before maintenance: postgresql, vault, redis@2."""
     from chaosblink.injection.timed_faults import leader_of, switch_over
@@ -238,7 +228,6 @@ def switchover(name: str, component: str) -> None:
 @click.option("--kind", is_flag=True, help="Also install what a kind cluster needs.")
 @click.option("--remove", is_flag=True, help="Remove what this command installed, unless it is in use now.")
 @click.option("--dry-run", is_flag=True, help="List the packages and change nothing.")
-@clear_errors
 def packages(kind: bool, remove: bool, dry_run: bool) -> None:
     """Install the Debian packages that a local platform needs.
 

@@ -1,4 +1,4 @@
-"""Commands that test BlinkChamber without an experiment: `conformance`, `soak`, `procedures`, `load`."""
+"""Commands that test BlinkChamber besides `run`: `conformance`, `soak`, `procedures`, `load`, `hunt`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import click
 
 from blinkchamber.cli.options import name_option, or_in_cluster, values_options
 from blinkchamber.cli.programs import exit_code_of
-from chaosblink.cli.options import Duration, clear_errors, progress
+from chaosblink.cli.options import Duration, progress
 from chaosblink.platforms import PlatformError, open_target
 from chaosblink.platforms.holding import holding
 
@@ -27,7 +27,6 @@ from chaosblink.platforms.holding import holding
 @click.option("-n", "--workers", default=None, type=click.IntRange(0), help="Parallel tests [default: 3].")
 @click.option("--confirm", is_flag=True, help="Rerun failed tests once; fail only if they fail again.")
 @click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
-@clear_errors
 @values_options
 def conformance(name: str, **options: Any) -> None:
     """Test the rules that a healthy platform keeps: quorum, roles, policies, separation, TLS, secrets, live bounds.
@@ -50,7 +49,6 @@ def conformance(name: str, **options: Any) -> None:
 @click.option("--films", type=click.IntRange(1), help="Upload this many films instead; each is converted.")
 @click.option("--seed", default=1, show_default=True, help="Decides the order and targets of the kills.")
 @click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
-@clear_errors
 @values_options
 def soak(name: str, events: int | None, mails: int | None, films: int | None, **options: Any) -> None:
     """Send thousands of events, mails or films while their servers are killed.
@@ -69,7 +67,6 @@ def soak(name: str, events: int | None, mails: int | None, films: int | None, **
 @click.command()
 @name_option
 @click.option("-k", "only", default="", metavar="EXPRESSION", help="Run only the matching tests (pytest's -k).")
-@clear_errors
 def procedures(name: str, only: str) -> None:
     """Test the owner's commands on a cluster, from here and with your own rights: status, backup, restore, scale.
 
@@ -88,7 +85,6 @@ def procedures(name: str, only: str) -> None:
 @click.option("--mix", default="everyday", help="What users do: everyday, or logins alone (loadtests/mix.py).")
 @click.option("--workers", default="", metavar="N[,N...]", help="In a cluster: use N Locust pods, each number in turn.")
 @click.argument("options", nargs=-1, type=click.UNPROCESSED, metavar="[LOCUST_OPTIONS]...")
-@clear_errors
 def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: str, options: tuple[str, ...]) -> None:
     """Put load on a platform that is up, from Locust's web page or headless, or search for the platform's knee.
 
@@ -133,3 +129,28 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
     measure.check_ports([*here, *chosen])
     command = measure.command(target, *here, *chosen)
     sys.exit(exit_code_of(command, {**os.environ, **locust.environment(target)}))
+
+
+@click.command()
+@name_option
+@click.argument("store")
+@click.option("--budget", "budget_s", default="15m", type=Duration(60), show_default=True, help="Time for the hunt.")
+@click.option("--sweep", "sweeping", is_flag=True, help="Read no logs: vary only how long the leader is frozen.")
+@click.option("--seed", type=int, help="Seed for all random choices [default: a new one, printed].")
+@click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
+@values_options
+def hunt(
+    name: str, store: str, budget_s: float, sweeping: bool, seed: int | None, keep: bool, overrides: tuple[str, ...]
+) -> None:
+    """Search the failover of STORE (postgresql, redis or vault) for races.
+
+    Each attempt is one round that ends a fault, or starts a second one, at a stage of the failover. Every find gets a
+    report and the command that replays it. With --sweep, the hunt narrows in on the moment at which the old leader no
+    longer comes back as leader.
+
+    Uses the running platform if there is one; otherwise starts one and removes it at the end.
+    Exit code 0 when nothing was found, 1 when a promise was broken or could not be judged, 2 when no hunt was possible.
+    """
+    from blinkchamber.runs import hunt as hunting
+
+    sys.exit(hunting.hunt(name, store, budget_s, seed, sweeping, keep, overrides, progress()))

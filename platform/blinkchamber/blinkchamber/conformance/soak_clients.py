@@ -12,6 +12,7 @@ from pathlib import Path
 from blinkchamber.clients.videoapp import CHUNKS
 from blinkchamber.conformance.soak import kill_in_turn
 from chaosblink import components
+from chaosblink.clients import workload
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.clients.workload import LOGIN_DEADLINE
@@ -19,7 +20,6 @@ from chaosblink.companions.companion import Companion
 from chaosblink.history import FinalRead, Operation, read_operations, store_of
 from chaosblink.injection.driver import rollback
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.runs import specs
 from chaosblink.waiting import until
 
 LEADERS = ("postgresql/primary", "redis/master@1")
@@ -69,7 +69,7 @@ def soak_clients(
         raise PlatformError(f"{served} is not deployed, so no {kind} can be sent")
     kills = list(chosen.kills)
     random.Random(seed).shuffle(kills)
-    spec = specs.clients(target, f"soak-{time.time_ns():x}", folder, [chosen.path])
+    spec = workload.clients(target, f"soak-{time.time_ns():x}", folder, [chosen.path])
     command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(folder / "workload.json"))]
     with target.hold(), Companion("clients", command, folder / "clients.log") as clients:
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,11 +14,12 @@ from blinkchamber.components.identity import runs_program
 from blinkchamber.components.redis import Redis
 from chaosblink.history import CACHE_USE, Event, write_lines
 from chaosblink.platforms import Target
+from chaosblink.waiting import repeated
 
 PROMISE = "zitadel-uses-its-cache"
 """The promise that is judged by this recording, and only in runs that have it."""
-EVERY_S = 0.25
-"""Seconds between two looks at Redis' clients."""
+EVERY_S, ENDS_WITHIN_S = 0.25, 60.0
+"""Seconds between two looks at Redis' clients, and for the last one."""
 NAMED = "zitadel:"
 """Begins the name of a node's connections, followed by its instance (platform/chart/files/identity/zitadel.py)."""
 
@@ -30,20 +30,14 @@ def watched(target: Target, component: str, folder: Path) -> Iterator[None]:
     if component != Redis.name or not runs_program(target.settings):
         yield
         return
-    nodes, over = [each.name for each in target.instances("identity")], threading.Event()
+    nodes = [each.name for each in target.instances("identity")]
 
-    def watch() -> None:
-        while not over.wait(EVERY_S):
-            using = _using(target)
-            write_lines(folder / CACHE_USE, [Event(time.monotonic_ns(), "cache", {"nodes": nodes, "using": using})])
+    def record() -> None:
+        using = _using(target)
+        write_lines(folder / CACHE_USE, [Event(time.monotonic_ns(), "cache", {"nodes": nodes, "using": using})])
 
-    thread = threading.Thread(target=watch, daemon=True)
-    thread.start()
-    try:
+    with repeated(record, EVERY_S, ends_within=ENDS_WITHIN_S):
         yield
-    finally:
-        over.set()
-        thread.join()
 
 
 def _using(target: Target) -> list[str]:

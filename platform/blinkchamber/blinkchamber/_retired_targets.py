@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import pkgutil
 from typing import Any
 
+from blinkchamber.components import ALL
 from chaosblink.platforms.interface import Target
 
 
@@ -12,14 +12,11 @@ class _Completed(Target):
     """Another object's attributes, with the defaults of `Target` for those that it lacks."""
 
     ours = True
+    component_classes = ALL
+    """The chart's classes, with which earlier releases checked such a target."""
 
     def __init__(self, earlier: object) -> None:
         self._earlier = earlier
-
-    @property
-    def component_classes(self) -> Any:
-        """The chart's classes, with which earlier releases checked such a target."""
-        return pkgutil.resolve_name("blinkchamber.components:ALL")
 
     def __getattribute__(self, name: str) -> Any:
         earlier = object.__getattribute__(self, "_earlier")
