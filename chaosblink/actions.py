@@ -10,11 +10,10 @@ from typing import Any
 
 from chaosblink.activities import breaking, failing, inject_fault, release
 from chaosblink.arguments import add_activities, convert_calls
-from chaosblink.faults.switchover import check_successor
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.staged import Staging, carry_through
-from chaosblink.injection.timed_faults import redundant_again, successor
+from chaosblink.injection.stages import check_successor, redundant_again, successor
 from chaosblink.platforms import open_target
 
 logger = logging.getLogger("chaostoolkit")

@@ -20,8 +20,6 @@ FOLDERS = {
     "stores": ("clients/stores", r"server(: .*)? = "),
 }
 """For a group, the engine's folder in which a module needs no entry point, and a line that its class must have."""
-NO_PLUGINS = ("hand_over",)
-"""Modules there that look like one: this is only a way to carry out `switchover`."""
 
 
 @cache
@@ -42,7 +40,7 @@ def _dropped_in(group: str) -> list[EntryPoint]:
     for file in sorted((Path(__file__).parent / folder).glob("[a-z]*.py")):
         name, kind = file.stem.replace("_", "-"), file.stem.title().replace("_", "")
         its_line = rf"(?m)^class {re.escape(kind)}\b.*\n(([ #].*)?\n)*? +({line.format(name=re.escape(name))})"
-        if file.stem not in NO_PLUGINS and re.search(its_line, file.read_text("utf-8", "replace")):
+        if re.search(its_line, file.read_text("utf-8", "replace")):
             found.append(EntryPoint(name, f"{PREFIX}{folder.replace('/', '.')}.{file.stem}:{kind}", PREFIX + group))
     return found
 

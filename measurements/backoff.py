@@ -12,8 +12,8 @@ import click
 import psycopg
 
 from blinkchamber.components.postgresql import Postgresql
+from blinkchamber.faults.switching import switch_over
 from chaosblink.cli.options import clear_errors
-from chaosblink.injection.timed_faults import switch_over
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.products.postgresql import libpq
 from chaosblink.waiting import Timeout, until

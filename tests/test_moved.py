@@ -110,7 +110,7 @@ def test_a_checker_that_was_a_module_is_still_that_checker():
         "platforms.kubernetes.described.DescribedJob",
         "clients.stores.final_reads.LIST_WITHIN_S",
         "faults.BY_CLUSTER",
-        "injection.timed_faults.IN_HAND",
+        "injection.stages.IN_HAND",
         "judgement.checkers.coverage.OTHERS_SHARE",
         "runs.run_folder.OPTIONAL_STAND_INS",
     ],

@@ -9,6 +9,7 @@ from chaosblink.faults.pods import Departures, PodFault, snapshot
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.api import Json, Missing
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
 
 WITHOUT = " without "
@@ -37,8 +38,6 @@ class Drain(PodFault):
         `identity/* without edge/*` is a node of an identity server that carries no edge. FaultError for the suite's
         node and for one that is already cordoned, because reverting would undo someone else's cordon.
         """
-        from chaosblink.platforms.selectors import resolve
-
         wanted, _, spared = selector.partition(WITHOUT)
         avoided = {one.node for each in spared.split(", ") if each for one in resolve(self._target, each, seed)}
         nodes = sorted({instance.node for instance in resolve(self._target, wanted, seed)} - avoided - {""})

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import time
-from typing import Any
+from collections.abc import Callable
+from functools import partial
 
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs
-from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
 from chaosblink.waiting import Timeout, until
 
@@ -32,7 +32,10 @@ class Isolate:
         for _, instance in found:
             self._target.isolate(instance, **self._cut)
         cut = time.monotonic_ns()
-        proofs = [self._bitten(victim, instance, asked) for victim, instance in found]
+        proofs = [
+            victim.life | first_drop(each.name, partial(self._target.dropped, each), asked, FIRST_DROP_S, every=0.005)
+            for victim, each in found
+        ]
         t0 = min(proof["first_drop_after"] for proof in proofs)
         proof = {"asked": asked, "cut": cut, **self._cut, "victims": proofs}
         return Effect("isolate", victims, t0, proof)
@@ -45,24 +48,19 @@ class Isolate:
         found = pairs(self._target, victims)
         return [f"{v.instance} is still cut off" for v, instance in found if self._target.dropped(instance) is not None]
 
-    def _bitten(self, victim: Victim, instance: Instance, asked: int) -> dict[str, Any]:
-        """Poll the drop counter: the first drop came after the last reading of 0."""
-        bracket = {"after": asked}
 
-        def dropped() -> int:
-            question = time.monotonic_ns()
-            count = self._target.dropped(instance) or 0
-            if not count:
-                bracket["after"] = question
-            return count
+def first_drop(name: str, count: Callable[[], int | None], after: int, within: float, every: float) -> dict[str, int]:
+    """Poll a partition's drop counter, and return the proof: the first drop came after the last reading of 0."""
 
-        try:
-            count = until(dropped, FIRST_DROP_S, f"a packet of {victim.instance} is dropped", every=0.005)
-        except Timeout as timeout:
-            raise FaultError(f"isolate: {timeout}") from None
-        return {
-            **victim.life,
-            "dropped": count,
-            "first_drop_after": bracket["after"],
-            "first_drop_before": time.monotonic_ns(),
-        }
+    def dropped() -> int:
+        nonlocal after
+        question = time.monotonic_ns()
+        if not (found := count() or 0):
+            after = question
+        return found
+
+    try:
+        found = until(dropped, within, f"a packet of {name} is dropped", every=every)
+    except Timeout as timeout:
+        raise FaultError(str(timeout)) from None
+    return {"dropped": found, "first_drop_after": after, "first_drop_before": time.monotonic_ns()}

@@ -12,6 +12,7 @@ from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, bracket
 from chaosblink.platforms import Instance
 from chaosblink.platforms.kubernetes import changes
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
 
 Workload = tuple[str, str, str]
@@ -144,10 +145,6 @@ class PodFault:
         FaultError if the fault must not be injected: once it is in the journal, reverting it would undo someone
         else's change.
         """
-        from chaosblink.platforms.selectors import (
-            resolve,  # imports every server's client library, which a guardian does not need
-        )
-
         return [snapshot(self._target, instance) for instance in resolve(self._target, selector, seed)]
 
     def revert(self, effect: Effect) -> None:

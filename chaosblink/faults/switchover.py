@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shlex
 import signal
 import time
+from typing import Any
 
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.instances import Service
@@ -12,6 +14,7 @@ from chaosblink.platforms.interface import Breakable
 
 SIGNAL = "SIGUSR1"
 """As a description's `hand_over`: the leader's main process hands over when it gets this signal."""
+ENDS_WITHIN_S = 120.0
 
 
 def way_to_hand_over(target: Target, component: str) -> str:
@@ -21,27 +24,18 @@ def way_to_hand_over(target: Target, component: str) -> str:
     return way
 
 
-def check_successor(target: Target, selector: str) -> None:
-    """Raise PlatformError if the selected leader cannot hand over, or no server could take over from it."""
-    from chaosblink import components  # an agent needs neither
-    from chaosblink.platforms.selectors import resolve
+class LeaderChange:
+    """Base of the faults that only make another server lead."""
 
-    for leader in resolve(target, selector):
-        component = components.of(target, leader.component)
-        peers = [each for each in component.instances() if not component.has_sets or each.ordinal == leader.ordinal]
-        others = [each for each in peers if each.name != leader.name]
-        if not any(map(component.healthy, others)):
-            why = f"no healthy server among {', '.join(each.name for each in others)}" if others else "it is alone"
-            raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
-        if name := components.KNOWN[leader.component].elected_by:
-            electors = components.of(target, name)
-            if 2 * sum(map(electors.healthy, electors.instances())) <= len(electors.instances()):
-                why = f"a majority of the {components.KNOWN[name].title}s must be up to promote a replica"
-                raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
-        way_to_hand_over(target, leader.component)
+    def revert(self, effect: Effect) -> None:
+        """Do nothing: the new leader stays."""
+
+    def residue(self, victims: list[Victim]) -> list[str]:  # noqa: ARG002
+        """Return nothing: no process is held and no packet dropped."""
+        return []
 
 
-class Switchover:
+class Switchover(LeaderChange):
     """Send SIGUSR1 to the leader's main process, which hands over. t0 is when it was sent."""
 
     def __init__(self, target: Breakable) -> None:
@@ -59,9 +53,24 @@ class Switchover:
             proofs.append({"instance": victim.instance, "pid": victim.pid, "signalled": signalled})
         return Effect("switchover", victims, min(int(str(proof["signalled"])) for proof in proofs), {"victims": proofs})
 
-    def revert(self, effect: Effect) -> None:
-        """Do nothing: the new leader stays."""
 
-    def residue(self, victims: list[Victim]) -> list[str]:  # noqa: ARG002
-        """Return nothing: no process is held and no packet dropped."""
-        return []
+class ByCommand(LeaderChange):
+    """The description's command runs in the leader's container or on its machine. t0 is when it was sent."""
+
+    _target: Any
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Run the command and wait for its end. The caller checks which server leads afterwards."""
+        from chaosblink import components  # an agent needs none
+
+        [victim] = victims
+        kind = victim.place["component"]
+        component = components.of(self._target, kind)
+        command = way_to_hand_over(self._target, kind)
+        leader = next(each for each in component.instances() if each.name == victim.instance)
+        follower = next(each.name for each in component.instances() if each != leader and component.healthy(each))
+        words = [word.replace("{leader}", leader.name).replace("{follower}", follower) for word in shlex.split(command)]
+        asked = time.monotonic_ns()
+        self._target.output_of(leader, words, within=ENDS_WITHIN_S)
+        proof = {"instance": victim.instance, "signalled": asked, "command_ended": time.monotonic_ns()}
+        return Effect("switchover", victims, asked, {"victims": [proof]})

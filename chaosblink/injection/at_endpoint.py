@@ -10,16 +10,17 @@ import subprocess
 import tempfile
 import time
 from contextlib import suppress
-from pathlib import Path
 
 from chaosblink import components, environment, scalars
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
+from chaosblink.faults.switchover import LeaderChange
 from chaosblink.injection.journal import TO_USER, mark
 from chaosblink.instances import ENDPOINT, Instance
 from chaosblink.platforms.hosts.endpoint import only_leader
 from chaosblink.platforms.hosts.shell import last_words
 from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.platforms.place_keys import FAILOVER, FAILOVER_WITHIN
+from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 300
@@ -28,16 +29,14 @@ ASK_EVERY_S = 0.25
 """Each question opens a connection, so that it reaches the server to which the endpoint leads now."""
 
 
-class Failover:
-    """Nothing undoes it, because the new leader stays."""
+class Failover(LeaderChange):
+    """A failover behind an endpoint."""
 
     def __init__(self, target: HostsTarget) -> None:
         self._target = target
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected endpoint; the journal gets its leader and the command."""
-        from chaosblink.platforms.selectors import resolve  # imports client libraries that a guardian does not need
-
         [endpoint] = resolve(self._target, selector, seed)
         entry = self._target.server(endpoint).entry
         leader = only_leader(components.of(self._target, endpoint.component), endpoint)
@@ -52,7 +51,7 @@ class Failover:
         [endpoint] = self._target.instances(kind)
         watch = _Watch(components.of(self._target, kind), endpoint, victim.place["leader"])
         if FAILOVER in entry:
-            _until_done(_Command(entry[FAILOVER], Path(entry["directory"])), watch, within)
+            _run(shlex.split(entry[FAILOVER]), entry["directory"], watch, within)
         else:
             mark("mark", {"text": f"start the failover of {entry[ENDPOINT]} now, within {within} s", TO_USER: True})
             with suppress(Timeout):
@@ -66,13 +65,6 @@ class Failover:
             "bracket": bracket(watch.began, watch.last_question),
         }
         return Effect(FAILOVER, victims, watch.began, proof)
-
-    def revert(self, effect: Effect) -> None:
-        """Do nothing: the new leader stays."""
-
-    def residue(self, victims: list[Victim]) -> list[str]:  # noqa: ARG002
-        """Return nothing: no process is held and no packet dropped."""
-        return []
 
 
 class _Watch:
@@ -115,48 +107,35 @@ class _Watch:
         return answer.identity if answer.role == self._servers.leading else ""
 
 
-class _Command:
-    """The user's command, with the user's environment and no shell.
+def _run(words: list[str], directory: str, watch: _Watch, within: int) -> None:
+    """Run the user's command with the user's environment, and watch the endpoint: some commands await the failover.
 
     Nothing ends it, not even Ctrl-C: half a failover could leave the service without a leader.
     """
 
-    def __init__(self, written: str, directory: Path) -> None:
-        words = shlex.split(written)
-        self.output = tempfile.TemporaryFile()  # noqa: SIM115 - a pipe would break when the run ends
+    def done() -> bool:
+        replaced, code = watch.sees_successor(), process.poll()
+        return code is not None and (replaced or code != 0)
+
+    with tempfile.TemporaryFile() as output:  # a pipe would break when the run ends
         try:
-            self.process = subprocess.Popen(
+            process = subprocess.Popen(
                 words,
                 cwd=directory,
                 env=environment.of_caller(),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
-                stderr=self.output,
+                stderr=output,
                 start_new_session=True,
             )
         except OSError as error:
-            self.output.close()
             raise FaultError(f"{words[0]} cannot be started: {error.strerror}") from None
-
-    def has_succeeded(self) -> bool:
-        """Return whether it has ended; FaultError with its last words if that was with an error."""
-        if code := self.process.poll():
-            self.output.seek(0)
-            said = last_words(self.output.read().decode(errors="replace"))
-            raise FaultError(f"the command ended with exit code {code}" + (f": {said}" if said else ""))
-        return code is not None
-
-
-def _until_done(command: _Command, watch: _Watch, within: int) -> None:
-    """Watch the endpoint while the command runs, because some commands wait for the end of the failover."""
-
-    def done() -> bool:
-        replaced, code = watch.sees_successor(), command.process.poll()
-        return code is not None and (replaced or code != 0)
-
-    with command.output:
         with suppress(Timeout):
             until(done, within, "another server leads", every=ASK_EVERY_S)
-        if not command.has_succeeded():
-            remedy = f"let it end, and raise {FAILOVER_WITHIN}"
-            raise FaultError(f"the command still runs after {within} s (pid {command.process.pid}); {remedy}")
+        if code := process.poll():
+            output.seek(0)
+            said = last_words(output.read().decode(errors="replace"))
+            raise FaultError(f"the command ended with exit code {code}" + (f": {said}" if said else ""))
+    if code is None:
+        remedy = f"let it end, and raise {FAILOVER_WITHIN}"
+        raise FaultError(f"the command still runs after {within} s (pid {process.pid}); {remedy}")

@@ -1,17 +1,131 @@
-"""The driver of a cluster: agents inject the faults of processes and packets, and the API takes all others."""
+"""Faults in a cluster: an agent on each victim's node injects those of processes and packets, the API all others.
+
+An agent's times become those of the run's clock.
+"""
 
 from __future__ import annotations
 
 import inspect
-from typing import Any
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, replace
+from typing import Any, TypeVar
 
 from chaosblink import faults
-from chaosblink.faults.effect import Effect, Fault, Needs, Victim
-from chaosblink.faults.hand_over import HandOver
+from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket
+from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.pods import PodFault
-from chaosblink.faults.switchover import SIGNAL, way_to_hand_over
-from chaosblink.injection.by_agents import AgentFault
+from chaosblink.faults.switchover import SIGNAL, ByCommand, way_to_hand_over
+from chaosblink.injection import journal
+from chaosblink.injection.agent.partition import Places, own_addresses
+from chaosblink.platforms import PlatformError
+from chaosblink.platforms.kubernetes.agent_client import Agent, Reply, keep_contact
 from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.selectors import resolve
+from chaosblink.waiting import until
+
+GONE, DROPPED = ("first_gone_at", "gone_at", "frozen_at"), ("cut", "first_drop_after", "first_drop_before")
+MOMENTS = ("asked", "signalled", "hit_before", *GONE, *DROPPED)
+"""Keys of a proof with a time of the agent's clock; `pids_gone_at` has one per process."""
+INJECTING_S, UNDOING_S = 60.0, 90.0
+T = TypeVar("T")
+
+
+class AgentFault:
+    """A fault that agents inject."""
+
+    def __init__(self, target: KubernetesTarget, name: str, ttl: float, arguments: dict[str, Any]) -> None:
+        self._target, self._name, self._ttl, self._arguments = target, name, ttl, arguments
+        if self._name not in faults.OF_AGENTS:
+            raise FaultError(
+                f"{name} is not supported by a cluster's agents; they support {', '.join(faults.OF_AGENTS)}"
+            )
+        faults.of(self._name, target, **arguments)  # rejects what the agents would reject
+
+    def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
+        """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
+        instances, found = resolve(self._target, selector, seed), {}
+        for node in sorted({instance.node for instance in instances}):
+            if not node:
+                raise FaultError(f"{', '.join(i.name for i in instances if not i.node)} is on no node: already down")
+            pods = [self._target.pod_reference(instance) for instance in instances if instance.node == node]
+            lives = self._target.agent(node).ask("lifetimes", {"pods": pods}).result
+            for pod, victim in zip(pods, map(journal.victim_of, lives), strict=True):
+                found[victim.instance] = replace(victim, place={**victim.place, **pod, "node": node})
+        return [found[instance.name] for instance in instances]
+
+    def inject(self, victims: list[Victim]) -> Effect:
+        """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
+        peers = self._peers(victims) if self._name == "isolate" else {}
+
+        def one(agent: Agent, own: list[Victim]) -> Reply:
+            agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
+            keep_contact(agent)
+            more = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses(), "peers": peers}
+            return agent.ask(self._name, self._body(own) | more, INJECTING_S)
+
+        replies = self._each_node(victims, one)
+        t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
+        proofs = [_on_our_clock(reply.result["proof"], reply) for reply in replies.values()]
+        widest = max(reply.bracket_ns for reply in replies.values())
+        entries = [entry for proof in proofs for entry in proof["victims"]]
+        whole = {"victims": entries, "bracket": bracket(t0, t0 + widest)}
+        return Effect(self._name, victims, t0, {**proofs[0], **whole, "agents": list(replies)})
+
+    def revert(self, effect: Effect) -> None:
+        """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
+        held = [victim for victim in effect.victims if "server" in victim.place]  # an earlier agent has no hold
+        escaped = self._restarted(held) if held and self._arguments.get("stays_down") else []
+        self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
+        if escaped:
+            raise FaultError(f"kill: {', '.join(escaped)} restarted although it should stay down")
+
+    def residue(self, victims: list[Victim]) -> list[str]:
+        """Return the traces of the fault that the agents still find."""
+        replies = self._each_node(victims, lambda agent, own: agent.ask("residue", self._body(own)))
+        return [line for reply in replies.values() for line in reply.result]
+
+    def _restarted(self, victims: list[Victim]) -> list[str]:
+        """End the hold and wait out the kubelet's back-off; return the victims that had restarted before."""
+        replies = self._each_node(victims, lambda agent, own: agent.ask("end-hold", self._body(own), UNDOING_S))
+        until(lambda: not self.residue(victims), BACK_OFF_S, "the kubelet restarts the victim", every=0.5)
+        return [name for reply in replies.values() for name in reply.result]
+
+    def _peers(self, victims: list[Victim]) -> Places:
+        """Return the other servers of the victims' components, except those in the victims' own pods."""
+        names, everyone = {victim.instance for victim in victims}, self._target.instances()
+        hit = [each for each in everyone if each.name in names]
+        kinds, addresses = {each.component for each in hit}, {"", *(each.address for each in hit)}
+        peers = [each for each in everyone if each.component in kinds and each.address not in addresses]
+        return {each.name: (each.address, each.port) for each in peers}
+
+    def _body(self, victims: list[Victim]) -> dict[str, Any]:
+        return {"fault": self._name, "arguments": self._arguments, "victims": [asdict(victim) for victim in victims]}
+
+    def _by_node(self, victims: list[Victim]) -> dict[str, tuple[Agent, list[Victim]]]:
+        """Return which agent is responsible for which victims."""
+        nodes = sorted({victim.place["node"] for victim in victims})
+        return {node: (self._target.agent(node), [v for v in victims if v.place["node"] == node]) for node in nodes}
+
+    def _each_node(self, victims: list[Victim], ask: Callable[[Agent, list[Victim]], T]) -> dict[str, T]:
+        try:
+            asked = self._by_node(victims)
+            with ThreadPoolExecutor(max_workers=len(asked) or 1) as pool:
+                return dict(zip(asked, pool.map(lambda pair: ask(*pair), asked.values()), strict=True))
+        except PlatformError as error:
+            raise FaultError(str(error)) from None
+
+
+def _on_our_clock(value: Any, reply: Reply, moment: bool = False) -> Any:
+    """Return a proof with every time of the agent's clock replaced by the earliest possible time of ours."""
+    if isinstance(value, dict):
+        return {
+            key: _on_our_clock(inner, reply, moment or key in MOMENTS or key == "pids_gone_at")
+            for key, inner in value.items()
+        }
+    if isinstance(value, list):
+        return [_on_our_clock(inner, reply, moment) for inner in value]
+    return reply.earliest(value) if moment and isinstance(value, int) else value
 
 
 class ClusterDriver(faults.Driver):
@@ -32,6 +146,10 @@ class ClusterDriver(faults.Driver):
 
     def victims(self, selector: str, seed: int | None) -> list[Victim]:
         return PodFault(self.target).victims(selector, seed)
+
+
+class HandOver(ByCommand, PodFault):
+    """The command runs in the leader's container; `{leader}` and `{follower}` in it stand for the names of pods."""
 
 
 class PodSwitchover:

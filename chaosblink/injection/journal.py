@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import secrets
@@ -31,17 +30,6 @@ TO_USER = "to_user"
 def awaited(go: Path) -> Path:
     """Return the file that an experiment creates when the steady state holds and it waits for `go`."""
     return go.with_name(f"{go.name}-awaited")
-
-
-@contextlib.contextmanager
-def unmarked() -> Iterator[None]:
-    """Record no events inside this block, because preparations are not part of a round."""
-    folder = os.environ.pop(ROUND, None)
-    try:
-        yield
-    finally:
-        if folder:
-            os.environ[ROUND] = folder
 
 
 def mark(kind: str, data: dict[str, Any], at: int | None = None) -> None:

@@ -18,6 +18,8 @@ from typing import Any, NamedTuple, TypeVar
 
 from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, bracket
+from chaosblink.faults.isolate import first_drop
+from chaosblink.faults.switchover import ByCommand
 from chaosblink.injection import journal
 from chaosblink.injection.at_endpoint import Failover
 from chaosblink.instances import Instance, PlatformError
@@ -28,6 +30,7 @@ from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Shell, assigned, script
 from chaosblink.platforms.hosts.target import HostsTarget, server_of
 from chaosblink.platforms.place_keys import FAILOVER
+from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import Timeout, until
 
 EFFECT_S = 15.0
@@ -57,8 +60,6 @@ class HostedFault:
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
-        from chaosblink.platforms.selectors import resolve  # imports client libraries that a guardian does not need
-
         return [self.victim(instance) for instance in resolve(self._target, selector, seed)]
 
     def victim(self, instance: Instance) -> Victim:
@@ -226,20 +227,11 @@ class Isolate(HostedFault):
         shell.run(f'{self._definitions(victim)}{assigned(**cut.variables())}eval "$firewall"')
 
     def _hit(self, victim: Victim, shell: Shell) -> Hit:
-        earliest, _ = _timed(shell, "cut_off")
-
-        def dropped() -> int:
-            nonlocal earliest
-            question = time.monotonic_ns()
-            if not (count := int(shell.run("dropped"))):
-                earliest = question
-            return count
-
-        count = until(dropped, EFFECT_S, f"a packet of {victim.instance} is dropped", every=0.01)
-        latest = time.monotonic_ns()
+        sent, _ = _timed(shell, "cut_off")
+        proof = first_drop(victim.instance, lambda: int(shell.run("dropped")), sent, EFFECT_S, every=0.01)
         if not self._cut["clients"]:
             _check_reached(self._instance(victim))
-        return Hit(earliest, latest, {"dropped": count, "first_drop_after": earliest, "first_drop_before": latest})
+        return Hit(proof["first_drop_after"], proof["first_drop_before"], proof)
 
     def _network_cut(self, victim: Victim, shell: Shell) -> rules.NetworkCut:
         node, ssh_port = self._instance(victim).node, 0
@@ -277,21 +269,10 @@ class Isolate(HostedFault):
         return next(each for each in self._target.instances() if each.name == victim.instance)
 
 
-class Switchover(HostedFault):
-    """The entry's `hand_over` command runs in the leader's container or on its machine. Nothing needs undoing."""
+class Switchover(ByCommand, HostedFault):
+    """The entry's `hand_over` command. It needs no timer, because nothing needs undoing."""
 
     name = "switchover"
-
-    def inject(self, victims: list[Victim]) -> Effect:
-        from chaosblink.faults.hand_over import handed_over
-
-        return handed_over(self._target, victims)
-
-    def revert(self, effect: Effect) -> None:
-        """Do nothing: the new leader stays."""
-
-    def residue(self, victims: list[Victim]) -> list[str]:  # noqa: ARG002
-        return []
 
 
 FAULTS: dict[str, type[HostedFault]] = {each.name: each for each in (Kill, Stop, Pause, Isolate, Switchover)}

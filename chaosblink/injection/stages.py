@@ -1,4 +1,4 @@
-"""Follows a failover by the servers' roles, and tells when it reaches a stage."""
+"""Follows a change of leader by the servers' roles: which servers can take over, and when one has."""
 
 from __future__ import annotations
 
@@ -6,10 +6,16 @@ import time
 from dataclasses import dataclass
 
 from chaosblink import components
+from chaosblink.faults.effect import FaultError
+from chaosblink.faults.switchover import way_to_hand_over
 from chaosblink.history import PROMOTING
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance
 from chaosblink.platforms import Target
-from chaosblink.waiting import Timeout, until
+from chaosblink.platforms.selectors import resolve
+from chaosblink.waiting import require, until
+
+LED_S = 30.0
+"""Longer than any failure detector needs, in case the leader dies during the hand-over."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +51,39 @@ def promoted(target: Target, old: Instance, within: float) -> Sighting:
                 return Sighting(PROMOTING, each, f"it answers as {asked.leading}", time.monotonic_ns())
         return None
 
-    try:
-        found = until(leader, within, "another server leads", every=0.05)
-    except Timeout as timeout:
-        raise PlatformError(f"the failover did not reach the stage {PROMOTING}: {timeout}") from None
+    missed = f"the failover did not reach the stage {PROMOTING}"
+    found = require(leader, within, f"{missed}: another server leads", every=0.05)
     assert found
     return found
+
+
+def check_successor(target: Target, selector: str) -> None:
+    """Raise PlatformError if the selected leader cannot hand over, or no server could take over from it."""
+    for leader in resolve(target, selector):
+        component = components.of(target, leader.component)
+        others = peers_of(target, leader)
+        if not any(map(component.healthy, others)):
+            why = f"no healthy server among {', '.join(each.name for each in others)}" if others else "it is alone"
+            raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
+        if name := components.KNOWN[leader.component].elected_by:
+            electors = components.of(target, name)
+            if 2 * sum(map(electors.healthy, electors.instances())) <= len(electors.instances()):
+                why = f"a majority of the {components.KNOWN[name].title}s must be up to promote a replica"
+                raise FaultError(f"no server can take over from {leader.name}: {why}; see `chaosblink status`")
+        way_to_hand_over(target, leader.component)
+
+
+def successor(target: Target, selector: str, old: str, every: float = 0.05) -> str:
+    """Return the leader that replaces `old`, asking at intervals of `every` seconds; Timeout if there is none."""
+
+    def other_leader() -> str:
+        name = resolve(target, selector)[0].name
+        return "" if name == old else name
+
+    return until(other_leader, LED_S, f"an instance other than {old} is {selector}", every=every)
+
+
+def redundant_again(target: Target, selector: str) -> None:
+    """Wait until the selected component is redundant again; Timeout after a minute."""
+    component = components.of(target, selector.partition("/")[0])
+    until(lambda: component.redundant().ok, 60.0, f"{component.name} is redundant", every=0.2)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.faults.effect import Effect
-from chaosblink.injection.by_agents import AgentFault
+from chaosblink.injection.in_cluster import AgentFault
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context

@@ -13,7 +13,7 @@ import httpx
 import psutil
 import pytest
 
-from chaosblink.injection import by_agents, journal
+from chaosblink.injection import in_cluster, journal
 from chaosblink.injection.agent.node import Cgroups
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
@@ -361,7 +361,7 @@ def test_the_agents_times_are_converted_to_the_runs_clock() -> None:
     assert reply.earliest(500_100) == 1100
     assert reply.bracket_ns == 200
     proof = {"asked": 500_050, "victims": [{"instance": "a", "pid": 500_001, "pids_gone_at": {"7": 500_100}}]}
-    assert by_agents._on_our_clock(proof, reply) == {
+    assert in_cluster._on_our_clock(proof, reply) == {
         "asked": 1050,
         "victims": [{"instance": "a", "pid": 500_001, "pids_gone_at": {"7": 1100}}],
     }

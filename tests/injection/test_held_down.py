@@ -14,8 +14,8 @@ import pytest
 
 from chaosblink.injection import journal
 from chaosblink.injection.agent.hold import Hold
-from chaosblink.injection.by_agents import AgentFault
 from chaosblink.injection.guardian import Guardian
+from chaosblink.injection.in_cluster import AgentFault
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import agent_client
 from chaosblink.waiting import until

@@ -8,6 +8,7 @@ import json
 import ssl
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -47,10 +48,8 @@ class RunsToken:
 
     def _ask(self) -> None:
         self._asked = time.monotonic()
-        try:
+        with suppress(PlatformError):  # the API is unavailable: assume that the same run still holds the cluster
             self._digest = token_digest(self._api)
-        except PlatformError:
-            return  # the API is unavailable: assume that the same run still holds the cluster
 
 
 class Permission(RunsToken):
@@ -138,10 +137,8 @@ async def serve(
     await web.TCPSite(runner, address, port, ssl_context=trust(tls)).start()
     while not stop.is_set():
         await _guard(guardian)
-        try:
+        with suppress(TimeoutError):
             await asyncio.wait_for(stop.wait(), GUARD_EVERY_S)
-        except TimeoutError:
-            continue
     await runner.cleanup()
     guardian.CONTACT_S = 0.0  # no run can be in contact any more
     await _guard(guardian)

@@ -88,16 +88,19 @@ LEFT: dict[str, dict[str, str]] = {
     },
     "faults": {RETIRED: "IN_NAMESPACES NAMES OF_NODES OF_CLUSTER OF_RELEASE BY_CLUSTER MODULES"},
     "faults.disks": {"blinkchamber.faults.full_disk": "FullDisk"},
+    "faults.switchover": {"injection.in_cluster": "HandOver", "injection.stages": "check_successor"},
     "injection.agent.node": {"blinkchamber.node_driver.nodes": "Machine"},
     "injection.agent.partition": {"blinkchamber.node_driver.nodes": "Uplink"},
     "injection.agent.verbs": {"injection.guardian": "Guardian"},
-    "injection.by_agents": {
+    "injection.in_cluster": {
         "platforms.kubernetes.agent_client": "CONTACT_EVERY_S",
         "blinkchamber.faults.nodes": "NodeFault",
         "blinkchamber.faults.replace_ca": "ReplacedCa",
     },
-    "injection.stages": {"blinkchamber.faults.failover_logs": "Failover logged_at POLL_S LONGEST_LINE CLOCK OLDEST_S"},
-    "injection.timed_faults": {
+    "injection.journal": {"blinkchamber.cluster.move_to_worker": "unmarked"},
+    "injection.stages": {
+        "blinkchamber.faults.failover_logs": "Failover logged_at POLL_S LONGEST_LINE CLOCK OLDEST_S",
+        "blinkchamber.faults.switching": "leader_of switch_over",
         "blinkchamber.actions": "consumer_mid_batch",
         "blinkchamber.clients.mid_batch": "WITHIN_S HOLD WAITS IN_HAND EVENTS_DATABASE",
     },

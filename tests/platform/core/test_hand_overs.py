@@ -15,7 +15,7 @@ import psycopg
 import pytest
 
 from blinkchamber.components.postgresql import Postgresql
-from chaosblink.injection.timed_faults import switch_over
+from blinkchamber.faults.switching import switch_over
 from chaosblink.instances import Instance
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until

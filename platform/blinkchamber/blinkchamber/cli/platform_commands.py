@@ -216,7 +216,7 @@ def restore_drill(name: str) -> None:
 @click.argument("component")
 def switchover(name: str, component: str) -> None:
     """Move a component's leadership before maintenance: postgresql, vault, redis@2."""
-    from chaosblink.injection.timed_faults import leader_of, switch_over
+    from blinkchamber.faults.switching import leader_of, switch_over
 
     selector = leader_of(component)
     or_in_cluster(name, "switchover", component)

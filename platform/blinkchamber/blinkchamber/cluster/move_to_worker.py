@@ -8,7 +8,10 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from chaoslib.exceptions import ActivityFailed, InterruptExecution
@@ -18,7 +21,7 @@ from blinkchamber.probes import on_a_worker
 from chaosblink import components
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
-from chaosblink.injection.journal import unmarked
+from chaosblink.injection.journal import ROUND
 from chaosblink.platforms import PlatformError, open_target
 from chaosblink.platforms.holding import holding
 from chaosblink.waiting import Timeout, until
@@ -30,6 +33,17 @@ logger = logging.getLogger("chaostoolkit")
 
 MOVED_S = 60.0
 """One failover, and the old leader back as a standby."""
+
+
+@contextmanager
+def unmarked() -> Iterator[None]:
+    """Record no events inside this block, because preparations are not part of a round."""
+    folder = os.environ.pop(ROUND, None)
+    try:
+        yield
+    finally:
+        if folder:
+            os.environ[ROUND] = folder
 
 
 def before_experiment_control(context: Experiment, victim: str, fault: str = "kill", **_: Any) -> None:  # noqa: ARG001

@@ -10,7 +10,7 @@ from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places
-from chaosblink.injection.by_agents import AgentFault
+from chaosblink.injection.in_cluster import AgentFault
 from chaosblink.platforms.kubernetes.agent_client import Agent
 
 

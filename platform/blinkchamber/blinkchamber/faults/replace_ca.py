@@ -28,7 +28,7 @@ class ReplaceCa:
         self._target = target
         self._signal: Fault = Switchover(target)
         if in_cluster(target):
-            from chaosblink.injection.by_agents import AgentFault  # imports the cluster's client
+            from chaosblink.injection.in_cluster import AgentFault  # imports the cluster's client
 
             self._signal = AgentFault(target, "switchover", ttl, {})
 
