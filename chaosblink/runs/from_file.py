@@ -93,8 +93,9 @@ def check(name: str, file: Path, progress: Progress) -> int:
         default = [each for each in file_choice.experiments(target.parts, Options()) if not lacking(each, target.parts)]
         with scratch.renewed(target), target.hold():
             preflight.tried(target, progress, _length_s(default, target.parts, rounds=1))
-        for why in () if parts.in_cluster else dict.fromkeys(filter(None, map(target.cannot, POSSIBLE))):
-            progress(f"warning: {why}")
+        if not parts.in_cluster:
+            for why in dict.fromkeys(filter(None, map(target.cannot, POSSIBLE))):
+                progress(f"warning: {why}")
     return 0
 
 
