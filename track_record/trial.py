@@ -23,8 +23,8 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker, rounds
 from chaosblink.judgement.checkers.finding import Finding
 from chaosblink.observer.spec import ObserverSpec
-from chaosblink.products.postgresql.route import PostgresqlRoute
-from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute
+from chaosblink.products.redis.link import RedisRoute
 from chaosblink.waiting import Timeout, until
 
 WITHIN_S = 90.0

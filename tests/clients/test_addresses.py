@@ -23,7 +23,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.address_book import update_instances
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.writer import Connection, cut_off
-from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.writer import ANSWER_WITHIN_S, RedisPath, RedisReadPath
 
 LOADTESTS = Path(__file__).parents[2] / "loadtests"

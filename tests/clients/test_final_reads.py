@@ -13,12 +13,11 @@ from blinkchamber.conformance.scratch import ScratchVault, vaults
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.instances import Instance
-from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.writer import key
-from chaosblink.products.vault.route import VaultRoute
 from chaosblink.products.vault.server import HOST
 from chaosblink.products.vault.store import Vault
-from chaosblink.products.vault.writer import folder
+from chaosblink.products.vault.writer import VaultRoute, folder
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD, start_redis
 

@@ -18,9 +18,9 @@ from chaosblink.clients.workload import focus_paths, patient_paths
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.instances import Service
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import TABLE
-from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.link import RedisRoute
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD
 

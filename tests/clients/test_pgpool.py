@@ -23,8 +23,7 @@ from blinkchamber.locations import CHART
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.libpq import connect, cut, parameters
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, cut, parameters
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD, Server, free_port
 

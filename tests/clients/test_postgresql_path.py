@@ -21,7 +21,7 @@ from chaosblink.judgement.checkers.register import contradiction
 from chaosblink.judgement.checkers.transfers import accesses, not_one_by_one
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql import writer as client
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import TABLE
 
 HERE = "127.0.0.1"

@@ -23,7 +23,7 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.history import Operation, read_operations
 from chaosblink.judgement.checkers.outage import outage
 from chaosblink.platforms import Instance
-from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.link import RedisRoute
 from chaosblink.waiting import until
 from tests.clients.conftest import PASSWORD, free_port
 

@@ -18,8 +18,7 @@ from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms import Instance
-from chaosblink.products.postgresql.libpq import connect, parameters
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, parameters
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
 from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD

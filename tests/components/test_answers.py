@@ -11,7 +11,7 @@ from blinkchamber.components import edge, postgresql, vault
 from chaosblink import components
 from chaosblink.components.server import Answer
 from chaosblink.platforms import Instance, PlatformError
-from chaosblink.products.vault.server import TAKEOVER_MS, _voters
+from chaosblink.products.vault.server import _voters
 from tests.faults.process_target import ProcessTarget
 
 HAPROXY = Path(__file__).parents[2] / "platform" / "chart" / "files" / "edge" / "haproxy.cfg"
@@ -75,7 +75,7 @@ def test_while_one_postgresql_server_is_awaited_the_others_are_not_asked(target:
 
 def test_the_vault_bound_is_two_election_cycles_and_the_way_to_the_client(target: ProcessTarget) -> None:
     bound = vault.Vault(target).bound()
-    assert bound.ms == 2 * 1000 + 2 * 2 * 1000 + TAKEOVER_MS + edge.follow_ms(target)
+    assert bound.ms == 2 * 1000 + 2 * 2 * 1000 + vault.TAKEOVER_MS + edge.follow_ms(target)
     assert bound.ms <= 8000
 
 

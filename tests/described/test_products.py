@@ -4,7 +4,7 @@ import pytest
 
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME
 from chaosblink.products.identity.entry import ZITADEL
-from chaosblink.products.postgresql.signs import CRUNCHY
+from chaosblink.products.postgresql.description import CRUNCHY
 from tests.described.shop import HERE, SLICES, box
 
 SQL, HEADLESS = {5432: 5432}, "None"

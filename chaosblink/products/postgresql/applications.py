@@ -12,8 +12,7 @@ import sqlalchemy
 from chaosblink.clients.connections import Refused
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write
-from chaosblink.products.postgresql.libpq import for_libpq, secured
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, for_libpq, secured
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
 from chaosblink.products.postgresql.writer import TABLE
@@ -25,10 +24,11 @@ def psycopg_pool_client(spec: Spec) -> Write:
     """Return a write through psycopg's own pool, which checks each connection before use."""
     check = psycopg_pool.ConnectionPool.check_connection
     pool = psycopg_pool.ConnectionPool(kwargs=_database(spec), min_size=2, check=check, open=True)
+    insert = PostgresqlRoute.of(spec).sql(INSERT)
 
     def write() -> Acknowledged:
         with pool.connection() as connection:
-            return _written(connection.execute(_sql(spec, INSERT).encode()).fetchone())
+            return _written(connection.execute(insert.encode()).fetchone())
 
     return write
 
@@ -36,16 +36,13 @@ def psycopg_pool_client(spec: Spec) -> Write:
 def sqlalchemy_client(spec: Spec) -> Write:
     """Return a write through SQLAlchemy, whose pool checks each connection before use."""
     engine = sqlalchemy.create_engine("postgresql+psycopg://", connect_args=_database(spec), pool_pre_ping=True)
+    insert = PostgresqlRoute.of(spec).sql(INSERT)
 
     def write() -> Acknowledged:
         with engine.begin() as connection:
-            return _written(connection.execute(sqlalchemy.text(_sql(spec, INSERT))).fetchone())
+            return _written(connection.execute(sqlalchemy.text(insert)).fetchone())
 
     return write
-
-
-def _sql(spec: Spec, statement: str) -> str:
-    return PostgresqlRoute.of(spec).sql(statement)
 
 
 def _written(row: Sequence[Any] | None) -> Acknowledged:
@@ -67,7 +64,7 @@ def _database(spec: Spec) -> dict[str, object]:
 def make_table(spec: Spec) -> None:
     """Create the table for the writes to PostgreSQL if it is missing."""
     with psycopg.connect(**_database(spec)) as connection:  # type: ignore[arg-type]
-        connection.execute(_sql(spec, TABLE).encode())
+        connection.execute(PostgresqlRoute.of(spec).sql(TABLE).encode())
 
 
 CLIENTS = {"psycopg_pool": psycopg_pool_client, "SQLAlchemy": sqlalchemy_client}

@@ -12,7 +12,7 @@ import psycopg
 from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
 from chaosblink.instances import Instance, one_line
 from chaosblink.products.postgresql import libpq
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
 from chaosblink.products.postgresql.writer import ACCOUNTS, OPEN_ACCOUNTS, TABLE
 
@@ -80,9 +80,9 @@ def concerns(route: PostgresqlRoute, leader: Instance, servers: list[Instance], 
     """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
     found: list[Concern] = []
     for server in servers:  # a standby has its own slots, and may lead next
-        with libpq.connect(**route.options(server.address, server.port)) as link:
+        with route.connect(server) as link:
             found += _slots(link)
-    with libpq.connect(**route.options(leader.address, leader.port)) as link:
+    with route.connect(leader) as link:
         found += _timeouts(link)
         link.execute("SET statement_timeout = 0")
         found += [*_publications(link), *_transactions(link), *_password(link, demand), *_free_sessions(link)]
@@ -179,7 +179,7 @@ def _service(route: PostgresqlRoute) -> Iterator[Concern]:
     with ThreadPoolExecutor(1) as pool, ExitStack() as sessions:
         for opened in range(THROUGH_SERVICE):
             try:
-                link = libpq.connect(**route.options(route.address, route.port))
+                link = route.connect()
                 sessions.callback(link.close)
                 answer = pool.submit(link.execute, "BEGIN")
                 answer.result(ANSWER_WITHIN_S)

@@ -5,13 +5,20 @@ from __future__ import annotations
 import os
 import socket
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 import psycopg
 
+from chaosblink.clients.spec import Route, Spec, secret
+from chaosblink.components.questions import Known
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
+from chaosblink.instances import Instance
+
+if TYPE_CHECKING:
+    from chaosblink.products.postgresql.server import Sql
 
 Connection = psycopg.AsyncConnection[tuple[Any, ...]]
 
@@ -103,3 +110,76 @@ def cut(connection: psycopg.BaseConnection[Any]) -> None:
             sock.shutdown(socket.SHUT_RDWR)
     except (OSError, psycopg.Error):
         return  # it is already closed
+
+
+@dataclass(frozen=True, slots=True)
+class PostgresqlRoute(Route):
+    """How clients reach PostgreSQL (edge or PgPool); final reads use the same user on each instance."""
+
+    name: ClassVar = "postgresql"
+    address: str
+    port: int
+    password_file: str
+    user: str = "chaos"
+    database: str = "chaos"
+    tables: str = "chaos_"
+    """The prefix of the tables' names."""
+    sslmode: str = ""
+    """libpq's parameter; empty for the platform's own setting."""
+    ca_file: str = ""
+
+    def sql(self, statement: str) -> str:
+        """Return a statement with this route's tables."""
+        return statement.replace("chaos_", self.tables)
+
+    def options(self, address: str, port: int) -> dict[str, Any]:
+        """Return the connection parameters for one server; OSError when the password cannot be read."""
+        account = (self.user, self.database, secret(self.password_file))
+        return parameters(address, port, *account) | secured(self.sslmode, self.ca_file)
+
+    def connect(self, server: Instance | None = None) -> psycopg.Connection[Any]:
+        """Connect to one server, or else through the service."""
+        place = server or self
+        return connect(**self.options(place.address, place.port))
+
+    @classmethod
+    def described(cls, spec: Spec) -> Self | None:
+        if not (service := spec.services.get(cls.name)):
+            return None
+        user, database, tables, sslmode = map(service.value, ("username", "dbname", "tables", "sslmode"))
+        account = (service.files["password"], user, database)
+        return cls(service.address, service.port, *account, tables, sslmode, service.ca_file)
+
+
+class SqlLink:
+    """One query after the other on a kept connection."""
+
+    def __init__(self, question: Sql, instance: Instance, known: Known) -> None:
+        self.abort: Callable[[], None] | None = None
+        self._query = question.query
+        if service := known.services.get(instance.component):
+            account = map(service.value, ("username", "dbname", "password"))
+            own = secured(service.value("sslmode"), service.ca_file)
+        else:
+            account, own = map(str, ("chaos", "chaos", known.secret("chaos-password"))), {}
+        self._parameters = parameters(instance.address, instance.port, *account) | own
+        self._link: Connection | None = None
+
+    async def reply(self) -> list[dict[str, Any]]:
+        """psycopg.Error when there is no answer."""
+        if self._link is None or self._link.closed:
+            self._link = await connect_async(**self._parameters)
+        asked = self._link
+        self.abort = lambda: cut(asked)
+        try:
+            cursor = await asked.execute(self._query)
+            names = [column.name for column in cursor.description or []]
+            return [dict(zip(names, row, strict=True)) for row in await cursor.fetchall()]
+        finally:
+            self.abort = None
+
+    async def close(self) -> None:
+        """Close the kept connection."""
+        if self._link is not None:
+            await self._link.close()
+            self._link = None

@@ -1,20 +1,18 @@
-"""PostgreSQL: one primary, and standbys that replay its log."""
+"""PostgreSQL: one primary, standbys that replay its log, and any pooler in front of them."""
 
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import Advice
-from chaosblink.components.deployment import Deployment
-from chaosblink.components.server import PATIENCE_S, Answer, Ask, Bound, Findings, Known, Library, Position, Server
+from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link, Position, Question
+from chaosblink.components.server import Bound, Findings, Library, Server
 from chaosblink.components.signs import Signs
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import Instance, PlatformError, name_at, one_line
-from chaosblink.products.postgresql.advice import ADVICE
-from chaosblink.products.postgresql.entry import PostgresqlEntry
-from chaosblink.products.postgresql.question import Sql
-from chaosblink.products.postgresql.signs import SIGNS
+from chaosblink.products.postgresql.description import ADVICE, SIGNS, PoolerEntry, PostgresqlEntry
 
 if TYPE_CHECKING:
     import psycopg
@@ -22,6 +20,24 @@ if TYPE_CHECKING:
     from chaosblink.products.postgresql import libpq
 else:
     psycopg, libpq = Library("psycopg"), Library("chaosblink.products.postgresql.libpq")
+
+NOT_RUNNING = "the database system is "
+"""PostgreSQL's words while it starts, recovers or shuts down."""
+
+
+@dataclass(frozen=True, slots=True)
+class Sql(Question):
+    """A query with the account of the component's service, by default as `chaos`; the reply is a list of dicts."""
+
+    query: bytes
+    needs: tuple[str, ...] = ("chaos-password",)
+
+    def link(self, instance: Instance, known: Known) -> Link:
+        return libpq.SqlLink(self, instance, known)
+
+    def proves_down(self, error: BaseException) -> bool:
+        return Question.proves_down(self, error) or NOT_RUNNING in str(error)
+
 
 IDENTITY = (
     "to_char(pg_postmaster_start_time() AT TIME ZONE 'UTC', '\"the server started at\" YYYY-MM-DD HH24:MI:SS.US')"
@@ -54,11 +70,8 @@ class Postgresql(Server):
         FIRST_WRITE: ("is now a candidate for quorum synchronous standby",),  # it releases the commits that wait
         REJOINING: ("entering standby mode",),
     }
-
-    def __init__(self, target: Deployment) -> None:
-        super().__init__(target)
-        self._awaited = ""
-        """The only server that was missing at the last check of redundancy."""
+    _awaited = ""
+    """The only server that was missing at the last check of redundancy."""
 
     @classmethod
     def signs(cls) -> Signs:
@@ -134,7 +147,7 @@ class Postgresql(Server):
                 senders = asked.execute(REPLICATION).fetchall()
                 named = _value(asked, "SHOW synchronous_standby_names").strip()
         except psycopg.Error as error:
-            return Findings([f"{primary.name}: {' '.join(str(error).split())}"])
+            return Findings([f"{primary.name}: {_said(error)}"])
         by_address = {name_at(standbys, address): state for _, address, *state in senders if address}
         states = by_address | {name: state for name, _, *state in senders}
         troubles = [f"{one.name} {why}" for one in standbys if (why := _not_synchronous(*states.get(one.name, ())))]
@@ -186,9 +199,7 @@ class Postgresql(Server):
                 retry = "SELECT setting FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'"
                 found = {"wal_retrieve_retry_interval": float(_value(asked, retry))}
         except psycopg.Error as error:
-            raise PlatformError(
-                f"{instance.name} did not report its settings: {' '.join(str(error).split())}"
-            ) from None
+            raise PlatformError(f"{instance.name} did not report its settings: {_said(error)}") from None
         for name in REPMGR:
             line = re.search(rf"^{name}\s*=\s*'?(\d+)", written, re.MULTILINE)
             if line is None:
@@ -207,6 +218,10 @@ class Postgresql(Server):
         tls = libpq.secured(self.service.value("sslmode"), self.service.ca_file)
         parameters = libpq.parameters(*address, *account) | tls
         return libpq.connect(**parameters, options=f"-c statement_timeout={int(PATIENCE_S * 1000)}")
+
+
+def _said(error: psycopg.Error) -> str:
+    return " ".join(str(error).split())
 
 
 def _value(connection: psycopg.Connection[Any], question: str) -> Any:
@@ -240,3 +255,21 @@ PROMOTION_MS = 1000.0
 """pg_promote until it accepts writes: end-of-recovery record and timeline switch; 0.3 s measured on a busy machine."""
 
 REPMGR = ("monitor_interval_secs", "reconnect_attempts", "reconnect_interval")
+
+
+class Pooler(Server):
+    """It works if it passes a query on."""
+
+    name = "pooler"
+    port = 6432
+    entry = PoolerEntry
+    question = Sql(b"SELECT 1 AS one")
+
+    @classmethod
+    def signs(cls) -> Signs:
+        """Return none: a pooler is found through the service of its servers."""
+        return Signs()
+
+    @classmethod
+    def advice(cls) -> Advice:
+        return ADVICE

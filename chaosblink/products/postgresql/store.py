@@ -15,12 +15,11 @@ from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.stores.store import Settings, Store, Write
 from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.products.postgresql import check as postgresql_check
-from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql import server as postgresql
-from chaosblink.products.postgresql.advice import MANAGED_BY, PATRONI, PATRONI_SESSIONS
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.description import MANAGED_BY, PATRONI, PATRONI_SESSIONS
+from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import PLACES, own_sweeper
-from chaosblink.products.postgresql.writer import PatientPostgresql, PostgresqlPath, options_of
+from chaosblink.products.postgresql.writer import PatientPostgresql, PostgresqlPath
 from chaosblink.waiting import until
 
 CONNECTIONS = 20
@@ -69,11 +68,14 @@ class Postgresql(Store):
         """Return the rows in physical order."""
         return self._ask(instance, "SELECT id FROM chaos_ops WHERE run = %s ORDER BY ctid", self.run)
 
+    @property
+    def _route(self) -> PostgresqlRoute:
+        return PostgresqlRoute.of(self.spec)
+
     def _ask(self, instance: Instance, query: str, *values: str) -> list[Any]:
-        route = PostgresqlRoute.of(self.spec)
-        with libpq.connect(**options_of(route, instance.address, instance.port)) as link:
+        with self._route.connect(instance) as link:
             link.execute("SET statement_timeout = 0")
-            return [row[0] for row in link.execute(route.sql(query).encode(), values).fetchall()]
+            return [row[0] for row in link.execute(self._route.sql(query).encode(), values).fetchall()]
 
     def version(self, instance: Instance) -> str:
         return str(self._ask(instance, "SHOW server_version")[0])
@@ -87,14 +89,13 @@ class Postgresql(Store):
         return {"replication": "synchronous" if waits else "asynchronous"} | {k: v or "empty" for k, v in found.items()}
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:
-        return postgresql_check.concerns(PostgresqlRoute.of(self.spec), leader, self.servers, demand)
+        return postgresql_check.concerns(self._route, leader, self.servers, demand)
 
     def check(self, leader: Instance) -> None:
         """Create a table on the leader, write to it through the Service, and drop it."""
-        route = PostgresqlRoute.of(self.spec)
-        with libpq.connect(**options_of(route, leader.address, leader.port)) as link:
+        with self._route.connect(leader) as link:
             link.execute("SET synchronous_commit = local")
-            link.execute(route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
+            link.execute(self._route.sql("CREATE TABLE IF NOT EXISTS chaos_check (run text)").encode())
             try:
                 for _ in range(CONNECTIONS):
                     self._commit("INSERT INTO chaos_check VALUES ('')")
@@ -102,14 +103,13 @@ class Postgresql(Store):
                 cause = f"{one_line(error)}, so the service also leads to other servers than {leader.name}"
                 raise PlatformError(f"{cause}; name the Service of the primary or of its pooler") from None
             finally:
-                link.execute(route.sql("DROP TABLE chaos_check").encode())
+                link.execute(self._route.sql("DROP TABLE chaos_check").encode())
 
     def _commit(self, statement: str) -> None:
         """Run a statement through the Service. `statement_timeout` would not end its wait for a standby."""
-        route = PostgresqlRoute.of(self.spec)
-        with libpq.connect(**options_of(route, route.address, route.port)) as link, ThreadPoolExecutor(1) as pool:
+        with self._route.connect() as link, ThreadPoolExecutor(1) as pool:
             try:
-                pool.submit(link.execute, route.sql(statement).encode()).result(COMMIT_WITHIN_S)
+                pool.submit(link.execute, self._route.sql(statement).encode()).result(COMMIT_WITHIN_S)
             except TimeoutError:
                 link.cancel()
                 remedy = "check that synchronous_standby_names names a standby that runs"
@@ -117,8 +117,7 @@ class Postgresql(Store):
 
     def clean(self, leader: Instance) -> None:
         """Drop the tables without waiting for a standby, which may be missing, or for a pooler, which may be full."""
-        route = PostgresqlRoute.of(self.spec)
-        with libpq.connect(**options_of(route, leader.address, leader.port)) as link:
+        with self._route.connect(leader) as link:
             link.execute("SET statement_timeout = 0; SET lock_timeout = '5s'; SET synchronous_commit = local")
             link.execute(CANCEL_WAITING.encode())
-            link.execute(route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())
+            link.execute(self._route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())

@@ -26,8 +26,7 @@ from chaosblink.clients.spec import Spec
 from chaosblink.companions.address_book import follow, update_instances
 from chaosblink.companions.companion import take_precedence
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.libpq import Connection, connect_async
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import Connection, PostgresqlRoute, connect_async
 
 WAITING_LIMIT = 45
 """The most writes of the suite that wait on one server. The clients wait for at most 36 at a time."""

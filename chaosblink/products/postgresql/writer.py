@@ -17,8 +17,7 @@ from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.patient import RETRY_AFTER_S
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import DIRECT, TRANSFERS, Outcome, Transfer, kind_of, write_lines
-from chaosblink.products.postgresql.libpq import Connection, connect_async, cut, parameters
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import Connection, PostgresqlRoute, connect_async, cut, parameters
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper, own_sweeper
 
@@ -114,11 +113,6 @@ def options(address: str, port: int, user: str, database: str, password_file: st
     return parameters(address, port, user, database, secret(password_file))
 
 
-def options_of(route: PostgresqlRoute, address: str, port: int) -> dict[str, Any]:
-    """Return a route's connection parameters for one server."""
-    return route.options(address, port)
-
-
 def cut_off(connection: Connection) -> bool:
     """Return whether the server has closed an idle connection or sent unexpected data on it.
 
@@ -142,7 +136,7 @@ class PostgresqlPath:
     def __init__(self, spec: Spec, path: PathSpec, sweeper: Sweeper | None = None) -> None:
         """ValueError when the spec has no route to PostgreSQL."""
         self._spec, route = spec, PostgresqlRoute.of(spec)
-        self._options = options_of(route, route.address, route.port)
+        self._options = route.options(route.address, route.port)
         self._sql, self._sweeper, self._patient = route.sql, sweeper or own_sweeper(), path.patient
         self._hosts = turns(route.address)
         self._fresh = path.path.endswith("/fresh")

@@ -1,45 +1,70 @@
-"""Redis: sets of one master and its replicas, watched by the Sentinels."""
+"""Redis: sets of one master and its replicas, and the Sentinels, each of which names the master of every set."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import Advice
-from chaosblink.components.server import (
-    PATIENCE_S,
-    Answer,
-    Ask,
-    Bound,
-    Findings,
-    Known,
-    Library,
-    Position,
-    Server,
-)
+from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Known, Link, Position, Question
+from chaosblink.components.server import Bound, Findings, Library, Server
 from chaosblink.components.signs import Signs
+from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
-from chaosblink.instances import Instance, PlatformError
-from chaosblink.products.redis.advice import ADVICE
-from chaosblink.products.redis.entry import RedisEntry
-from chaosblink.products.redis.question import Commands
-from chaosblink.products.redis.signs import REDIS
-from chaosblink.products.redis.tls import for_redis
+from chaosblink.instances import Instance, PlatformError, Service
+from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
 
 if TYPE_CHECKING:
     import redis
 
     from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
-
 else:
     redis = Library("redis")
+
+
+@dataclass(frozen=True, slots=True)
+class Commands(Question):
+    """Commands to a Redis or Sentinel server; the reply is a list with the reply to each."""
+
+    commands: tuple[tuple[str, ...], ...]
+    needs: tuple[str, ...] = ("redis-password",)
+    """The password; empty for a server without one."""
+
+    def link(self, instance: Instance, known: Known) -> Link:
+        from chaosblink.products.redis.link import CommandLink
+
+        return CommandLink(self, instance, known)
+
 
 ROLES = {"master": "master", "slave": "replica"}
 
 
-class Redis(Server):
+class _RedisOrSentinel(Server):
+    """A server that speaks Redis's protocol."""
+
+    name = ""
+
+    @classmethod
+    def advice(cls) -> Advice:
+        return ADVICE
+
+    def client_at(self, address: str, port: int) -> redis.Redis:
+        """Return a client with the service's account."""
+        return connection(address, port, self.service.value("password") or None, self.service.value("username"))
+
+    def version_of(self, instance: Instance) -> str:
+        """Return the version that the server reports."""
+        try:
+            with self.client(instance) as asked:
+                return str(asked.info("server")["redis_version"])
+        except (redis.RedisError, KeyError):
+            return ""
+
+
+class Redis(_RedisOrSentinel):
     """Queried with ROLE; if the account is an administrator's, the Sentinels must also agree."""
 
     name = "redis"
@@ -64,10 +89,6 @@ class Redis(Server):
     @classmethod
     def signs(cls) -> Signs:
         return REDIS
-
-    @classmethod
-    def advice(cls) -> Advice:
-        return ADVICE
 
     @classmethod
     def detects_in_s(cls, settings: Mapping[str, str]) -> float:
@@ -119,17 +140,6 @@ class Redis(Server):
         if server is None:
             raise PlatformError("no server of set 1 answers as its master")
         return self.client_at(server.address, server.port)
-
-    def client_at(self, address: str, port: int) -> redis.Redis:
-        """Return a client with the service's account."""
-        return connection(address, port, self.service.value("password") or None, self.service.value("username"))
-
-    def version_of(self, instance: Instance) -> str:
-        """Return the version that the server reports."""
-        try:
-            return version(self.client(instance))
-        except redis.RedisError:  # a client connects when it is made
-            return ""
 
     def bound(self) -> Bound:
         """Sentinels notice and fail over; with min-replicas-to-write, writes wait until the old master is a replica.
@@ -197,16 +207,6 @@ class Redis(Server):
             raise PlatformError(f"{instance.name} did not report its settings: {type(error).__name__}") from None
 
 
-def version(opened: redis.Redis) -> str:
-    """Return the server's version; empty when it does not answer. Closes the client."""
-    try:
-        with opened as asked:
-            answer: Any = asked.info("server")
-            return str(answer["redis_version"])
-    except (redis.RedisError, KeyError):
-        return ""
-
-
 def connection(address: str, port: int, password: str | None, username: str = "") -> redis.Redis:
     """Return a client with short deadlines and no retries, which would blur an outage and could write twice."""
     return redis.Redis(
@@ -240,3 +240,110 @@ def _down_after(views: list[dict[str, Any]]) -> float:
     """Return the milliseconds until a quorum of Sentinels misses a master, given each one's view of it."""
     quorum = max(int(view["quorum"]) for view in views)
     return sorted(float(view["down-after-milliseconds"]) for view in views)[:quorum][-1]
+
+
+class Sentinel(_RedisOrSentinel):
+    """Queried for the master of each set."""
+
+    name = "sentinel"
+    title = "Sentinel"
+    port = 26379
+    entry = SentinelEntry
+    question = Commands((), needs=())
+
+    @classmethod
+    def signs(cls) -> Signs:
+        return SENTINEL
+
+    @classmethod
+    def asks(cls, known: Known) -> Commands:
+        """A question for each set."""
+        sets = sorted({instance.ordinal + 1 for instance in known.instances("redis")})
+        named = known.services.get(cls.name, Service()).value("master")
+        return Commands(tuple(("SENTINEL", "GET-MASTER-ADDR-BY-NAME", named or f"set-{n}") for n in sets), needs=())
+
+    @classmethod
+    def read(cls, reply: list[Any], _instance: Instance, known: Known) -> Answer:
+        """Report no leader for a set that the Sentinel does not know."""
+        sets = [words[-1] for words in cls.asks(known).commands]
+        seen = [known.name_of("redis", str(master[0]), int(master[1])) if master else "" for master in reply]
+        return Answer("active", dict(zip(sets, seen, strict=True)))
+
+    def healthy(self, instance: Instance) -> bool:
+        """With an administrator, it must also consider no master down."""
+        if not self._redis.has_administrator:
+            return super().healthy(instance)
+        masters = self.masters(instance)
+        return bool(masters) and all(master["flags"] == "master" for master in masters.values())
+
+    def examine(self) -> Findings:
+        """With an administrator, they must also agree."""
+        found = super().examine()
+        return self.agreement(self._redis.masters()) if self._redis.has_administrator and not found.troubles else found
+
+    def agreement(self, real: dict[int, list[Instance]]) -> Findings:
+        """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
+        everyone, troubles = self.instances(), []
+        for instance in everyone:
+            seen = self.masters(instance)
+            for number, masters in real.items():
+                name = self.service.value("master") or f"set-{number}"
+                if why := _disagrees(seen.get(name), masters, len(everyone) - 1):
+                    troubles.append(f"{instance.name}, {name}: {why}")
+        return Findings(troubles, f"{len(everyone)} Sentinels agree")
+
+    @property
+    def _redis(self) -> Redis:
+        servers: Redis = self.neighbour("redis")
+        return servers
+
+    def client(self, instance: Instance | None = None) -> redis.Redis:
+        """A client of one Sentinel, the first by default."""
+        chosen = instance or self.instances()[0]
+        return self.client_at(chosen.address, chosen.port)
+
+    def masters(self, instance: Instance) -> dict[str, dict[str, str]]:
+        """Return the unparsed fields of SENTINEL MASTERS by set; empty when the Sentinel does not answer.
+
+        `without-data` lists the addresses of replicas that cannot be promoted until they have copied their master.
+        """
+        try:
+            with self.client(instance) as asked:
+                watched, named = _asked(asked, "SENTINEL MASTERS"), self.service.value("master")
+                masters = {master["name"]: master for master in watched if named in ("", master["name"])}
+                for name, master in masters.items():
+                    replicas = _asked(asked, "SENTINEL REPLICAS", name)
+                    master["without-data"] = " ".join(r["ip"] for r in replicas if r.get("slave-priority") == "0")
+                return masters
+        except redis.RedisError:
+            return {}
+
+
+def _asked(sentinel: redis.Redis, *command: str) -> list[dict[str, str]]:
+    # without redis-py's parser, which drops or renames fields from version to version
+    sentinel.response_callbacks.pop(command[0], None)
+    answers = sentinel.execute_command(*command)
+    return [each if isinstance(each, dict) else dict(zip(each[::2], each[1::2], strict=True)) for each in answers]
+
+
+def _disagrees(seen: dict[str, str] | None, masters: list[Instance], others: int) -> str:
+    """Return what is wrong with one Sentinel's view of one set; empty when nothing is."""
+    if seen is None:
+        return "not watched, or no answer"
+    if len(masters) != 1 or not masters[0].is_at(seen["ip"]):
+        return f"sees {seen['ip']} as master instead of {[master.address for master in masters]}"
+    if seen["flags"] != "master":
+        return f"flags the master as {seen['flags']}"
+    if int(seen["num-other-sentinels"]) != others:
+        return f"knows {seen['num-other-sentinels']} other Sentinels of {others}"
+    if seen.get("without-data"):
+        return f"{seen['without-data']} has yet to copy its master's data and cannot take over"
+    return ""
+
+
+def for_redis() -> dict[str, Any]:
+    """Return redis-py's TLS arguments; none if the platform's servers use no TLS."""
+    ca_file = os.environ.get(TRUSTED_CA)
+    by_name = BY_ADDRESS not in os.environ
+    own = {"ssl_certfile": file} if (file := os.environ.get(CLIENT_CERTIFICATE)) else {}
+    return {"ssl": True, "ssl_ca_certs": ca_file, "ssl_check_hostname": by_name, **own} if ca_file else {}

@@ -9,21 +9,22 @@ from pathlib import Path as Folder
 from typing import Any
 
 import redis
+from redis.sentinel import Sentinel
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.concerns import Concern, Demand
-from chaosblink.clients.stores.store import Settings, Store, Write
+from chaosblink.clients.stores.store import Acknowledged, Settings, Store, Write
 from chaosblink.history import DIRECT, EDGE_REDIS, PLAIN, THROUGH_EDGE, kind_of, read_operations, store_of
 from chaosblink.instances import Instance, PlatformError, reached_at
-from chaosblink.products.redis import applications
 from chaosblink.products.redis import check as redis_check
-from chaosblink.products.redis import eviction as redis_eviction
-from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
-from chaosblink.products.redis.server import connection
+from chaosblink.products.redis.server import connection, for_redis
 from chaosblink.products.redis.writer import PatientRedis, RedisPath, RedisReadPath, key
 from chaosblink.waiting import until
+
+REDIS_KEY = "chaos:applications"
 
 
 class Redis(Store):
@@ -68,12 +69,13 @@ class Redis(Store):
 
     def stock_client(self, name: str) -> Write:
         if name == "redis-py":
-            return applications.redis_client(self.spec)
-        return applications.sentinel_client(self.spec, int(self.name.rpartition("-")[2]))
+            return redis_client(self.spec)
+        return sentinel_client(self.spec, int(self.name.rpartition("-")[2]))
 
     def serves(self, path: PathSpec) -> bool:
         """An application's account may lack LLEN, and redis-py alone needs an address that follows the master."""
-        needs = {"read": self._is_administrator, "redis-py": self._has_entrance and self._may_overwrite}
+        may_overwrite = self.spec.states("redis", "may_overwrite")
+        needs = {"read": self._is_administrator, "redis-py": self._has_entrance and may_overwrite}
         if self._route.managed:
             needs |= {"redis-py": True, "redis-py+Sentinel": False}
         return needs.get(kind_of(path.path), True)
@@ -81,10 +83,6 @@ class Redis(Store):
     @property
     def _is_administrator(self) -> bool:
         return self.spec.states("redis", "administrator")
-
-    @property
-    def _may_overwrite(self) -> bool:
-        return self.spec.states("redis", "may_overwrite")
 
     @property
     def _has_entrance(self) -> bool:
@@ -155,7 +153,7 @@ class Redis(Store):
             return
         for server in self.servers:
             with suppress(redis.RedisError), self._connect(server) as link:
-                redis_eviction.sample(Folder(self.spec.folder), link.info())
+                redis_check.sample(Folder(self.spec.folder), link.info())
 
     def removed_by_policy(self, held: list[str]) -> tuple[list[str], str]:
         if self.spec.states("redis", "never_evicts"):
@@ -163,7 +161,7 @@ class Redis(Store):
         self.watch_policy()
         folder = Folder(self.spec.folder)
         written = [op for op in read_operations(folder / "history.jsonl") if store_of(op.path) == self.name]
-        return redis_eviction.evicted(folder, written, set(held))
+        return redis_check.evicted(folder, written, set(held))
 
     def _watched(self, sentinel: Instance) -> redis_check.Told:
         """Return a Sentinel's entry for the master."""
@@ -218,3 +216,50 @@ class Redis(Store):
     def _sentinel(self, instance: Instance) -> redis.Redis:
         password = secret(self._route.sentinel_password_file) or None
         return connection(instance.address, instance.port, password, self._route.sentinel_username)
+
+
+def redis_client(spec: Spec) -> Write:
+    """Return a write through redis-py, to the address that follows the master of set 1."""
+    route = RedisRoute.of(spec)
+    address = route.edge_address.split(",")[0]
+    client = redis.Redis(address, route.edge_port, **_account(route.username, route.password_file))
+    return lambda: _write(spec, client)
+
+
+class _Sentinels(Sentinel):
+    """Finds Sentinels whose pods were replaced, as an application does through their DNS names."""
+
+    def __init__(self, spec: Spec, **options: Any) -> None:
+        self._spec, self._known = spec, spec.of("sentinel")
+        super().__init__([(each.address, each.port) for each in self._known], **options)
+
+    def discover_master(self, service_name: str) -> Any:
+        if (now := self._spec.of("sentinel")) != self._known:
+            addresses = [(each.address, each.port) for each in now]
+            self._known, self.sentinels = now, Sentinel(addresses, sentinel_kwargs=self.sentinel_kwargs).sentinels
+        return reached_at(self._spec.of("redis"), *super().discover_master(service_name))
+
+
+def sentinel_client(spec: Spec, number: int) -> Write:
+    """Return a write through redis-py to the master that the Sentinels name for a set."""
+    route = RedisRoute.of(spec)
+    asking = _account(route.sentinel_username, route.sentinel_password_file)
+    client = _Sentinels(spec, sentinel_kwargs=asking, **for_redis()).master_for(
+        route.master or f"set-{number}", **_account(route.username, route.password_file)
+    )
+
+    def write() -> Acknowledged:
+        _write(spec, client)
+        return Acknowledged(spec.name_of("redis", *client.connection_pool.master_address))
+
+    return write
+
+
+def _write(spec: Spec, client: redis.Redis) -> object:
+    if spec.states("redis", "may_overwrite"):
+        return client.set(REDIS_KEY, "written")
+    return client.rpush(key(spec.run, "applications"), "written")
+
+
+def _account(username: str, password_file: str) -> dict[str, Any]:
+    return {"username": username or None, "password": (password_file and secret(password_file)) or None, **for_redis()}

@@ -17,8 +17,7 @@ from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance, reached_at
-from chaosblink.products.redis.link import command, connection
-from chaosblink.products.redis.route import RedisRoute
+from chaosblink.products.redis.link import RedisRoute, command, connection
 
 CODES = {
     "READONLY": "a replica took no write: the client holds a stale master",

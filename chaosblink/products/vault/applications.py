@@ -11,8 +11,7 @@ from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Write
 from chaosblink.components.https import Named
 from chaosblink.instances import authority
-from chaosblink.products.vault.route import VaultRoute
-from chaosblink.products.vault.writer import folder
+from chaosblink.products.vault.writer import VaultRoute, folder
 
 
 def hvac_client(spec: Spec) -> Write:
@@ -25,7 +24,7 @@ def hvac_client(spec: Spec) -> Write:
     client.session.headers["Host"] = route.host
     client.session.mount("https://", Named(route.host))
     if not route.token_file:
-        client.auth.approle.login(secret(route.role_id_file), secret(route.secret_id_file))
+        client.auth.approle.login(**route.role())
     store = partial(client.secrets.kv.v2.create_or_update_secret, secret={"chaos": "1"}, mount_point=route.mount)
     if spec.states("vault", "may_overwrite"):
         return lambda: store("chaos/applications")

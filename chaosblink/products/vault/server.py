@@ -3,31 +3,17 @@
 from __future__ import annotations
 
 import json
-import re
 from dataclasses import replace
 from typing import Any, ClassVar
 from urllib.parse import urlsplit
 
 from chaosblink.components.advice import Advice
-from chaosblink.components.deployment import Deployment
-from chaosblink.components.server import (
-    Answer,
-    Ask,
-    Bound,
-    Findings,
-    Http,
-    Known,
-    Page,
-    Position,
-    Redundancy,
-    Server,
-)
+from chaosblink.components.questions import Answer, Ask, Http, Known, Page, Position
+from chaosblink.components.server import Findings, Redundancy, Server
 from chaosblink.components.signs import Signs
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
-from chaosblink.instances import Instance, PlatformError, one_line
-from chaosblink.products.vault.advice import ADVICE
-from chaosblink.products.vault.entry import ADMIN_TOKEN, VaultEntry
-from chaosblink.products.vault.signs import SIGNS
+from chaosblink.instances import Instance, one_line
+from chaosblink.products.vault.description import ADMIN_TOKEN, ADVICE, SIGNS, VaultEntry
 
 HOST = "vault.blinkchamber.test"
 """The name in the servers' certificates if nothing describes them, as in the specs of earlier releases."""
@@ -51,10 +37,7 @@ class Vault(Server):
         REJOINING: (r"pipelining replication: .*Voter {old} ",),
     }
     takes_clock_jumps = True
-
-    def __init__(self, target: Deployment) -> None:
-        super().__init__(target)
-        self._token = ""
+    _token = ""
 
     @classmethod
     def signs(cls) -> Signs:
@@ -100,9 +83,8 @@ class Vault(Server):
         except Exception as error:  # the HTTP client raises its own types
             self._token = ""
             return Findings([f"{leader.name} did not report its voters ({one_line(error)})"])
-        ids = {
-            self.known.name_of(self.name, _host(server)): key for key, server in (state.get("servers") or {}).items()
-        }
+        servers = state.get("servers") or {}
+        ids = {self.known.name_of(self.name, _host(server)): key for key, server in servers.items()}
         found = _voters(state, [ids.get(each.name, each.name) for each in self.instances()])
         return Findings([] if found.ok else [found.why], found.why)
 
@@ -113,18 +95,6 @@ class Vault(Server):
             return str(json.loads(reply.body).get("version", ""))
         except Exception:  # the HTTP client raises its own types
             return ""
-
-    def bound(self) -> Bound:
-        """Add up detection (one to two heartbeat timeouts, at random), two elections (likewise) and takeover.
-
-        It needs the servers' logs. Source of the random range: hashicorp/raft, `randomTimeout`.
-        """
-        heartbeat, election = (_raft_timeout(self._target, name) for name in ("HeartbeatTimeout", "ElectionTimeout"))
-        return Bound(
-            2 * heartbeat + 2 * 2 * election + TAKEOVER_MS,
-            "2 x heartbeat timeout + 2 elections x 2 x election timeout + takeover",
-            {"heartbeat_ms": heartbeat, "election_ms": election, "takeover_ms": TAKEOVER_MS},
-        )
 
     def _admin_token(self, leader: Instance) -> str:
         self._token = self._token or self.service.value(ADMIN_TOKEN)
@@ -155,24 +125,3 @@ def _voters(state: dict[str, Any], expected: list[str]) -> Redundancy:
     if missing or ill or not state.get("healthy"):
         return Redundancy(False, f"not voting: {missing or 'none'}; unhealthy according to autopilot: {ill or 'none'}")
     return Redundancy(True, f"{len(voters)} voters, leader {state.get('leader')}")
-
-
-TAKEOVER_MS = 1000.0
-"""From winning the election to answering writes: the new leader loads keys, mounts and leases (0.2 s on this data)."""
-
-
-def _raft_timeout(target: Deployment, name: str) -> float:
-    """Return the slowest live setting in ms, from what each server logged (in ns) when it last set up Raft.
-
-    Heartbeat and election timeout are twice the leader lease (raft's DefaultConfig, all scaled by one multiplier), but
-    a server starts with three times that and returns to it by itself after two heartbeat timeouts, or as soon as it is
-    candidate or leader (OpenBao, physical/raft/raft.go, `initialTimeoutMultiplier`); it logs only the first.
-    """
-    found = []
-    for instance in target.instances("vault"):
-        logged = re.findall(rf"creating Raft:.*?{name}:(\d+).*?LeaderLeaseTimeout:(\d+)", target.log(instance))
-        if not logged:
-            raise PlatformError(f"{instance.name} has not logged its Raft {name}: the outage bound is unknown")
-        timeout, lease = (int(number) for number in logged[-1])
-        found.append((timeout / 3 if timeout == 6 * lease else timeout) / 1e6)
-    return max(found)

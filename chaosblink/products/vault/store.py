@@ -21,8 +21,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.products.vault import check as vault_check
 from chaosblink.products.vault import server as vault
 from chaosblink.products.vault.check import Answered, accepted
-from chaosblink.products.vault.route import VaultRoute
-from chaosblink.products.vault.writer import FIRST_VERSION, DirectVault, VaultPath, folder
+from chaosblink.products.vault.writer import FIRST_VERSION, DirectVault, VaultPath, VaultRoute, folder
 from chaosblink.waiting import Timeout, until
 
 LIST_WITHIN_S = 20.0
@@ -69,12 +68,8 @@ class Vault(Store):
     def _log_in(self, leader: Instance) -> str:
         if self._route.token_file:
             return secret(self._route.token_file)
-        login = {
-            "role_id": secret(self._route.role_id_file),
-            "secret_id": secret(self._route.secret_id_file),
-        }
         with self._connect(leader) as link:
-            answer = link.post("/v1/auth/approle/login", json=login).raise_for_status()
+            answer = link.post("/v1/auth/approle/login", json=self._route.role()).raise_for_status()
         return str(answer.json()["auth"]["client_token"])
 
     def wait(self, follower: Instance, position: set[str]) -> None:

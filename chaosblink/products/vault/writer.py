@@ -4,16 +4,54 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from dataclasses import dataclass
+from typing import ClassVar, Self
 
 import aiohttp
 
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge
 from chaosblink.clients.https import session, trust
 from chaosblink.clients.patient import RETRY_AFTER_S
-from chaosblink.clients.spec import PathSpec, Spec, secret
+from chaosblink.clients.spec import PathSpec, Route, Spec, secret
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
-from chaosblink.products.vault.route import VaultRoute
+
+
+@dataclass(frozen=True, slots=True)
+class VaultRoute(Route):
+    """How clients reach Vault; `host` is used in SNI, certificate check and Host header. One AppRole value per file.
+
+    Without `ca_file`, clients use plain HTTP.
+    """
+
+    name: ClassVar = "vault"
+    address: str
+    port: int
+    ca_file: str
+    role_id_file: str
+    secret_id_file: str
+    host: str = "vault.blinkchamber.test"
+    standby_reads: bool = True
+    """False for HashiCorp Vault, whose standbys send every read to the leader."""
+    token_file: str = ""
+    """A token to use instead of the AppRole."""
+    mount: str = "secret"
+    curve: str = ""
+    """The curve of the key exchange; empty for a platform installed by others, which may accept only some."""
+
+    def role(self) -> dict[str, str]:
+        """Return what an AppRole's login takes."""
+        return {"role_id": secret(self.role_id_file), "secret_id": secret(self.secret_id_file)}
+
+    @classmethod
+    def described(cls, spec: Spec) -> Self | None:
+        if not (service := spec.services.get(cls.name)):
+            return None
+        role_id, secret_id, token = (service.files.get(name, "") for name in ("role_id", "secret_id", "token"))
+        host, mount, curve = map(service.value, ("host", "mount", "curve"))
+        place = (service.address, service.port, service.ca_file)
+        return cls(*place, role_id, secret_id, host, service.states("standby_reads"), token, mount, curve)
+
 
 STATUSES = {
     400: "malformed: refused",
@@ -75,8 +113,7 @@ async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
     """Return a token for the AppRole files; `Answered` or an aiohttp error on failure."""
     if route.token_file:
         return secret(route.token_file)
-    body = {"role_id": secret(route.role_id_file), "secret_id": secret(route.secret_id_file)}
-    async with client.post(url(route, "auth/approle/login"), json=body) as answer:
+    async with client.post(url(route, "auth/approle/login"), json=route.role()) as answer:
         if answer.status != 200:
             raise Answered(answer.status)
         return str((await answer.json())["auth"]["client_token"])

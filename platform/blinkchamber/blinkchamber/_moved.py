@@ -105,6 +105,7 @@ MOVED = {
     "platforms.local": "blinkchamber.local",
     "procedures": "conformance",
     "procedures.kubectl": "conformance.cluster",
+    "products.redis.question": "products.redis.server",
     "promises": "judgement.promises",
     "report.binning": "report.chart_round",
     "report.blame": "report.figures",

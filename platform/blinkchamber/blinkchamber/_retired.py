@@ -79,9 +79,9 @@ class Calm:
 
 
 ROUTES = {
-    "postgresql": "chaosblink.products.postgresql.route:PostgresqlRoute",
-    "vault": "chaosblink.products.vault.route:VaultRoute",
-    "redis": "chaosblink.products.redis.route:RedisRoute",
+    "postgresql": "chaosblink.products.postgresql.libpq:PostgresqlRoute",
+    "vault": "chaosblink.products.vault.writer:VaultRoute",
+    "redis": "chaosblink.products.redis.link:RedisRoute",
     "login": "chaosblink.products.identity.route:LoginRoute",
     "mail": "blinkchamber.clients.routes:MailRoute",
     "openid": "chaosblink.products.identity.route:OpenIdRoute",

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from functools import partial
+from typing import Any
+
+import redis
 
 from blinkchamber.clients.mail import Mailboxes
 from blinkchamber.clients.videoapp import Uploads
@@ -13,6 +16,7 @@ from chaosblink.clients import applications, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import Service, Services
 from chaosblink.products.identity.route import OpenIdRoute
+from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.store import Postgresql as Rows
 from chaosblink.products.postgresql.sweeper import own_sweeper
 from chaosblink.products.redis.store import Redis as Lists
@@ -53,3 +57,18 @@ def patient_paths(focus: list[PathSpec], redis_wait: bool = False) -> list[PathS
 def openid_route(services: Services) -> OpenIdRoute | None:
     """Return how the test users of a platform file log in; None without any."""
     return OpenIdRoute.find(Spec("", "", [], [], services=services))
+
+
+def options_of(route: libpq.PostgresqlRoute, address: str, port: int) -> dict[str, Any]:
+    """Return a route's connection parameters for one server."""
+    return route.options(address, port)
+
+
+def version(opened: redis.Redis) -> str:
+    """Return the server's version; empty when it does not answer. Closes the client."""
+    try:
+        with opened as asked:
+            answer: Any = asked.info("server")
+            return str(answer["redis_version"])
+    except (redis.RedisError, KeyError):
+        return ""

@@ -23,8 +23,7 @@ from chaosblink.platforms import Target
 from chaosblink.products.identity.login import LoginFailed
 from chaosblink.products.identity.login_path import people
 from chaosblink.products.identity.route import LoginRoute
-from chaosblink.products.postgresql.libpq import connect, connect_async
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, connect_async
 from chaosblink.products.postgresql.writer import options
 from chaosblink.waiting import Timeout, until
 

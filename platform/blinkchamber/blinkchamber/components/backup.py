@@ -10,7 +10,7 @@ from blinkchamber.components.postgresql import pg_bin
 from blinkchamber.components.vault import Vault
 from chaosblink.components.server import Answer, Known
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql.question import Sql
+from chaosblink.products.postgresql.server import Sql
 from chaosblink.waiting import Timeout, until
 
 PAUSED_S = 15.0

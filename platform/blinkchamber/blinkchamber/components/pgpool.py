@@ -10,7 +10,7 @@ from blinkchamber.components.postgresql import DATABASES, PASSWORDS, Postgresql
 from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import Answer, Known, Redundancy
 from chaosblink.instances import Instance, name_at
-from chaosblink.products.postgresql.question import Sql
+from chaosblink.products.postgresql.server import Sql
 
 if TYPE_CHECKING:
     import psycopg

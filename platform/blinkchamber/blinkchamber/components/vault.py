@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.deployment import Deployment
 from chaosblink.components.server import CA, PATIENCE_S, Bound, Library
-from chaosblink.instances import Instance, authority
+from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.products.vault import server
 
 if TYPE_CHECKING:
@@ -18,6 +20,8 @@ else:
     hvac, https = Library("hvac"), Library("chaosblink.components.https")
 
 HOST = server.HOST
+TAKEOVER_MS = 1000.0
+"""From winning the election to answering writes: the new leader loads keys, mounts and leases (0.2 s on this data)."""
 
 
 def is_hashicorp(values: dict[str, Any]) -> bool:
@@ -66,5 +70,30 @@ class Vault(server.Vault, Deployed):
         return f"{'HashiCorp Vault' if is_hashicorp(values) else 'OpenBao'} {super().version()}"
 
     def bound(self) -> Bound:
-        """Add the time until the edge follows."""
-        return super().bound().plus("edge check", edge_ms=edge.follow_ms(self._target))
+        """Add up detection (one to two heartbeat timeouts, at random), two elections (likewise), takeover and the edge.
+
+        It needs the servers' logs. Source of the random range: hashicorp/raft, `randomTimeout`.
+        """
+        heartbeat, election = (_raft_timeout(self._target, name) for name in ("HeartbeatTimeout", "ElectionTimeout"))
+        return Bound(
+            2 * heartbeat + 2 * 2 * election + TAKEOVER_MS,
+            "2 x heartbeat timeout + 2 elections x 2 x election timeout + takeover",
+            {"heartbeat_ms": heartbeat, "election_ms": election, "takeover_ms": TAKEOVER_MS},
+        ).plus("edge check", edge_ms=edge.follow_ms(self._target))
+
+
+def _raft_timeout(target: Deployment, name: str) -> float:
+    """Return the slowest live setting in ms, from what each server logged (in ns) when it last set up Raft.
+
+    Heartbeat and election timeout are twice the leader lease (raft's DefaultConfig, all scaled by one multiplier), but
+    a server starts with three times that and returns to it by itself after two heartbeat timeouts, or as soon as it is
+    candidate or leader (OpenBao, physical/raft/raft.go, `initialTimeoutMultiplier`); it logs only the first.
+    """
+    found = []
+    for instance in target.instances("vault"):
+        logged = re.findall(rf"creating Raft:.*?{name}:(\d+).*?LeaderLeaseTimeout:(\d+)", target.log(instance))
+        if not logged:
+            raise PlatformError(f"{instance.name} has not logged its Raft {name}: the outage bound is unknown")
+        timeout, lease = (int(number) for number in logged[-1])
+        found.append((timeout / 3 if timeout == 6 * lease else timeout) / 1e6)
+    return max(found)

@@ -22,7 +22,7 @@ from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.platforms import Target
-from chaosblink.products.postgresql.route import PostgresqlRoute
+from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import options
 from chaosblink.waiting import until
 

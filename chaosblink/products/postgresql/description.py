@@ -1,8 +1,52 @@
-"""What `chaosblink describe` knows about PostgreSQL. To support another operator, add it to PRODUCTS."""
+"""What a platform file may say about PostgreSQL, how `describe` finds it, and what its errors mean for the user.
+
+To support another operator, add it to PRODUCTS.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
+from typing import ClassVar
+
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure
+from chaosblink.components.entry import CA, USERNAME, Entry, Setting, Values
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Guess, Product, Seen, Signs
+
+TABLES = "chaosblink_scratch_"
+ADMINISTRATOR = ("admin_username", "admin_password", "admin_dbname")
+"""An optional account that may read the state of replication, such as a member of `pg_monitor`."""
+
+
+class PostgresqlEntry(Entry):
+    """An application's account and database.
+
+    With an administrator, `standbys: synchronous` demands that every standby counts for commits and has a slot.
+    """
+
+    settings: ClassVar = {
+        "username": USERNAME,
+        "dbname": Setting("a name", from_account=True),
+        "standbys": Setting("streaming or synchronous", "streaming|synchronous"),
+    }
+    needs_account = True
+    account = ("username", "password", "dbname")
+    optional_account = (CA, *ADMINISTRATOR)
+
+    @classmethod
+    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+        """Verify the servers if there is a CA, and mark the run's tables as scratch."""
+        settings, secrets = super().for_clients(values, host)
+        return settings | {"tables": TABLES, "sslmode": "verify-ca" if CA in values else "prefer"}, secrets
+
+
+class PoolerEntry(Entry):
+    """Only its servers."""
+
+    settings: ClassVar = {}
+    has_service = has_data = takes_may_lose = False
+    optional_account = ()
+    account_of = "postgresql"
+
 
 CRUNCHY = "postgres-operator.crunchydata.com/"
 PATRONI_WAITS_S = 30
@@ -87,4 +131,36 @@ SIGNS = PostgresqlSigns(
     pooler_ports=(5432, 6432, 9999),
     if_service_leads_to_all="a guess: it also leads to standbys, which refuse writes; name the primary's Service",
     loads_its_account=True,
+)
+
+
+STANDBYS = "synchronous_standby_names"
+MANAGED_BY, PATRONI = "managed by", "Patroni"
+"""The entry in the store's settings if Patroni runs the servers."""
+PATRONI_SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE application_name ~ '^Patroni'"
+"""Patroni keeps a session on its server, and every account sees the names of sessions."""
+
+
+class PostgresqlAdvice(Advice):
+    """Also explains lost writes."""
+
+    def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
+        """Name what lets a commit end before a standby has it."""
+        if not failure.lost_writes or settings.get("replication") != "asynchronous":
+            return
+        name = STANDBYS if settings.get(STANDBYS) == "empty" else "synchronous_commit"
+        cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
+        if name == STANDBYS and settings.get(MANAGED_BY) == PATRONI:
+            cause += " Patroni fills it in once its setting synchronous_mode is true (patronictl edit-config)."
+        yield cause
+
+
+ADVICE = PostgresqlAdvice(
+    {
+        "password authentication failed|SASL authentication failed|role .* does not exist": WRONG_ACCOUNT,
+        "database .* does not exist|no such database": "set dbname",
+        "no pg_hba.conf entry": "admit {clients} in pg_hba.conf",
+        "serializable mode in a hot standby": "use an account whose default_transaction_isolation is 'read committed'",
+        "server does not support SSL": "the server speaks no TLS, so leave out ca.crt",
+    }
 )

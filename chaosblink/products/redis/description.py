@@ -1,0 +1,143 @@
+"""What a platform file may say about Redis and Sentinel, how `describe` finds them, and what their errors mean.
+
+To support another chart, add it to PRODUCTS.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import ClassVar
+
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure
+from chaosblink.components.entry import CA, Entry, Setting, Values
+from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Guess, Product, Seen, Signs
+from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
+from chaosblink.instances import Service
+
+USERNAME = Setting("a name")
+"""Not taken from the account unasked: a secret that other servers share may name their user."""
+
+
+class RedisEntry(Entry):
+    """An optional account and certificates. Clients find the master by themselves."""
+
+    settings: ClassVar = {"username": USERNAME}
+    has_service = False
+    account = ("password",)
+    optional_account = ("username", CA, "tls.crt", "tls.key")
+
+    @classmethod
+    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+        """Put a client certificate and its key into one file."""
+        settings, secrets = super().for_clients(values, host)
+        if "tls.crt" in values and "tls.key" in values:
+            secrets["certificate"] = f"{values['tls.crt']}\n{values['tls.key']}\n"
+        return settings, secrets
+
+    @classmethod
+    def environment(cls, service: Service) -> dict[str, str]:
+        """Name the certificates, which the Sentinels' clients use too."""
+        certificate = service.files.get("certificate", "")
+        return {TRUSTED_CA: service.ca_file, BY_ADDRESS: "yes", CLIENT_CERTIFICATE: certificate}
+
+
+class SentinelEntry(Entry):
+    """The name of the watched master, and an optional account."""
+
+    settings: ClassVar = {
+        "username": USERNAME,
+        "master": Setting("the Sentinels' name of the master", r"[\w.-]+", default="mymaster"),
+    }
+    has_service = has_data = takes_may_lose = False
+    account = ("password",)
+    optional_account = ("username",)
+
+
+OT = "the OT Redis operator"
+PRODUCTS = (
+    Product(OT, "redis_setup_type=replication", ("app",), ("redis_setup_type",), "redis", (6379,)),
+    Product(OT, "redis_setup_type=sentinel", ("app",), ("redis_setup_type",), "sentinel", (26379,)),
+    Product("Bitnami's Redis", f"{NAME}=redis,{COMPONENT} in (node,master,replica)", (INSTANCE, NAME), (COMPONENT,)),
+    Product("Valkey", f"{NAME}=valkey", (INSTANCE, NAME), (COMPONENT,), settings={"master": "myprimary"}),
+    Product(
+        "redis-ha",
+        "app=redis-ha,release",
+        ("release", "app"),
+        # The Sentinels' container has AUTH too, but only to reach the master.
+        variables={"redis": {"password": ("AUTH",)}, "sentinel": {"password": ("SENTINELAUTH",)}},
+    ),
+)
+OTHER_KEYS = {"password": ("redis-password", "valkey-password", "auth")}
+
+
+def _of_both(*endings: str) -> tuple[str, ...]:
+    return tuple(f"{product}_{ending}" for product in ("REDIS", "VALKEY") for ending in endings)
+
+
+PASSWORD = _of_both("PASSWORD", "PASSWORD_FILE")
+
+
+class SentinelSigns(Signs):
+    """Also proposes the master's name."""
+
+    def settings(self, seen: Seen) -> dict[str, Guess]:
+        """Take it from a variable, or else guess the usual one."""
+        if "master" in seen.plain:
+            return {"master": Guess(seen.plain["master"])}
+        usual = seen.product.settings.get("master", SentinelEntry.settings["master"].default)
+        return {"master": Guess(usual, "a guess: `chaosblink check` names the right one")}
+
+
+REDIS = Signs(
+    ports=(6379,),
+    port_names=("redis", "redis-tls", "valkey"),
+    images="redis|valkey",
+    commands=r"(redis|valkey)-server(?!.*--sentinel)",
+    variables={
+        "password": PASSWORD,
+        "ca.crt": _of_both("TLS_CA_FILE", "TLS_CA_KEY", "TLS_CA_CERT"),
+        "tls.crt": _of_both("TLS_CERT_FILE", "TLS_CERT"),
+        "tls.key": _of_both("TLS_KEY_FILE", "TLS_CERT_KEY"),
+    },
+    other_keys=OTHER_KEYS,
+    products=PRODUCTS,
+    loads_its_account=True,
+)
+SENTINEL = SentinelSigns(
+    ports=(26379,),
+    port_names=("sentinel", "sentinel-tls", "redis-sentinel", "valkey-sentinel"),
+    images="(redis|valkey)-sentinel",
+    commands="(redis-|valkey-|--)sentinel",
+    variables={"password": PASSWORD, "master": ("MASTER_GROUP_NAME", "REDIS_MASTER_SET")},
+    other_keys=OTHER_KEYS,
+    usually_has_no_account=True,
+)
+
+
+class RedisAdvice(Advice):
+    """Also explains lost writes and a long outage."""
+
+    def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
+        """Name the Sentinels' wait only if the outage would have kept its bound without it."""
+        if failure.lost_writes and settings.get("replication") == "asynchronous":
+            yield (
+                "Redis probably lost writes because its master acknowledges them before a replica has them; "
+                f"min-replicas-to-write ({settings.get('min-replicas-to-write')}) can only limit that loss."
+            )
+        waited, worst = str(settings.get("down-after-milliseconds")), failure.measured.get("max")
+        if not failure.promise.startswith("redis-writes-within") or not waited.isdecimal() or worst is None:
+            return
+        if 0 <= worst - int(waited) <= failure.bound < worst:
+            yield (
+                "Redis probably took too long because its Sentinels wait before a failover: "
+                f"down-after-milliseconds is {waited}, and the bound is {failure.bound:g} ms."
+            )
+
+
+ADVICE = RedisAdvice(
+    {
+        "WRONGPASS|invalid username-password|NOAUTH|Authentication required": WRONG_ACCOUNT,
+        "NOPERM|no permissions to": "allow the user ROLE, INFO, RPUSH, LRANGE and DEL on chaos:*",
+    },
+    "Redis closes a connection without a reason if it expects TLS: check ca.crt, tls.crt and tls.key",
+)

@@ -1,0 +1,65 @@
+"""What a platform file may say about Vault or OpenBao, how `describe` finds it, and what its errors mean."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import ClassVar
+
+from chaosblink.components.advice import Advice, Failure
+from chaosblink.components.entry import CA, Entry, Setting, Values
+from chaosblink.components.signs import INSTANCE, NAME, Product, Seen, Signs
+
+ADMIN_TOKEN = "admin_token"
+"""An optional token that may read `sys/storage/raft/autopilot/state`."""
+
+
+class VaultEntry(Entry):
+    """A token, the engine to write to, and the name in the servers' certificates."""
+
+    settings: ClassVar = {
+        "mount": Setting("the path of a KV v2 engine, as in secret", r"[\w-]+(/[\w-]+)*", default="secret"),
+        "host": Setting("a name in lower case", "[a-z0-9][a-z0-9.-]*"),
+    }
+    needs_account = True
+    account = ("token",)
+    optional_account = (CA, ADMIN_TOKEN)
+    takes_may_lose = False
+
+    @classmethod
+    def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
+        """Remove white space from tokens, because a client would quote such a token in its error."""
+        settings, secrets = super().for_clients(values, host)
+        tokens = {name: "".join(secrets[name].split()) for name in ("token", ADMIN_TOKEN) if name in secrets}
+        return settings, secrets | tokens
+
+
+class VaultSigns(Signs):
+    """Also tells whether the servers use TLS."""
+
+    def uses_tls(self, seen: Seen) -> bool:
+        """Go by the address that the server's own command line uses."""
+        return "https:" in seen.plain.get("url", "")
+
+
+SIGNS = VaultSigns(
+    ports=(8200,),
+    images="vault(-enterprise)?|openbao",
+    commands=r"(^|[ /])(vault|bao) server",
+    variables={"ca.crt": ("VAULT_CACERT", "BAO_CACERT"), "url": ("VAULT_ADDR", "BAO_ADDR")},
+    products=(
+        Product("vault-helm", f"{NAME}=vault,component=server", (INSTANCE, NAME), ("component",)),
+        Product("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
+    ),
+)
+
+
+class VaultAdvice(Advice):
+    """Also explains a server that does not return."""
+
+    def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
+        """Name the seal."""
+        if settings.get("seal") == "shamir" and "is sealed" in failure.why:
+            yield "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir."
+
+
+ADVICE = VaultAdvice({"certificate verify failed": "check ca.crt and the host", r"\bis sealed": "unseal it"})
