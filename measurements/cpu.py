@@ -12,9 +12,9 @@ from pathlib import Path
 import click
 import psutil
 
+from blinkchamber.samplers import CpuSampler, read_processes
 from chaosblink.cli.options import clear_errors
 from chaosblink.history import read_events
-from chaosblink.observer.processes import CpuSampler, read_processes
 from chaosblink.observer.spec import Processes
 from chaosblink.platforms import PlatformError, Target, open_target
 

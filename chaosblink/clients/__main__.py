@@ -17,8 +17,7 @@ import uvloop
 
 from chaosblink.clients import stores
 from chaosblink.clients.paths import path_of
-from chaosblink.clients.patient import PatientProber
-from chaosblink.clients.prober import Prober, Recorder, watchdog
+from chaosblink.clients.prober import PatientProber, Prober, Recorder, watchdog
 from chaosblink.clients.spec import Spec, read_spec
 from chaosblink.companions.address_book import follow, update_instances
 from chaosblink.companions.companion import quieten, take_precedence, watch

@@ -3,29 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, ClassVar, Protocol
+from typing import ClassVar
 
 from chaosblink import plugins
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.stores.store import Reader
 from chaosblink.history import Operation, store_of
-from chaosblink.instances import Instance
 
 LOGIN_PATH = "login"
-
-
-class Reader(Protocol):
-    """Reads back what was written, as a `Store` does. Every method may raise its library's errors."""
-
-    def position(self, leader: Instance) -> Any:
-        """Return how far the leader has written."""
-
-    def wait(self, follower: Instance, position: Any) -> None:
-        """Wait until the follower has reached this position; Timeout if it never does."""
-
-    def ids(self, instance: Instance) -> list[str]:
-        """Return the ids of this run that the instance itself stores."""
 
 
 class PathKind:

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from chaosblink.components.deployment import Deployment
 from chaosblink.components.entry import Entry, Setting
-from chaosblink.components.server import Bound, Component, Redundancy, Server
+from chaosblink.components.server import Bound as Bound
+from chaosblink.components.server import Component, Deployment, Server
+from chaosblink.components.server import Redundancy as Redundancy
 from chaosblink.instances import PlatformError
 from chaosblink.plugins import installed, load
 
@@ -72,17 +73,3 @@ def of(target: Deployment, name: str) -> Component:
     if name not in KNOWN:
         raise PlatformError(f"no component is called {name!r}; there are {', '.join(KNOWN)}")
     return (classes(target).get(name) or KNOWN[name])(target)
-
-
-__all__ = [
-    "KNOWN",
-    "LEADING",
-    "Bound",
-    "Component",
-    "Redundancy",
-    "Server",
-    "classes",
-    "describable",
-    "entry_of",
-    "of",
-]

@@ -3,88 +3,33 @@
 from __future__ import annotations
 
 import asyncio
+import queue
 import ssl
+import threading
+import time
 from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import aiohttp
 
-from chaosblink.components.questions import Answer, Http, Known, Line, Link, Page, Question
+from chaosblink.components.questions import PATIENCE_S, Answer, Call, Http, Known, Line, Link, Page, Question
 from chaosblink.components.tls import trust
-from chaosblink.instances import Instance, authority
+from chaosblink.instances import Instance, Service, authority
 
 if TYPE_CHECKING:
     from chaosblink.components.server import Server
 
-_ANY = Question()
 NO_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-
-
-def link(question: Question, instance: Instance, known: Known) -> Link:
-    """Return a link for this question to this instance; OSError or PlatformError if a secret cannot be read."""
-    return question.link(instance, known)
-
-
-async def reply(asked: Link, within_s: float) -> Any | None:
-    """Return the instance's answer, or None if it does not arrive in time."""
-    return (await reply_or_error(asked, within_s))[0]
+STUCK_S = 2.0
+"""A connection whose call has taken this long is left to its own timeout, and the next question opens another."""
+MOST_THREADS = 8
+"""For one server. It is only reached if the driver ignores its timeout; the server then counts as silent."""
 
 
 async def reply_or_error(asked: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
-    """Return the instance's answer and None, or None and the error; twice None if neither arrives in time."""
-    question = await _finished(asked, within_s)
-    if question is None:
-        return None, None
-    if (error := question.exception()) is not None:
-        await asked.close()
-        return None, error
-    return question.result(), None
-
-
-def is_down(error: BaseException | None, question: Question = _ANY) -> bool:
-    """Return whether an error proves that the server does not run. One that is slow, full or cut off may still lead."""
-    while error is not None:
-        if question.proves_down(error):
-            return True
-        error = error.__cause__ or error.__context__
-    return False
-
-
-def reply_once(question: Question, instance: Instance, known: Known, within_s: float) -> Any | None:
-    """The same over a new connection."""
-
-    async def ask() -> Any | None:
-        asked = link(question, instance, known)
-        try:
-            return await reply(asked, within_s)
-        finally:
-            await asked.close()
-
-    return asyncio.run(ask())
-
-
-def reply_or_raise(question: Question, instance: Instance, known: Known, within_s: float) -> Any:
-    """Like `reply_once`, but raise the client library's error, or TimeoutError."""
-
-    async def ask() -> Any:
-        asked = link(question, instance, known)
-        try:
-            if (finished := await _finished(asked, within_s)) is None:
-                raise TimeoutError("timed out")
-            return finished.result()
-        finally:
-            await asked.close()
-
-    return asyncio.run(ask())
-
-
-def answer(kind: type[Server], instance: Instance, known: Known, within_s: float) -> Answer:
-    """Return the instance's current role and views; the role is "" if it does not answer."""
-    return kind.understood(reply_once(kind.asks(known), instance, known, within_s), instance, known)
-
-
-async def _finished(asked: Link, within_s: float) -> asyncio.Future[Any] | None:
-    """Query once, and return the query when it has an answer or an error; None if it took too long."""
+    """Return the instance's reply and None, or None and the client library's error or a TimeoutError."""
     question = asyncio.ensure_future(asked.reply())
     try:
         done, _ = await asyncio.wait({question}, timeout=within_s)
@@ -93,8 +38,11 @@ async def _finished(asked: Link, within_s: float) -> asyncio.Future[Any] | None:
         raise
     if not done:
         _give_up(asked, question)
-        return None
-    return question
+        return None, TimeoutError("timed out")
+    if (error := question.exception()) is not None:
+        await asked.close()
+        return None, error
+    return question.result(), None
 
 
 def _give_up(asked: Link, question: asyncio.Future[Any]) -> None:
@@ -106,11 +54,35 @@ def _give_up(asked: Link, question: asyncio.Future[Any]) -> None:
     question.add_done_callback(lambda late: late.cancelled() or late.exception())
 
 
-class HttpLink:
+async def _once(asked: Link, within_s: float) -> tuple[Any | None, BaseException | None]:
+    try:
+        return await reply_or_error(asked, within_s)
+    finally:
+        await asked.close()
+
+
+def reply_once(question: Question, instance: Instance, known: Known, within_s: float) -> Any | None:
+    """Return the instance's reply over a new connection, or None if it does not arrive in time."""
+    return asyncio.run(_once(question.link(instance, known), within_s))[0]
+
+
+def reply_or_raise(question: Question, instance: Instance, known: Known, within_s: float) -> Any:
+    """Like `reply_once`, but raise the client library's error, or TimeoutError."""
+    reply, error = asyncio.run(_once(question.link(instance, known), within_s))
+    if error is not None:
+        raise error
+    return reply
+
+
+def answer(kind: type[Server], instance: Instance, known: Known, within_s: float) -> Answer:
+    """Return the instance's current role and views; the role is "" if it does not answer."""
+    return kind.understood(reply_once(kind.asks(known), instance, known, within_s), instance, known)
+
+
+class HttpLink(Link):
     """One request after the other on a kept connection."""
 
     def __init__(self, question: Http, instance: Instance, known: Known) -> None:
-        self.abort: Callable[[], None] | None = None
         scheme, self._host = ("https" if question.host else "http"), question.host or None
         self._url = f"{scheme}://{authority(instance.address, instance.port)}{question.path}"
         self._question, service = question, known.services.get(instance.component)
@@ -136,11 +108,10 @@ class HttpLink:
             self._client = None
 
 
-class LineLink:
+class LineLink(Link):
     """Sends a line and reads a line, with a new connection each time, because some servers send only a greeting."""
 
     def __init__(self, question: Line, instance: Instance) -> None:
-        self.abort: Callable[[], None] | None = None
         self._text, self._end, self._instance = question.text, question.end, instance
 
     async def reply(self) -> bytes:
@@ -152,5 +123,61 @@ class LineLink:
         finally:
             writer.close()
 
+
+class CallLink(Link):
+    """Runs a driver's blocking calls in a thread, one after the other, so that a hung server delays nothing else."""
+
+    def __init__(self, question: Call, instance: Instance, service: Service) -> None:
+        self._connect, self._ask = (lambda: question.connect(instance, service, PATIENCE_S)), question.ask
+        self._current: _Caller | None = None
+        self._callers: list[_Caller] = []
+
+    async def reply(self) -> Any:
+        """Return what the function returns, or raise what it raises."""
+        if self._current and self._current.is_stuck():
+            await self.close()
+        if self._current is None:
+            self._callers = [each for each in self._callers if each.is_alive()]
+            if len(self._callers) >= MOST_THREADS:
+                raise TimeoutError("timed out, and the driver's earlier calls have not ended")
+            self._current = _Caller(self._connect, self._ask)
+            self._callers.append(self._current)
+            self._current.start()
+        reply: Future[Any] = Future()
+        self._current.wanted.put(reply)
+        return await asyncio.wrap_future(reply)
+
     async def close(self) -> None:
-        """Do nothing: no connection is kept."""
+        """Close the client as soon as its last call has ended."""
+        if self._current:
+            self._current.wanted.put(None)
+            self._current = None
+
+
+class _Caller(threading.Thread):
+    """The thread of one client. It is a daemon, because a process must end even if a driver hangs."""
+
+    def __init__(self, connect: Callable[[], Any], ask: Callable[[Any], Any]) -> None:
+        super().__init__(daemon=True)
+        self.wanted: queue.SimpleQueue[Future[Any] | None] = queue.SimpleQueue()
+        self._connect, self._ask = connect, ask
+        self._busy_since: float | None = None
+
+    def is_stuck(self) -> bool:
+        since = self._busy_since
+        return since is not None and time.monotonic() - since > STUCK_S
+
+    def run(self) -> None:
+        client = None
+        while reply := self.wanted.get():
+            if not reply.set_running_or_notify_cancel():
+                continue
+            self._busy_since = time.monotonic()
+            try:
+                client = self._connect() if client is None else client
+                reply.set_result(self._ask(client))
+            except Exception as error:  # a driver raises its own types
+                reply.set_exception(error)
+            self._busy_since = None
+        with suppress(Exception):  # it may have no `close`, or have lost its server
+            client.close()  # type: ignore[union-attr]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from chaosblink.components.entry import CA
 from chaosblink.instances import Instance, Service, name_at
@@ -42,16 +42,18 @@ class Page(NamedTuple):
     body: bytes
 
 
-class Link(Protocol):
-    """A connection to one instance. `abort` ends a pending query that must not be cancelled; None if it may be."""
+class Link:
+    """A connection to one instance."""
 
-    abort: Callable[[], None] | None
+    abort: Callable[[], None] | None = None
+    """Ends a pending query that must not be cancelled; None if it may be."""
 
     async def reply(self) -> Any:
         """Query once; any exception means no answer."""
+        raise NotImplementedError
 
     async def close(self) -> None:
-        """Close the connection; the next query reconnects."""
+        """Close the connection, if one is kept; the next query reconnects."""
 
 
 class Question:
@@ -117,7 +119,7 @@ class Call(Question):
     """Takes that client, and returns an `Answer` or whatever the component's `read` takes."""
 
     def link(self, instance: Instance, known: Known) -> Link:
-        from chaosblink.components.calling import CallLink
+        from chaosblink.components.asking import CallLink
 
         return CallLink(self, instance, known.services.get(instance.component, Service()))
 

@@ -5,41 +5,60 @@ from __future__ import annotations
 import importlib
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import cached_property
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from functools import cached_property, partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Protocol
 
-from chaosblink.components import followers
 from chaosblink.components.advice import Advice
-from chaosblink.components.deployment import Deployment
-from chaosblink.components.entry import CA, Entry
-from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Call, Http, Known, Line, Page, Position, Question
+from chaosblink.components.entry import CA as CA
+from chaosblink.components.entry import Entry
+from chaosblink.components.questions import PATIENCE_S, Answer, Ask, Http, Known, Line, Page, Position, Question
+from chaosblink.components.questions import Call as Call
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service, Services, one_line
+from chaosblink.waiting import Timeout, until
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
     from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
 
-__all__ = [
-    "CA",
-    "PATIENCE_S",
-    "Answer",
-    "Ask",
-    "Bound",
-    "Call",
-    "Component",
-    "Findings",
-    "Http",
-    "Known",
-    "Library",
-    "Line",
-    "Page",
-    "Position",
-    "Question",
-    "Redundancy",
-    "Server",
-]
+CATCHES_UP_S = 10.0
+"""A follower is in service if it lags behind its leader by no more than this."""
+
+
+class Deployment(Protocol):
+    """A running platform, as far as a component queries it. Every `Target` is one.
+
+    It may also have `lacks(component)`, with a line for each server that is missing or not ready.
+    """
+
+    kind: str
+    state: Path
+
+    @property
+    def settings(self) -> dict[str, Any]:
+        """Return the platform's current values, nested."""
+
+    @property
+    def ca_file(self) -> Path:
+        """Return the PEM file of the CA that signed the servers' certificates."""
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        """Return all instances, or those of one component, in order of name."""
+
+    def services(self) -> Services:
+        """Return how clients reach each component, and with which account."""
+
+    def endpoint(self, name: str) -> tuple[str, int]:
+        """Return the address and port through which clients reach a service."""
+
+    def secret(self, name: str) -> str:
+        """Return a secret by its file name; never log it."""
+
+    def log(self, instance: Instance) -> str:
+        """Return what the instance has logged."""
 
 
 class Redundancy(NamedTuple):
@@ -282,8 +301,40 @@ class Server:
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
         """Check that each leader's writes reach its followers; by default by their `position`."""
-        troubles = [line for leader, others in led.items() for line in followers.troubles(self, leader, others)]
+        troubles = [line for leader, others in led.items() for line in self._lagging(leader, others)]
         return Findings(troubles, f"{len(self.instances())} in service")
+
+    def _lagging(self, leader: Instance, followers: list[Instance]) -> list[str]:
+        """Return a line for each follower that does not reach the leader's present position in time."""
+        try:
+            behind = self._left_behind(leader, followers)
+        except Exception as error:  # client libraries raise their own types
+            return [f"it is not known whether the writes of {leader.name} reach the others ({one_line(error)})"]
+        return [f"{one.name} receives no new writes from {leader.name} within {CATCHES_UP_S:g} s" for one in behind]
+
+    def _left_behind(self, leader: Instance, followers: list[Instance]) -> list[Instance]:
+        def position(instance: Instance) -> Position | None:
+            return self.position(partial(self.ask, instance), self.known)
+
+        if not followers or (goal := position(leader)) is None:
+            return []
+        before = {one: position(one) for one in followers}
+        moves = self.advance(partial(self.ask, leader))
+
+        def arrived(follower: Instance) -> bool:
+            now, newest = position(follower), position(leader)
+            if now is None or newest is None or (moves and now == before[follower]):
+                return False
+            return now.log == newest.log and goal.offset <= now.offset <= newest.offset
+
+        def all_arrived() -> bool:
+            behind[:] = [one for one in behind if not arrived(one)]
+            return not behind
+
+        behind = list(followers)
+        with suppress(Timeout):
+            until(all_arrived, CATCHES_UP_S, f"the writes of {leader.name} reach the others", every=0.3)
+        return behind
 
     def hanging(self) -> list[str]:
         """Return what is wrong with the processes that supervise the servers and act when one fails."""
@@ -296,18 +347,6 @@ class Server:
         found = self.redundant()
         hanging = self.hanging() if found.ok else []
         return Redundancy(False, "; ".join(hanging)) if hanging else found
-
-    def roles(self) -> dict[str, str]:
-        """Role by name of the instance."""
-        return {instance.name: self.role(instance) for instance in self.instances()}
-
-    def amiss(self, roles: dict[str, str]) -> str:
-        """Return why the component is not redundant with these roles; empty if it is."""
-        faults = [f"{name} {role or 'does not answer'}" for name, role in roles.items() if role not in self.working]
-        leaders = [name for name, role in roles.items() if role == self.leading]
-        if self.leading and len(leaders) != 1:
-            faults.append(f"{self.leading}: {', '.join(leaders) or 'none'}")
-        return "; ".join(faults)
 
     def client(self, instance: Instance | None = None) -> Any:
         """Return a client of the component as its users have one, or of one instance.
@@ -342,11 +381,6 @@ class Server:
         from chaosblink.components import asking
 
         return asking.reply_once(self.asks(self.known), instance, self.known, PATIENCE_S)
-
-    @property
-    def _known(self) -> Known:
-        """The name of `known` in earlier releases."""
-        return self.known
 
 
 Component = Server

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import sys
 import time
 from pathlib import Path
@@ -15,13 +14,13 @@ from typing import Any
 
 import uvloop
 
+from chaosblink import plugins
 from chaosblink.clients.prober import Recorder
 from chaosblink.companions.address_book import follow
 from chaosblink.companions.companion import quieten, take_precedence, watch
 from chaosblink.history import Event
 from chaosblink.observer import machine
 from chaosblink.observer.agent_cpu import AgentSampler
-from chaosblink.observer.processes import CpuSampler, OthersSampler, ProcessTable, StealSampler
 from chaosblink.observer.spec import ObserverSpec, read_observer_spec
 from chaosblink.observer.watches import Watches
 
@@ -48,16 +47,14 @@ async def run(spec: ObserverSpec) -> None:
 
 
 async def _sample(spec: ObserverSpec, recorder: Recorder) -> None:
-    own, unrelated = CpuSampler(spec.processes), OthersSampler(run=spec.run or os.getppid())
-    table = ProcessTable()
-    while spec.processes:
-        processes = table.read()
-        members = own.members(processes)
-        for event in [machine.sample(), *own.sample(processes, members), *unrelated.sample(processes, members)]:
-            recorder.event(event)
-        await asyncio.sleep(1 / spec.cpu_hz)
+    if spec.processes:
+        samplers = [kind(spec) for kind in plugins.every("samplers").values()]
+        while True:
+            for event in [machine.sample(), *(event for each in samplers for event in each.sample())]:
+                recorder.event(event)
+            await asyncio.sleep(1 / spec.cpu_hz)
     if spec.agents:
-        agents, stolen = AgentSampler(spec.agents), StealSampler()
+        agents, stolen = AgentSampler(spec.agents), machine.StealSampler()
         while True:
             for event in [machine.sample(), *stolen.sample(), *await asyncio.to_thread(agents.sample)]:
                 recorder.event(event)

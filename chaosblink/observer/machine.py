@@ -1,19 +1,24 @@
-"""Measures this machine: how long tasks have waited for a CPU, and how long a fixed piece of work takes."""
+"""Measures this machine: the waits for a CPU, stolen time, and how long a fixed piece of work takes."""
 
 from __future__ import annotations
 
 import json
+import os
 import time
 from contextlib import suppress
 from pathlib import Path
 
-from chaosblink.history import MACHINE, Event
+from chaosblink.history import MACHINE, STOLEN, Event
+from chaosblink.observer.processes import TICK_S
 
 PRESSURE = (Path("/sys/fs/cgroup/cpu.pressure"), Path("/proc/pressure/cpu"))
 """Where the kernel reports how long tasks waited: in a container only its own, else all."""
 RECORDS = [{"id": number, "name": str(number), "values": [number, number * 1.5, None]} for number in range(300)]
 """Written and read as JSON to measure the machine's speed: about 1 ms of work. Like a server's work, it takes up to 1.6
 times as long while another virtual machine uses the same physical core; compression, for example, hardly slows down."""
+STAT = Path("/proc/stat")
+STEAL = 7
+"""The field of /proc/stat with the time that a hypervisor has taken."""
 
 
 def sample() -> Event:
@@ -31,3 +36,30 @@ def waited_us(places: tuple[Path, ...] = PRESSURE) -> int | None:
         with suppress(OSError, ValueError):  # the file exists but is unreadable if the kernel was started without it
             return int(place.read_text().partition("\n")[0].rpartition("total=")[2])
     return None
+
+
+class StealSampler:
+    """CPU that a hypervisor gave to other machines since the last sample.
+
+    A pod sees no processes but its own, so it cannot tell other programs on its node from the platform's.
+    """
+
+    def __init__(self) -> None:
+        self._before: tuple[int, float] | None = None
+
+    def sample(self) -> list[Event]:
+        """Return one `stolen` event, none the first time."""
+        now, stolen = time.monotonic_ns(), busy_s(STEAL)
+        before, self._before = self._before, (now, stolen)
+        return [Event(now, STOLEN, share(stolen - before[1], now - before[0]))] if before else []
+
+
+def share(used_s: float, within_ns: int) -> dict[str, float]:
+    """Return CPU time in percent of one core, and the number of cores."""
+    return {"percent": round(max(0.0, used_s) / (within_ns / 1e9) * 100, 1), "cores": os.cpu_count() or 1}
+
+
+def busy_s(*counted: int) -> float:
+    """Return the CPU seconds of all processors since boot, in these fields of /proc/stat's first line."""
+    fields = STAT.read_text().partition("\n")[0].split()[1:]
+    return sum(int(fields[number]) for number in counted) * TICK_S

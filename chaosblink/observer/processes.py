@@ -1,4 +1,4 @@
-"""Measures CPU and memory of each instance and of all other processes, in one pass over /proc.
+"""Reads the CPU and memory of all processes, in one pass over /proc.
 
 psutil reads one process at a time and costs several times as much: this runs once a second over every process of the
 machine and must not disturb what it measures.
@@ -8,12 +8,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Mapping
 from dataclasses import dataclass
-from pathlib import Path
-
-from chaosblink.history import OTHERS, STOLEN, Event
-from chaosblink.observer.spec import Processes
 
 TICK_S = 1 / os.sysconf("SC_CLK_TCK")
 PAGE = os.sysconf("SC_PAGE_SIZE")
@@ -31,11 +26,6 @@ class Process:
     rss: int
     kernel: bool = False
     """Whether it is a kernel thread."""
-
-
-def read_processes() -> dict[int, Process]:
-    """Return all processes of the machine, without those that end meanwhile."""
-    return ProcessTable().read()
 
 
 class ProcessTable:
@@ -74,148 +64,3 @@ def _process(pid: int) -> Process:
         fields = file.read(1024).rpartition(b")")[2].split(maxsplit=22)
     cpu, kernel = sum(map(int, fields[11:15])) * TICK_S, bool(int(fields[6]) & PF_KTHREAD)
     return Process(pid, int(fields[1]), int(fields[19]), cpu, int(fields[21]) * PAGE, kernel)
-
-
-class CpuSampler:
-    """Each instance's CPU since the last sample, in percent of one core, and its processes' resident bytes.
-
-    `rss` counts memory that processes share once for each of them.
-    """
-
-    def __init__(self, sources: Mapping[str, Processes]) -> None:
-        """`sources` tells for each instance where its processes are found."""
-        self._namespaces = {_inode(source.netns): name for name, source in sources.items() if source.netns}
-        self._directories = {f"{source.directory}/": name for name, source in sources.items() if source.directory}
-        self._owners: dict[tuple[int, int], str | None] = {}
-        self._before: dict[str, tuple[int, float]] = {}
-
-    def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
-        """Return a `cpu` event per instance, none for its first sample, which is the baseline."""
-        now = time.monotonic_ns()
-        events = []
-        for name, pids in members.items():
-            total = sum(processes[pid].cpu_s for pid in pids)
-            at, before = self._before.get(name, (0, 0.0))
-            self._before[name] = (now, total)
-            if at:
-                # Counters reset after a kill, so a negative difference counts as zero.
-                percent = max(0.0, total - before) / ((now - at) / 1e9) * 100
-                rss = sum(processes[pid].rss for pid in pids)
-                events.append(Event(now, "cpu", {"instance": name, "percent": round(percent, 1), "rss": rss}))
-        return events
-
-    def members(self, processes: Mapping[int, Process]) -> dict[str, list[int]]:
-        """Return the pids by instance."""
-        members: dict[str, list[int]] = {n: [] for n in (*self._namespaces.values(), *self._directories.values())}
-        for process in processes.values():
-            owner = self._owner(process)
-            if owner:
-                members[owner].append(process.pid)
-        return members
-
-    def _owner(self, process: Process) -> str | None:
-        """Return the instance of a process, None if it has none."""
-        life = (process.pid, process.started)
-        # A process joins its namespace or directory just after it starts, so check again during its first 2 s.
-        # It leaves both when it exits, but its CPU time still belongs to its instance.
-        if life not in self._owners or time.clock_gettime(time.CLOCK_BOOTTIME) - process.started * TICK_S < 2:
-            found = self._by_namespace(process.pid) or self._by_directory(process.pid)
-            self._owners[life] = found or self._owners.get(life)
-        return self._owners[life]
-
-    def _by_namespace(self, pid: int) -> str | None:
-        return self._namespaces.get(_inode(f"/proc/{pid}/ns/net")) if self._namespaces else None
-
-    def _by_directory(self, pid: int) -> str | None:
-        if not self._directories:
-            return None
-        try:
-            home = os.readlink(f"/proc/{pid}/cwd") + "/"  # noqa: PTH115
-        except OSError:
-            return None
-        return next((name for place, name in self._directories.items() if home.startswith(place)), None)
-
-
-def _inode(path: str) -> int:
-    try:
-        return os.stat(path).st_ino  # noqa: PTH116
-    except OSError:
-        return -1
-
-
-STAT = Path("/proc/stat")
-STEAL = 7
-COUNTED = (0, 1, 2, STEAL)
-"""Fields of /proc/stat: user, nice, system, steal. Interrupts may serve any process, and are left out."""
-ORPHANED_S = 0.1
-"""The CPU time that may vanish from a sample: processes that end with their parent may not pass theirs on to anyone."""
-
-
-class OthersSampler:
-    """CPU of all others since the last sample, in percent of one core; `run` is the pid from which the run descends.
-
-    Clients have a higher priority and do not notice when servers starve, so this must be measured. It is the machine's
-    whole CPU use (with what a hypervisor stole) minus that of the platform, the run and the kernel's own threads. So it
-    includes processes that cannot be seen one by one: short-lived compilers, those outside a container.
-    """
-
-    def __init__(self, run: int) -> None:
-        self._run = run
-        self._before: tuple[int, float, dict[str, float]] | None = None
-        self._members: list[Process] = []
-
-    def sample(self, processes: Mapping[int, Process], members: Mapping[str, list[int]]) -> list[Event]:
-        """One `cpu` event of `others`, none the first time; `members` are the pids of each instance."""
-        now, busy = time.monotonic_ns(), _busy_s(STAT.read_text())
-        totals = {name: sum(processes[pid].cpu_s for pid in pids) for name, pids in members.items()}
-        taken = {pid for pids in members.values() for pid in pids}
-        ours = [p.cpu_s for p in processes.values() if p.pid not in taken and self._descends(p, processes)]
-        kernel = [p.cpu_s for p in processes.values() if p.kernel]
-        totals |= {"run": sum(ours), "kernel": sum(kernel)}
-        before, self._before = self._before, (now, busy, totals)
-        orphaned = sum(p.cpu_s for p in self._members if p.pid not in taken and p.parent not in taken)
-        self._members = [processes[pid] for pid in taken]
-        if not before:
-            return []
-        at, was_busy, had = before
-        used = {name: total - had.get(name, total) for name, total in totals.items()}
-        if orphaned > ORPHANED_S or any(used[name] < -TICK_S for name in members):
-            return []  # an instance's counters vanished with its processes, and its work would count as others'
-        return [_others(now, busy - was_busy - sum(max(0.0, each) for each in used.values()), now - at)]
-
-    def _descends(self, process: Process, processes: Mapping[int, Process]) -> bool:
-        found: Process | None = process
-        while found is not None and found.pid != self._run:
-            found = processes.get(found.parent)
-        return found is not None
-
-
-class StealSampler:
-    """CPU that a hypervisor gave to other machines since the last sample.
-
-    A pod sees no processes but its own, so it cannot tell other programs on its node from the platform's.
-    """
-
-    def __init__(self) -> None:
-        self._before: tuple[int, float] | None = None
-
-    def sample(self) -> list[Event]:
-        """Return one `stolen` event, none the first time."""
-        now, stolen = time.monotonic_ns(), _busy_s(STAT.read_text(), (STEAL,))
-        before, self._before = self._before, (now, stolen)
-        return [Event(now, STOLEN, _share(stolen - before[1], now - before[0]))] if before else []
-
-
-def _others(now: int, used_s: float, within_ns: int) -> Event:
-    return Event(now, "cpu", {"instance": OTHERS, "rss": 0, **_share(used_s, within_ns)})
-
-
-def _share(used_s: float, within_ns: int) -> dict[str, float]:
-    """Return CPU time in percent of one core, and the number of cores."""
-    return {"percent": round(max(0.0, used_s) / (within_ns / 1e9) * 100, 1), "cores": os.cpu_count() or 1}
-
-
-def _busy_s(stat: str, counted: tuple[int, ...] = COUNTED) -> float:
-    """Return the CPU seconds of all processors spent on processes since boot, from /proc/stat's first line."""
-    fields = stat.partition("\n")[0].split()[1:]
-    return sum(int(fields[number]) for number in counted) * TICK_S

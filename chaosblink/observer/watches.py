@@ -8,7 +8,7 @@ from typing import Protocol
 
 from chaosblink.companions.address_book import update_instances
 from chaosblink.components import KNOWN, Server
-from chaosblink.components.asking import is_down, link, reply_or_error
+from chaosblink.components.asking import reply_or_error
 from chaosblink.components.server import Answer, Known
 from chaosblink.history import Event
 from chaosblink.instances import Instance
@@ -34,7 +34,7 @@ class Watch:
         """`hz` questions a second; no answer within `patience_s` is role "". OSError when a secret cannot be read."""
         self._instance, self._kind, self._known, self._recorder = instance, kind, known, recorder
         self._question = kind.asks(known)
-        self._link = link(self._question, instance, known)
+        self._link = self._question.link(instance, known)
         self._interval_s, self._patience_s = 1 / hz, patience_s
         self._said: dict[str, tuple[object, int]] = {}
         self._views: set[str] = set()
@@ -55,7 +55,13 @@ class Watch:
     async def _ask(self) -> tuple[Answer, bool]:
         """Return the answer, and whether the server is certainly down."""
         reply, error = await reply_or_error(self._link, self._patience_s)
-        return self._kind.understood(reply, self._instance, self._known), is_down(error, self._question)
+        return self._kind.understood(reply, self._instance, self._known), self._proves_down(error)
+
+    def _proves_down(self, error: BaseException | None) -> bool:
+        """Return whether the server does not run. One that is slow, full or cut off may still lead."""
+        while error is not None and not self._question.proves_down(error):
+            error = error.__cause__ or error.__context__
+        return error is not None
 
     def _write(self, asked: int, answer: Answer, down: bool) -> None:
         now = time.monotonic_ns()

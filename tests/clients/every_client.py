@@ -23,7 +23,6 @@ from chaosblink.clients.connections import Attempt
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
-from chaosblink.components.asking import link
 from chaosblink.instances import Service
 from chaosblink.observer.spec import ObserverSpec
 from chaosblink.platforms import Instance
@@ -72,7 +71,7 @@ def of_observer(folder: Path, name: str, address: str) -> None:
     spec = ObserverSpec(str(folder), [], [instance], {}, str(folder / "ca.crt"), secret, secret)
 
     async def ask() -> None:
-        asked = link(ALL[name].asks(spec.known), instance, spec.known)
+        asked = ALL[name].asks(spec.known).link(instance, spec.known)
         try:
             await asyncio.wait_for(asked.reply(), WITHIN_S)
         finally:

@@ -11,8 +11,7 @@ import pytest
 import redis
 
 from chaosblink.clients.paths import path_of
-from chaosblink.clients.patient import PatientProber
-from chaosblink.clients.prober import Recorder
+from chaosblink.clients.prober import PatientProber, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import focus_paths, patient_paths
 from chaosblink.history import PATIENT, read_operations

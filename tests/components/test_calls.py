@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 import redis
 
-from chaosblink.components import calling
+from chaosblink.components import asking
 from chaosblink.components import server as base
 from chaosblink.components.server import Answer, Call, Server
 from chaosblink.instances import Instance, Service
@@ -83,21 +83,21 @@ def test_the_observer_keeps_one_client_and_sees_a_freeze_its_end_and_a_kill(serv
 
 def test_a_driver_that_ignores_its_timeout_delays_nothing_and_gets_few_threads(monkeypatch):
     monkeypatch.setattr(base, "PATIENCE_S", 0.05)
-    monkeypatch.setattr(calling, "STUCK_S", 0)
+    monkeypatch.setattr(asking, "STUCK_S", 0)
     released, calls = threading.Event(), []
 
     class Hanging(Driven):
         question = Call(lambda *_: object(), lambda _: calls.append(1) or released.wait(60))
 
     async def ask_often(link):
-        for _ in range(3 * calling.MOST_THREADS):
+        for _ in range(3 * asking.MOST_THREADS):
             with pytest.raises(TimeoutError):
                 await asyncio.wait_for(link.reply(), 0.02)
 
     servers = of(Hanging, 1)
     try:
         asyncio.run(ask_often(Hanging.question.link(servers.instances()[0], servers.known)))
-        assert 1 < len(calls) <= calling.MOST_THREADS
+        assert 1 < len(calls) <= asking.MOST_THREADS
         assert servers.troubles() == ["one is silent (timed out)"]
     finally:
         released.set()

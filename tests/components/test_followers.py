@@ -19,7 +19,7 @@ import redis
 from blinkchamber.local import preflight
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.components import KNOWN, followers, of, tls
+from chaosblink.components import KNOWN, of, tls
 from chaosblink.components.asking import reply_or_raise
 from chaosblink.components.server import Known
 from chaosblink.instances import Instance, PlatformError, Service
@@ -53,7 +53,7 @@ def described(kind, port, **account):
 
 
 def left_behind(servers, monkeypatch):
-    monkeypatch.setattr(followers, "CATCHES_UP_S", 1)
+    monkeypatch.setattr("chaosblink.components.server.CATCHES_UP_S", 1)
     return servers.troubles() == [f"{servers.name}-1 receives no new writes from {servers.name}-0 within 1 s"]
 
 

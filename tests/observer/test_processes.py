@@ -10,8 +10,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from blinkchamber import samplers
+from blinkchamber.samplers import read_processes
 from chaosblink.observer import processes
-from chaosblink.observer.processes import TICK_S, Process, read_processes
+from chaosblink.observer.machine import StealSampler
+from chaosblink.observer.processes import TICK_S, Process
 from chaosblink.observer.spec import Processes
 from chaosblink.waiting import until
 
@@ -27,9 +30,11 @@ class Machine:
         self.unseen = self.stolen = self.interrupts = 1000.0
         self.seconds = 7.0
         self._stat = folder / "stat"
-        monkeypatch.setattr(processes, "STAT", self._stat)
-        monkeypatch.setattr(processes, "time", SimpleNamespace(monotonic_ns=lambda: int(self.seconds * 1e9)))
-        self.sampler = processes.OthersSampler(RUN)
+        clock = SimpleNamespace(monotonic_ns=lambda: int(self.seconds * 1e9))
+        monkeypatch.setattr("chaosblink.observer.machine.STAT", self._stat)
+        monkeypatch.setattr("chaosblink.observer.machine.time", clock)
+        monkeypatch.setattr(samplers, "time", clock)
+        self.sampler = samplers.OthersSampler(RUN)
         self.percent()
 
     def percent(self) -> float | None:
@@ -72,7 +77,7 @@ def test_the_run_the_platform_and_the_kernel_do_not_count(machine: Machine, pid:
 
 
 def test_in_a_pod_only_stolen_time_is_recorded_and_not_as_other_programs(machine: Machine) -> None:
-    sampler = processes.StealSampler()
+    sampler = StealSampler()
     assert sampler.sample() == []
     machine.seconds += 2
     machine.unseen += 1.5  # may be the platform's pods
@@ -103,7 +108,7 @@ def test_killed_children_do_not_count_as_other_load_although_their_successors_hi
 
 
 def test_a_young_process_stays_with_its_instance_when_it_exits(tmp_path: Path) -> None:
-    sampler = processes.CpuSampler({"postgresql-0": Processes(directory=str(tmp_path))})
+    sampler = samplers.CpuSampler({"postgresql-0": Processes(directory=str(tmp_path))})
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=tmp_path) as child:
         assert sampler.members(read_processes()) == {"postgresql-0": [child.pid]}
         child.kill()

@@ -7,8 +7,7 @@ from contextlib import ExitStack, contextmanager
 
 from chaosblink import components, plugins
 from chaosblink.clients.spec import Spec
-from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
-from chaosblink.clients.stores.store import Acknowledged, Settings, Store, Write
+from chaosblink.clients.stores.store import Acknowledged, Concern, Demand, Obstacle, Settings, Store, Write
 
 __all__ = ["Acknowledged", "Concern", "Demand", "Obstacle", "Settings", "Store", "Write", "kind", "of", "written_to"]
 

@@ -9,16 +9,15 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.clients import paths
-from chaosblink.clients.paths import Reader
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores import Store, is_store
 from chaosblink.clients.stores import of as store_named
+from chaosblink.clients.stores.store import Reader
 from chaosblink.components import asking
 from chaosblink.history import FinalRead, store_of
 from chaosblink.instances import Instance
 
 ROLE_WITHIN_S = 5.0
-RESTORED = "restored"
 
 
 def stores(spec: Spec) -> list[str]:
@@ -39,20 +38,8 @@ def read_all(spec: Spec) -> list[FinalRead]:
     Every replica gets until `spec.final_read_deadline_s` to catch up with its leader.
     """
     names = stores(spec)
-    if not names:
-        return []
-    with ThreadPoolExecutor(max_workers=len(names)) as pool:
+    with ThreadPoolExecutor(len(names) or 1) as pool:
         return [read for reads in pool.map(lambda store: _read_store(spec, store), names) for read in reads]
-
-
-def read_restored(spec: Spec, store: str, server: Instance) -> FinalRead:
-    """Return what a server that was restored from a backup holds of a store; never raises, as `read_all`."""
-    reader = store_named(spec, store)
-    try:
-        reader.position(server)  # a store may log in here
-        return FinalRead(store, server.name, RESTORED, time.monotonic_ns(), reader.ids(server))
-    except Exception as error:
-        return _failed(store, server, RESTORED, f"{type(error).__name__}: {error}")
 
 
 def _read_store(spec: Spec, store: str) -> list[FinalRead]:
@@ -69,7 +56,7 @@ def read_servers(store: str, reader: Reader, roles: dict[Instance, str]) -> list
     try:
         positions = [reader.position(one) for one in members if roles[one] and roles[one] == kind.leading]
     except Exception as error:  # client libraries raise their own types
-        return [_failed(store, one, roles[one], f"its leader: {type(error).__name__}: {error}") for one in members]
+        return [failed_read(store, one, roles[one], f"its leader: {type(error).__name__}: {error}") for one in members]
     return [_read(store, one, roles[one], reader, positions) for one in members]
 
 
@@ -77,21 +64,21 @@ def _read(store: str, instance: Instance, role: str, reader: Reader, positions: 
     leading = components.KNOWN[instance.component].leading
     follows = bool(leading) and role != leading
     if not role:
-        return _failed(store, instance, role, "no answer")
+        return failed_read(store, instance, role, "no answer")
     if follows and len(positions) != 1:
-        return _failed(store, instance, role, f"{len(positions)} leaders: nothing to wait for")
+        return failed_read(store, instance, role, f"{len(positions)} leaders: nothing to wait for")
     try:
-        if follows and not getattr(reader, "standby_reads", True):
-            reader.wait(instance, positions[0])
-            return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(positions[0]), inferred=True)
         if follows:
             reader.wait(instance, positions[0])
+        if follows and not getattr(reader, "standby_reads", True):
+            return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(positions[0]), inferred=True)
         at, ids = time.monotonic_ns(), reader.ids(instance)
         removed, why = reader.removed_by_policy(ids) if isinstance(reader, Store) else ([], "")
         return FinalRead(store, instance.name, role, at, ids, removed=removed, removed_why=why)
     except Exception as error:
-        return _failed(store, instance, role, f"{type(error).__name__}: {error}")
+        return failed_read(store, instance, role, f"{type(error).__name__}: {error}")
 
 
-def _failed(store: str, instance: Instance, role: str, why: str) -> FinalRead:
+def failed_read(store: str, instance: Instance, role: str, why: str) -> FinalRead:
+    """Return a read that is incomplete for this reason."""
     return FinalRead(store, instance.name, role, time.monotonic_ns(), [], False, " ".join(why.split())[:200])

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from chaosblink.clients.connections import Attempt, Kept, Path, Refused
-from chaosblink.clients.patient import RETRY_AFTER_S
+from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.spec import PathSpec
 from chaosblink.components import asking
 from chaosblink.history import Outcome

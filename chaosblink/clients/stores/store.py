@@ -6,12 +6,11 @@ import asyncio
 import time
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, ClassVar, NamedTuple
 
 from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.concerns import Concern, Demand
 from chaosblink.clients.stores.patient import AtTheLeader, Patiently
 from chaosblink.components.server import Server
 from chaosblink.history import DIRECT, THROUGH_EDGE, kind_of
@@ -34,7 +33,41 @@ class Acknowledged(NamedTuple):
     server: str
 
 
-class Store:
+@dataclass(frozen=True, slots=True)
+class Demand:
+    """How long the run may last, and the longest outage that the user accepts; in seconds."""
+
+    run_s: float
+    back_within_s: float
+
+
+@dataclass(frozen=True, slots=True)
+class Concern:
+    """A sentence with what the server has told and the next step. The run prints it as a warning, and goes on."""
+
+    text: str
+
+
+class Obstacle(Concern):
+    """A concern that ends the run before it writes to the store."""
+
+
+class Reader:
+    """Reads back what was written. Every method may raise its client library's errors."""
+
+    def ids(self, instance: Instance) -> list[str]:
+        """Return every id of this run that this server itself holds, including duplicates."""
+        raise NotImplementedError
+
+    def position(self, leader: Instance) -> Any:  # noqa: ARG002
+        """Return how far the leader has written."""
+        return None
+
+    def wait(self, follower: Instance, position: Any) -> None:
+        """Wait until the follower has reached this position; Timeout if it never does."""
+
+
+class Store(Reader):
     """One store in one round. Every method may raise its client library's errors.
 
     A subclass needs `server`, `writer`, `ids` and `clean`.
@@ -112,20 +145,9 @@ class Store:
         """Protect the servers from a client process meanwhile. It is entered before any thread or event loop starts."""
         return nullcontext()
 
-    def ids(self, instance: Instance) -> list[str]:
-        """Return every id under `run` that this server itself holds, including duplicates."""
-        raise NotImplementedError
-
     def clean(self, leader: Instance) -> None:
         """Remove everything under `run`."""
         raise NotImplementedError
-
-    def position(self, leader: Instance) -> Any:  # noqa: ARG002
-        """Return how far the leader has written."""
-        return None
-
-    def wait(self, follower: Instance, position: Any) -> None:
-        """Wait until the follower has reached this position; Timeout if it never does."""
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterable[Concern]:  # noqa: ARG002
         """Ask the servers what the run's writes would do there, without writing. `check` follows if none objects."""

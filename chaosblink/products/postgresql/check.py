@@ -9,7 +9,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
+from chaosblink.clients.stores.store import Concern, Demand, Obstacle
 from chaosblink.instances import Instance, one_line
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.libpq import PostgresqlRoute

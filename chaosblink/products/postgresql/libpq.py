@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import socket
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Self
@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 import psycopg
 
 from chaosblink.clients.spec import Route, Spec, secret
-from chaosblink.components.questions import Known
+from chaosblink.components.questions import Known, Link
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance
 
@@ -151,11 +151,10 @@ class PostgresqlRoute(Route):
         return cls(service.address, service.port, *account, tables, sslmode, service.ca_file)
 
 
-class SqlLink:
+class SqlLink(Link):
     """One query after the other on a kept connection."""
 
     def __init__(self, question: Sql, instance: Instance, known: Known) -> None:
-        self.abort: Callable[[], None] | None = None
         self._query = question.query
         if service := known.services.get(instance.component):
             account = map(service.value, ("username", "dbname", "password"))

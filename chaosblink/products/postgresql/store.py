@@ -11,8 +11,7 @@ import psycopg
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.stores.concerns import Concern, Demand
-from chaosblink.clients.stores.store import Settings, Store, Write
+from chaosblink.clients.stores.store import Concern, Demand, Settings, Store, Write
 from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql import server as postgresql

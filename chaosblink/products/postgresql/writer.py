@@ -14,7 +14,7 @@ from typing import Any
 import psycopg
 
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
-from chaosblink.clients.patient import RETRY_AFTER_S
+from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import DIRECT, TRANSFERS, Outcome, Transfer, kind_of, write_lines
 from chaosblink.products.postgresql.libpq import Connection, PostgresqlRoute, connect_async, cut, parameters

@@ -11,7 +11,7 @@ from typing import Any
 
 import redis
 
-from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
+from chaosblink.clients.stores.store import Concern, Demand, Obstacle
 from chaosblink.history import Operation
 
 Told = dict[str, Any]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, ClassVar, Self
 
@@ -12,7 +11,7 @@ from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
 from chaosblink.clients.spec import Route, Spec
-from chaosblink.components.questions import Known
+from chaosblink.components.questions import Known, Link
 from chaosblink.instances import ENDPOINT, Instance, Service
 from chaosblink.products.redis.server import Commands, for_redis
 
@@ -51,11 +50,10 @@ TIMEOUT_S = 5.0
 """Longer than any caller waits for an answer."""
 
 
-class CommandLink:
+class CommandLink(Link):
     """Commands to Redis or a Sentinel on a kept connection."""
 
     def __init__(self, question: Commands, instance: Instance, known: Known) -> None:
-        self.abort: Callable[[], None] | None = None
         self._commands, self._instance = question.commands, instance
         if service := known.services.get(instance.component):
             self._username, self._password = service.value("username"), service.value("password")

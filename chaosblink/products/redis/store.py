@@ -13,8 +13,7 @@ from redis.sentinel import Sentinel
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.clients.stores.concerns import Concern, Demand
-from chaosblink.clients.stores.store import Acknowledged, Settings, Store, Write
+from chaosblink.clients.stores.store import Acknowledged, Concern, Demand, Settings, Store, Write
 from chaosblink.history import DIRECT, EDGE_REDIS, PLAIN, THROUGH_EDGE, kind_of, read_operations, store_of
 from chaosblink.instances import Instance, PlatformError, reached_at
 from chaosblink.products.redis import check as redis_check

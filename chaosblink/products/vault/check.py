@@ -9,7 +9,7 @@ from typing import Any
 
 import httpx
 
-from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
+from chaosblink.clients.stores.store import Concern, Demand, Obstacle
 from chaosblink.instances import PlatformError
 
 KEPT_VALID_S = 900

@@ -12,8 +12,7 @@ import tenacity
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.clients.stores.concerns import Concern, Demand, Obstacle
-from chaosblink.clients.stores.store import Settings, Store, Write
+from chaosblink.clients.stores.store import Concern, Demand, Obstacle, Settings, Store, Write
 from chaosblink.components import https
 from chaosblink.components.server import PATIENCE_S
 from chaosblink.history import DIRECT, kind_of

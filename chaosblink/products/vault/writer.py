@@ -11,7 +11,7 @@ import aiohttp
 
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge
 from chaosblink.clients.https import session, trust
-from chaosblink.clients.patient import RETRY_AFTER_S
+from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.spec import PathSpec, Route, Spec, secret
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome

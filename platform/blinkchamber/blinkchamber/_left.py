@@ -36,7 +36,7 @@ LEFT: dict[str, dict[str, str]] = {
         "products.vault.applications": "hvac_client",
         CLIENTS: "CLIENTS SWEEPER",
     },
-    "clients.patient": {
+    "clients.prober": {
         "products.postgresql.writer": "PatientPostgresql",
         "products.redis.writer": "PatientRedis",
         "products.vault.writer": "DirectVault LEADER_WITHIN",
@@ -59,7 +59,11 @@ LEFT: dict[str, dict[str, str]] = {
         "products.redis.store": "Redis",
         "products.vault.store": "Vault",
     },
-    "clients.stores.final_reads": {"products.vault.store": "LIST_WITHIN_S", CLIENTS: "READERS Rows Lists Secrets"},
+    "clients.stores.final_reads": {
+        "products.vault.store": "LIST_WITHIN_S",
+        "blinkchamber.clients.restore": "RESTORED read_restored",
+        CLIENTS: "READERS Rows Lists Secrets",
+    },
     "clients.workload": {
         "products.postgresql.description": "TABLES",
         "blinkchamber.clients.routes": "login_route mail_route events_route",
@@ -70,13 +74,13 @@ LEFT: dict[str, dict[str, str]] = {
     "components.asking": {
         "products.postgresql.libpq": "SqlLink",
         "products.redis.link": "CommandLink TIMEOUT_S command connection",
+        CLIENTS: "link reply",
     },
-    "components.deployment": {"blinkchamber.components.deployed": "LocalPlan"},
     "components.server": {
         RETIRED: "Described Foreign",
         "products.redis.server": "Commands",
         "products.postgresql.server": "Sql Pooler",
-        "blinkchamber.components.deployed": "Group",
+        "blinkchamber.components.deployed": "Group LocalPlan",
     },
     "components.tls": {"products.postgresql.libpq": "for_libpq", "products.redis.server": "for_redis"},
     "environment": {
@@ -114,6 +118,10 @@ LEFT: dict[str, dict[str, str]] = {
     "judgement.kinds": {RETIRED: "ANYWHERE Tags tags_in"},
     "judgement.machine": {RETIRED: "OTHERS_SHARE"},
     "judgement.recorded_run": {"report.verdict_view": "title"},
+    "observer.processes": {
+        "blinkchamber.samplers": "COUNTED ORPHANED_S CpuSampler OthersSampler read_processes",
+        "observer.machine": "STAT STEAL StealSampler",
+    },
     "platforms": {
         "blinkchamber.chart.description": "entrance",
         "blinkchamber.cluster.chart_names": "WHOLE_NODE FROM_HOST",

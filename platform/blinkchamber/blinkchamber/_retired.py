@@ -309,6 +309,11 @@ CHANGED: dict[str, dict[str, Any]] = {
         "Spec.__getattr__": _offer_route,
         "Spec.secret": Also(_secret),
     },
+    "components.server": {
+        "Server.roles": lambda self: _now("blinkchamber.components:Deployed").roles(self),
+        "Server.amiss": lambda self, roles: _now("blinkchamber.components:Deployed").amiss(self, roles),
+        "Server._known": property(lambda self: self.known),
+    },
     "faults.disks": {"DiskFault.lacks": staticmethod(lambda: _now("blinkchamber.faults.local:_lacks")("slow-disk"))},
     "faults.isolate": {"Isolate.ending": _ending},
     "judgement.checkers.rounds": {"Round.described": property(lambda self: bool(self.settings.get("described")))},

@@ -14,7 +14,9 @@ from blinkchamber.runs.extras import special_paths
 from chaosblink import components, plugins
 from chaosblink.clients import applications, workload
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.instances import Service, Services
+from chaosblink.components.asking import reply_or_error
+from chaosblink.components.questions import Known, Link, Question
+from chaosblink.instances import Instance, Service, Services
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.store import Postgresql as Rows
@@ -72,3 +74,13 @@ def version(opened: redis.Redis) -> str:
             return str(answer["redis_version"])
     except (redis.RedisError, KeyError):
         return ""
+
+
+def link(question: Question, instance: Instance, known: Known) -> Link:
+    """Return a link for this question to this instance."""
+    return question.link(instance, known)
+
+
+async def reply(asked: Link, within_s: float) -> Any | None:
+    """Return the instance's answer, or None if it does not arrive in time."""
+    return (await reply_or_error(asked, within_s))[0]

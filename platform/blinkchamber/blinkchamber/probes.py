@@ -11,11 +11,11 @@ from pathlib import Path
 from chaoslib.exceptions import ActivityFailed
 
 from blinkchamber.clients.restore import PORTS as RESTORED_PORTS
-from blinkchamber.clients.restore import Backups
+from blinkchamber.clients.restore import Backups, read_restored
 from blinkchamber.components.receiver import Receiver
 from chaosblink.activities import failing
 from chaosblink.clients.spec import read_spec
-from chaosblink.clients.stores.final_reads import read_restored, stores
+from chaosblink.clients.stores.final_reads import stores
 from chaosblink.history import RESTORED, write_lines
 from chaosblink.injection.journal import ROUND, mark
 from chaosblink.platforms import in_cluster, open_target

@@ -25,6 +25,7 @@ from blinkchamber.components.mailfront import HOST
 from chaosblink.clients.connections import Attempt, Refused, turns
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec, secret
+from chaosblink.clients.stores.store import Reader
 from chaosblink.companions.companion import take_precedence
 from chaosblink.components import tls
 from chaosblink.history import Outcome, read_operations
@@ -219,17 +220,11 @@ def reason(error: BaseException) -> str:
     return type(error).__name__
 
 
-class Mailboxes:
+class Mailboxes(Reader):
     """Reads a run's delivered mails directly from Dovecot, as the webmail does."""
 
     def __init__(self, spec: Spec, _store: str) -> None:
         self._spec, self._route = spec, MailRoute.of(spec)
-
-    def position(self, _leader: Instance) -> None:
-        """Return nothing: one server has all mailboxes."""
-
-    def wait(self, _follower: Instance, _position: Any) -> None:
-        """Return at once, for the same reason."""
 
     def ids(self, instance: Instance) -> list[str]:
         """Return the delivered ids once every acknowledged mail has arrived exactly once, or at the deadline.

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Callable, Iterator
+import time
+from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
@@ -12,10 +13,14 @@ import psycopg
 from blinkchamber.components.backup import Backup
 from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.local.target import LocalTarget
+from chaosblink.clients import stores
+from chaosblink.clients.spec import Spec
+from chaosblink.clients.stores.final_reads import failed_read
+from chaosblink.history import FinalRead
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 from chaosblink.platforms.selectors import resolve
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import require
 
 PORTS = {"postgresql": 6543, "vault": 6544, "redis": 6550}
 """Where a restored server listens, as in platform/chart/files/backup/settings.sh; each further Redis set one higher."""
@@ -23,6 +28,7 @@ ARCHIVED_WITHIN_S = 60.0
 MADE_WITHIN_S = 120.0
 """Seconds to wait for a backup, because a new platform has none yet."""
 READY = "ready "
+RESTORED = "restored"
 
 
 class Backups:
@@ -82,7 +88,7 @@ class Backups:
                 return False
             return bool(row and row[0])
 
-        _until(there, MADE_WITHIN_S, "a full backup is there")
+        require(there, MADE_WITHIN_S, "a full backup is there", every=0.2)
 
     def _archive(self) -> None:
         """Switch to a new WAL segment, and wait until the old one is in the repository."""
@@ -96,15 +102,18 @@ class Backups:
                 last = asked.execute("SELECT last_archived_wal FROM pg_stat_archiver").fetchone()
                 return bool(last and last[0] and last[0] >= row[0])
 
-            _until(archived, ARCHIVED_WITHIN_S, f"the repository has {row[0]}")
+            require(archived, ARCHIVED_WITHIN_S, f"the repository has {row[0]}", every=0.2)
 
     def _script(self, name: str, *arguments: str) -> tuple[list[str], dict[str, str]]:
         script = str(self._target.state / "files" / Backup.name / name)
         return self._target.inside(self.place, [script, *arguments])
 
 
-def _until(true: Callable[[], bool], within: float, what: str) -> None:
+def read_restored(spec: Spec, store: str, server: Instance) -> FinalRead:
+    """Return what a server that was restored from a backup holds of a store; never raises, as `read_all`."""
+    reader = stores.of(spec, store)
     try:
-        until(true, within, what, every=0.2)
-    except Timeout as timeout:
-        raise PlatformError(str(timeout)) from None
+        reader.position(server)  # a store may log in here
+        return FinalRead(store, server.name, RESTORED, time.monotonic_ns(), reader.ids(server))
+    except Exception as error:
+        return failed_read(store, server, RESTORED, f"{type(error).__name__}: {error}")

@@ -17,6 +17,7 @@ from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.stores.store import Reader
 from chaosblink.components import https
 from chaosblink.history import Outcome
 from chaosblink.instances import Instance
@@ -133,7 +134,7 @@ class VideoappPath:
                 self._again.pop(0)
 
 
-class Uploads:
+class Uploads(Reader):
     """The films of a run as one instance of the application shows them.
 
     A chunk counts once for each time that its film was finished. It does not count if it was changed, or if its film is
@@ -143,12 +144,6 @@ class Uploads:
     def __init__(self, spec: Spec, _store: str) -> None:
         self._run, self._within_s = spec.run, spec.final_read_deadline_s
         self._token = login_once(LoginRoute.of(spec)).access_token
-
-    def position(self, leader: Instance) -> None:
-        """Do nothing: there is no leader."""
-
-    def wait(self, follower: Instance, position: None) -> None:
-        """Do nothing: there is no follower."""
 
     def ids(self, instance: Instance) -> list[str]:
         """Return the ids of all chunks that are there unchanged."""

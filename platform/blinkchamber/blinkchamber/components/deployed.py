@@ -106,3 +106,15 @@ class Deployed(Server):
         """Return only its own part of the description."""
         account = _Account(settings=dict(self.settings), files=dict(self.secrets), target=self._target)
         return {self.name: account} if self.settings or self.secrets else {}
+
+    def roles(self) -> dict[str, str]:
+        """Role by name of the instance."""
+        return {instance.name: self.role(instance) for instance in self.instances()}
+
+    def amiss(self, roles: dict[str, str]) -> str:
+        """Return why the component is not redundant with these roles; empty if it is."""
+        faults = [f"{name} {role or 'does not answer'}" for name, role in roles.items() if role not in self.working]
+        leaders = [name for name, role in roles.items() if role == self.leading]
+        if self.leading and len(leaders) != 1:
+            faults.append(f"{self.leading}: {', '.join(leaders) or 'none'}")
+        return "; ".join(faults)

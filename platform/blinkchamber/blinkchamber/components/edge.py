@@ -6,8 +6,7 @@ import re
 from typing import TYPE_CHECKING
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink.components.deployment import Deployment
-from chaosblink.components.server import Http, Library
+from chaosblink.components.server import Deployment, Http, Library
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:

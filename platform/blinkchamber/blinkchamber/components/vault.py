@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink.components.deployment import Deployment
-from chaosblink.components.server import CA, PATIENCE_S, Bound, Library
+from chaosblink.components.server import CA, PATIENCE_S, Bound, Deployment, Library
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.products.vault import server
 
