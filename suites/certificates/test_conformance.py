@@ -16,12 +16,12 @@ from cryptolyzer.tls.client import L7ClientTlsBase
 from cryptolyzer.tls.versions import AnalyzerVersions
 from cryptolyzer.tls.vulnerabilities import AnalyzerVulnerabilities
 
-from blinkchamber.components import edge, mailfront, vault
+from blinkchamber.components import edge, mail, vault
 from blinkchamber.local.certificates import Authority
 from chaosblink.components.tls import TRUSTED_CA, trust
 from chaosblink.platforms import Instance, Target
 
-NAMES = {"edge": edge.HOST, "mailfront": mailfront.HOST, "vault": vault.HOST}
+NAMES = {"edge": edge.HOST, "mailfront": mail.HOST, "vault": vault.HOST}
 """The names in the components' certificates; all others use the component's name."""
 SCHEMES = {"postgresql": "postgresql", "pgpool": "postgresql"}
 """Components whose own protocol negotiates TLS."""

@@ -14,8 +14,7 @@ import psycopg
 import pytest
 
 from blinkchamber.components.edge import HOST, METRICS_PORT
-from blinkchamber.components.redis import Redis
-from blinkchamber.components.sentinel import Sentinel
+from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.components.vault import HOST as VAULT_HOST
 from blinkchamber.conformance.wire import can_speak, version
 from chaosblink.components import https

@@ -17,8 +17,7 @@ from redis.exceptions import AuthenticationError, ResponseError
 from blinkchamber.clients.routes import login_route
 from blinkchamber.components.pgpool import Pgpool
 from blinkchamber.components.postgresql import Postgresql
-from blinkchamber.components.redis import Redis
-from blinkchamber.components.sentinel import Sentinel
+from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.conformance.exposure import deployed
 from blinkchamber.conformance.scratch import Process, address
 from blinkchamber.local.layout import pg_bin

@@ -11,7 +11,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from blinkchamber.components.prometheus import Prometheus
+from blinkchamber.components.monitoring import Prometheus
 from blinkchamber.components.vault import HOST, Vault
 from blinkchamber.conformance.exposure import deployed
 from blinkchamber.conformance.scratch import Process, ScratchVault, address, vaults

@@ -15,7 +15,7 @@ import psutil
 import pytest
 
 from blinkchamber.clients.mail import CLIENT, compose, name, recognise, trust
-from blinkchamber.components.mailfront import HOST, IMAP, POP3, STARTTLS, SUBMISSION
+from blinkchamber.components.mail import HOST, IMAP, POP3, STARTTLS, SUBMISSION
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.components import https
 from chaosblink.platforms import Instance, Target

@@ -10,10 +10,8 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.components.alertmanager import Alertmanager
 from blinkchamber.components.identity import is_stand_in
-from blinkchamber.components.prometheus import Prometheus
-from blinkchamber.components.receiver import Receiver
+from blinkchamber.components.monitoring import Alertmanager, Prometheus, Receiver
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.waiting import Timeout, until

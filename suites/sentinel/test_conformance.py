@@ -5,8 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Any
 
-from blinkchamber.components.redis import Redis
-from blinkchamber.components.sentinel import Sentinel
+from blinkchamber.components.redis import Redis, Sentinel
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Instance, Target, name_at
 from chaosblink.waiting import Timeout, until

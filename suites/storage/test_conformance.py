@@ -11,9 +11,7 @@ from contextlib import ExitStack
 import httpx
 import pytest
 
-from blinkchamber.components.fileservice import Fileservice
-from blinkchamber.components.replica import Replica
-from blinkchamber.components.volume import Volume
+from blinkchamber.components.storage import Fileservice, Replica, Volume
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 

@@ -12,7 +12,7 @@ import pytest
 
 from blinkchamber.clients.film import FILM, box
 from blinkchamber.clients.mail import trust
-from blinkchamber.components.mailfront import IMAP
+from blinkchamber.components.mail import IMAP
 from blinkchamber.components.videoapp import Videoapp
 from chaosblink.platforms import Target
 from chaosblink.waiting import until

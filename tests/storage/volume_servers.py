@@ -16,7 +16,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from blinkchamber.components.volume import GIVEN_UP_S, PING_S
+from blinkchamber.components.storage import GIVEN_UP_S, PING_S
 from blinkchamber.locations import CHART
 from chaosblink.waiting import until
 

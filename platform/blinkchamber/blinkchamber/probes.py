@@ -12,7 +12,7 @@ from chaoslib.exceptions import ActivityFailed
 
 from blinkchamber.clients.restore import PORTS as RESTORED_PORTS
 from blinkchamber.clients.restore import Backups, read_restored
-from blinkchamber.components.receiver import Receiver
+from blinkchamber.components.monitoring import Receiver
 from chaosblink.activities import failing
 from chaosblink.clients.spec import read_spec
 from chaosblink.clients.stores.final_reads import stores

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from blinkchamber.components.receiver import Receiver
+from blinkchamber.components.monitoring import Receiver
 from blinkchamber.components.vault import Vault
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until

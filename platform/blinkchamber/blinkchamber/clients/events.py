@@ -45,7 +45,7 @@ class EventrelayPath:
         self._people = itertools.cycle(people(self._login))
         self._context = self._login.trust()
         route = PostgresqlRoute.of(spec)
-        self._options = options(route.address, route.port, route.user, route.database, route.password_file)
+        self._options = route.options(route.address, route.port)
         self._client: aiohttp.ClientSession | None = None
         self._awaited: dict[str, asyncio.Future[None]] = {}
         self._looking: asyncio.Task[None] | None = None

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from blinkchamber.clients.routes import MailRoute
-from blinkchamber.components.mailfront import HOST
+from blinkchamber.components.mail import HOST
 from chaosblink.clients.connections import Attempt, Refused, turns
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec, secret

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any, Protocol
+from typing import Any
 
 from blinkchamber.clients.restore import Backups
 from blinkchamber.components.postgresql import Postgresql
@@ -34,17 +34,20 @@ class Drill:
         return self.back > 0 and not self.missing and not self.later
 
 
-class Marked(Protocol):
+class Marked:
     """A store in which a drill leaves marks."""
 
     def write(self, marks: set[str]) -> None:
         """Write marks; they are acknowledged when this returns."""
+        raise NotImplementedError
 
     def moment(self) -> str:
         """Return the moment to restore, empty for the newest backup."""
+        return ""
 
     def read(self, backups: Backups) -> set[str]:
         """Return the marks that the restored servers have."""
+        raise NotImplementedError
 
 
 def restore_drill(target: Target) -> Iterator[Drill]:
@@ -66,7 +69,7 @@ def restore_drill(target: Target) -> Iterator[Drill]:
         yield Drill(store, seconds, len(before & found), len(before - found), len(later & found))
 
 
-class Rows:
+class Rows(Marked):
     """PostgreSQL, which is restored to a point in time."""
 
     def __init__(self, target: Target) -> None:
@@ -90,7 +93,7 @@ class Rows:
             return {row[0] for row in asked.execute("SELECT id FROM restore_drill").fetchall()}
 
 
-class Secrets:
+class Secrets(Marked):
     """Vault: one secret, in which each version contains all marks so far."""
 
     def __init__(self, target: Target) -> None:
@@ -99,9 +102,6 @@ class Secrets:
     def write(self, marks: set[str]) -> None:
         self._marks |= marks
         self._client().secrets.kv.v2.create_or_update_secret(f"chaos/{NAME}", dict.fromkeys(self._marks, ""))
-
-    def moment(self) -> str:
-        return ""
 
     def read(self, backups: Backups) -> set[str]:
         read = self._client(backups).secrets.kv.v2.read_secret_version
@@ -114,7 +114,7 @@ class Secrets:
         return asked
 
 
-class Sets:
+class Sets(Marked):
     """Redis: each of its sets has a share of the marks."""
 
     def __init__(self, target: Target) -> None:
@@ -128,9 +128,6 @@ class Sets:
             with self._server.client(master) as asked:
                 asked.sadd(NAME, *(mark for mark in marks if int(mark, 16) % len(masters) == number - 1))
                 asked.expire(NAME, 3600)
-
-    def moment(self) -> str:
-        return ""
 
     def read(self, backups: Backups) -> set[str]:
         found: set[str] = set()

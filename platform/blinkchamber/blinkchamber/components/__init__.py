@@ -1,9 +1,10 @@
-"""BlinkChamber's kinds of server, one module each."""
+"""BlinkChamber's kinds of server."""
 
 from __future__ import annotations
 
 import importlib
 from collections.abc import Iterator, Mapping
+from functools import cache
 
 from blinkchamber.components.deployed import Deployed
 from blinkchamber.locations import CHART
@@ -12,20 +13,14 @@ from chaosblink.instances import PlatformError
 
 NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component."""
-OF_THE_ENGINE = ("identity", "postgresql", "redis", "sentinel", "vault")
-"""The engine's products. For each, the module of its name here has a subclass that knows our chart."""
+OF_THE_ENGINE = {name: name for name in ("identity", "postgresql", "redis", "vault")} | {"sentinel": "redis"}
+"""The engine's products, each with the module here that has a subclass which knows our chart."""
 
 
-_WITH_DEFAULTS: dict[type[Server], type[Deployed]] = {}
-
-
+@cache
 def _deployed(kind: type[Server]) -> type[Deployed]:
     """Give a plain `Server` the chart's defaults, with the same class each time."""
-    if issubclass(kind, Deployed):
-        return kind
-    if kind not in _WITH_DEFAULTS:
-        _WITH_DEFAULTS[kind] = type(kind.__name__, (kind, Deployed), {})
-    return _WITH_DEFAULTS[kind]
+    return kind if issubclass(kind, Deployed) else type(kind.__name__, (kind, Deployed), {})
 
 
 class _Components(Mapping[str, type[Deployed]]):
@@ -35,7 +30,7 @@ class _Components(Mapping[str, type[Deployed]]):
         if name not in NAMES:
             raise KeyError(name)
         if name in OF_THE_ENGINE:
-            return _deployed(getattr(importlib.import_module(f"{__name__}.{name}"), name.title()))
+            return _deployed(getattr(importlib.import_module(f"{__name__}.{OF_THE_ENGINE[name]}"), name.title()))
         if name not in KNOWN:
             raise PlatformError(f"{name} has a start script: name its class in the entry point chaosblink.components")
         return _deployed(KNOWN[name])

@@ -40,3 +40,15 @@ class Redis(server.Redis, Deployed):
     def client(self, instance: Instance | None = None) -> redis.Redis:
         """Reach the master of set 1 through the edge."""
         return super().client(instance) if instance else self.client_at(*self._target.endpoint("redis-master"))
+
+
+class Sentinel(server.Sentinel, Deployed):
+    """They watch every set, and have no password."""
+
+    groups = (Group("sentinel", 80, "redis.sentinel.replicaCount", "redis.sentinel.env", ("redis-password",), "redis"),)
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """The initial master of each set."""
+        masters = [i for i in layout.instances("redis") if i.name.startswith("redis-master")]
+        return {"MASTERS": " ".join(f"set-{i.ordinal + 1}={i.address}" for i in masters)}

@@ -5,8 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from blinkchamber.components.prometheus import Prometheus
-from blinkchamber.components.receiver import Receiver
+from blinkchamber.components.monitoring import Prometheus, Receiver
 from chaosblink.history import Event
 from chaosblink.judgement import promises
 from chaosblink.platforms import PlatformError, Target

@@ -1,11 +1,11 @@
-"""The controller of the Longhorn stand-in: one volume, mirrored to all replicas."""
+"""The Longhorn stand-in, which mirrors one volume to all replicas, and the file service that mounts it."""
 
 from __future__ import annotations
 
 import json
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink.components.server import Answer, Bound, Http, Known, Page, Redundancy
+from chaosblink.components.server import Answer, Bound, Http, Known, Line, Page, Redundancy
 from chaosblink.instances import Instance
 
 PING_S, GIVEN_UP_S = 2.0, 8.0
@@ -15,7 +15,7 @@ CUT_MS = 2000.0
 
 
 class Volume(Deployed):
-    """Queried for the state of its replicas, in Longhorn's terms: RW, WO (rebuilding), ERR."""
+    """The controller, queried for the state of its replicas in Longhorn's terms: RW, WO (rebuilding), ERR."""
 
     name = "volume"
     title = "volume (Longhorn stand-in)"
@@ -53,3 +53,48 @@ class Volume(Deployed):
         inputs = {"given_up_ms": GIVEN_UP_S * 1000, "ping_ms": PING_S * 1000, "cut_ms": CUT_MS}
         formula = f"{GIVEN_UP_S:g} s without an answer + a ping every {PING_S:g} s + detaching the replica"
         return Bound(sum(inputs.values()), formula, inputs)
+
+
+class Replica(Deployed):
+    """Queried for NBD's greeting; only the controller knows whether it has every write."""
+
+    name = "replica"
+    title = "replica (Longhorn stand-in)"
+    port = 10809
+    question = Line(end=b"NBDMAGICIHAVEOPT")
+
+    def redundant(self) -> Redundancy:
+        """The controller's answer, because a returning replica is rebuilt first."""
+        return Volume(self._target).redundant()
+
+    def bound(self) -> Bound:
+        """The controller's bound, because it drops a hung replica."""
+        return Volume(self._target).bound()
+
+
+REMOUNT_MS = 12_000.0
+"""Restart, at most 5 s until the volume is free, file system check, and mount."""
+
+
+class Fileservice(Deployed):
+    """Lets an application's instances share the volume's files. Queried without its key, which it must reject."""
+
+    name = "fileservice"
+    title = "file service"
+    port = 8081
+    groups = (Group("fileservice"),)  # only root can mount
+    question = Http("/")
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """The controller of its volume; in a cluster it uses the cluster's storage."""
+        return {"VOLUME_SERVERS": layout.listed("volume")}
+
+    @classmethod
+    def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
+        """active once it serves."""
+        return Answer("active" if reply.status == 401 else "")
+
+    def bound(self) -> Bound:
+        """There is only one instance, which has to return."""
+        return Bound(REMOUNT_MS, "restart + check of the file system + mount", {"remount_ms": REMOUNT_MS})

@@ -1,0 +1,93 @@
+"""The servers of mail: nginx in front, Postfix, Dovecot and the webmail."""
+
+from __future__ import annotations
+
+import struct
+from typing import ClassVar
+
+from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from chaosblink.components.server import Answer, Http, Known, Line, Page
+from chaosblink.instances import Instance
+
+HOST = "mail.blinkchamber.test"
+SUBMISSION, STARTTLS, IMAP, POP3 = 465, 587, 993, 995
+"""Its other ports."""
+
+
+class Mailfront(Deployed):
+    """Terminates TLS for submission, IMAP, POP3 and webmail. Queried for a page that nginx serves itself."""
+
+    name = "mailfront"
+    port = 443
+    groups = (Group("mailfront", user="www-data"),)
+    question = Http("/healthz", HOST)
+
+    @classmethod
+    def read(cls, reply: Page, _instance: Instance, _known: Known) -> Answer:
+        """active, when it serves the page."""
+        return Answer("active" if reply.status == 200 else "")
+
+
+class _BehindFronts(Deployed):
+    """A mail server whose greeting shows that it works."""
+
+    greeting: bytes
+
+    @classmethod
+    def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
+        """The networks that may report a client's address and the logged-in user."""
+        return {"MAIL_FRONTS": " ".join(front.address for front in layout.instances("mailfront"))}
+
+    @classmethod
+    def read(cls, reply: bytes, _instance: Instance, _known: Known) -> Answer:
+        """active, once it greets."""
+        return Answer("active" if reply.startswith(cls.greeting) else "")
+
+
+class Dovecot(_BehindFronts):
+    """The only server with mailboxes."""
+
+    name = "dovecot"
+    port = 143
+    groups = (Group("dovecot", user="mail"),)
+    greeting = b"* OK "
+    intervals: ClassVar = {"fresh": 250, "read": 400, "webmail": 400}
+    deadline_ms = 5000  # a mail needs a login
+
+
+class Postfix(_BehindFronts):
+    """Accepts mail from the fronts, stores it on disk and delivers it to Dovecot."""
+
+    name = "postfix"
+    port = 10025
+    groups = (Group("postfix"),)
+    greeting = b"220 "
+
+
+BEGIN_REQUEST, PARAMS, STDIN = 1, 4, 5
+"""Types of FastCGI's records (specification, section 8)."""
+
+
+def _record(kind: int, content: bytes = b"") -> bytes:
+    return struct.pack(">BBHHBB", 1, kind, 1, len(content), 0, 0) + content
+
+
+def _request(**parameters: str) -> bytes:
+    """Return the bytes of a FastCGI request without a body."""
+    pairs = b"".join(bytes([len(name), len(text)]) + name.encode() + text.encode() for name, text in parameters.items())
+    responder = struct.pack(">HB5x", 1, 0)
+    return _record(BEGIN_REQUEST, responder) + _record(PARAMS, pairs) + _record(PARAMS) + _record(STDIN)
+
+
+class Webmail(Deployed):
+    """Roundcube, which also checks passwords for the fronts. Queried with php-fpm's ping, which a worker answers."""
+
+    name = "webmail"
+    port = 9000
+    groups = (Group("webmail", user="www-data"),)
+    question = Line(_request(SCRIPT_NAME="/ping", SCRIPT_FILENAME="/ping", REQUEST_METHOD="GET"))
+
+    @classmethod
+    def read(cls, reply: bytes, _instance: Instance, _known: Known) -> Answer:
+        """active, when a worker answers; the first line is a header."""
+        return Answer("active" if b": " in reply else "")
