@@ -89,9 +89,9 @@ def test_the_values_of_zitadels_own_chart_turn_them_off_too() -> None:
 
 
 def test_secrets_arrive_unchanged_and_other_settings_can_be_replaced(tmp_path: Path) -> None:
-    found = zitadels_variables(tmp_path, "zitadel.env.ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME=30m")
+    found = zitadels_variables(tmp_path, "zitadel.env.ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME=5m")
     assert found["ZITADEL_DATABASE_POSTGRES_USER_PASSWORD"] == 'DATABASE_PASSWORD: "$x'
-    assert found["ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME"] == "30m"
+    assert found["ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME"] == "5m"
     assert found["POD_IP"] == "198.18.0.20"
 
 

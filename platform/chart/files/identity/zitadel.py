@@ -53,7 +53,8 @@ def variables(passed: Mapping[str, str]) -> dict[str, str]:
         "DATABASE_POSTGRES_PORT": passed.get("DATABASE_PORT", "5432"),
         "DATABASE_POSTGRES_USER_PASSWORD": secret("DATABASE_PASSWORD"),
         # The pool keeps ZITADEL's size of 10. With the stand-in's 5, a node would update one projection at a time.
-        "DATABASE_POSTGRES_MAXCONNLIFETIME": f"{passed.get('DATABASE_MAX_CONN_LIFETIME_S', '60')}s",
+        # The lifetime is ZITADEL's too. With the stand-in's 60 s, most logins would prepare their statements again.
+        "DATABASE_POSTGRES_MAXCONNLIFETIME": f"{passed.get('DATABASE_MAX_CONN_LIFETIME_S', '1800')}s",
         "CACHES_CONNECTORS_REDIS_ADDR": f"{passed['REDIS_HOST']}:{passed.get('REDIS_PORT', '6379')}",
         "CACHES_CONNECTORS_REDIS_PASSWORD": secret("REDIS_PASSWORD"),
         "CACHES_CONNECTORS_REDIS_CLIENTNAME": f"zitadel:{passed['INSTANCE']}",

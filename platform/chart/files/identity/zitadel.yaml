@@ -3,7 +3,10 @@ ExternalSecure: true
 TLS: {Enabled: false}
 Log: {Level: warn}
 # Login v2 is a server of its own. Applications that do not ask for it get login v1, which is part of this program.
-DefaultInstance: {Features: {LoginV2: {Required: false}}}
+DefaultInstance:
+  Features: {LoginV2: {Required: false}}
+  # Each page of login v1 loads the texts of every allowed language, which takes a seventh of ZITADEL's CPU.
+  Restrictions: {AllowedLanguages: [en]}
 Caches:
   Connectors:
     Redis:
