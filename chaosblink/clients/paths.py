@@ -48,6 +48,10 @@ class Logins(PathKind):
         """Log each test user in once; return the problems with their remedies, and the settings that were seen."""
         raise NotImplementedError
 
+    def warnings(self, seen: dict[str, str]) -> list[str]:  # noqa: ARG002
+        """Return what may distort a run, given the settings that `try_all` has seen."""
+        return []
+
     def open_sessions(self) -> str:
         """Log users in before a fault, and return why that failed; empty if it succeeded."""
         raise NotImplementedError

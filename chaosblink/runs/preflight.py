@@ -111,6 +111,7 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
             checked.logins = True
             problems, checked.settings = logins_of(spec).try_all()
             checked.problems += problems
+            checked.warnings += logins_of(spec).warnings(checked.settings)
         elif stores.kind(kind):
             [leader] = [each for each in instances if servers.role(each) == servers.leading]
             if target.parts.managed:

@@ -15,7 +15,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.platform_file import Part
-from chaosblink.products.identity import login, login_forms, trial
+from chaosblink.products.identity import login, login_forms, openid, trial
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.waiting import until
 from tests.described.provider import serving
@@ -127,6 +127,24 @@ def test_a_refusal_is_quoted_with_its_remedy(zitadel, check, told, account, said
     [line], _ = check(**TOKEN, **account)
     assert said in line
     assert zitadel.sessions == 0
+
+
+@pytest.mark.parametrize(
+    ("users", "seen", "warned"),
+    [
+        (9, {"through": login_forms.FORMS}, True),
+        (1, {"through": login.SESSION_API}, True),
+        (10, {"through": login_forms.FORMS}, False),
+        (1, {"through": openid.PASSWORD_GRANT}, False),
+        (1, {}, False),
+    ],
+)
+def test_few_test_users_are_a_warning_only_at_zitadel(tmp_path, users, seen, warned):
+    (tmp_path / "account").write_text(json.dumps(ACCOUNT | {"username": "\n".join(map(str, range(users)))}))
+    found = trial.too_few_users(
+        OpenIdRoute("127.0.0.1", 1, "", "https://id.shop.test", str(tmp_path / "account")), seen
+    )
+    assert [f"10 test users instead of {users}," in line for line in found] == ([True] if warned else [])
 
 
 @pytest.mark.parametrize("forms", [True, False])

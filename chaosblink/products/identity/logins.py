@@ -53,6 +53,9 @@ class IdentityLogins(Logins):
     def try_all(self) -> tuple[list[str], dict[str, str]]:
         return trial.logins(OpenIdRoute.of(self.spec))
 
+    def warnings(self, seen: dict[str, str]) -> list[str]:
+        return trial.too_few_users(OpenIdRoute.of(self.spec), seen)
+
     def open_sessions(self) -> str:
         try:
             self._sessions.begin()

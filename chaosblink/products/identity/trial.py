@@ -10,11 +10,13 @@ import aiohttp
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.quotes import POLICIES, unanswered
 from chaosblink.products.identity.login import LoginFailed, Request, check
-from chaosblink.products.identity.openid import OpenIdPath
+from chaosblink.products.identity.openid import PASSWORD_GRANT, OpenIdPath
 from chaosblink.products.identity.route import OpenIdRoute
 from chaosblink.products.identity.server import discovery
 
 REACHED_WITHIN_S = LOGIN_WITHIN_S = 20.0
+USERS_AT_ZITADEL = 10
+"""With this many test users, an hour of runs adds fewer than 1,000 password checks to each."""
 ROLE = "give the user of login_client_token the role IAM_LOGIN_CLIENT"
 REMEDIES = {
     "unable to set instance": "set issuer to a domain of the ZITADEL instance",
@@ -42,6 +44,15 @@ def logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
     provider = OpenIdPath(route)
     problem = asyncio.run(_logins(provider, route))
     return ([f"identity: {problem}"], {}) if problem else ([], {"through": provider.way})
+
+
+def too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]:
+    """Return a warning if ZITADEL has few test users: each password check reads all of that user's earlier ones."""
+    users = len(OpenIdPath(route).accounts)
+    if seen.get("through", PASSWORD_GRANT) == PASSWORD_GRANT or users >= USERS_AT_ZITADEL:
+        return []
+    advice = f"list at least {USERS_AT_ZITADEL} test users instead of {users}, and replace them after a day of runs"
+    return [f"identity: each login makes a user of ZITADEL slower; {advice}"]
 
 
 async def _logins(provider: OpenIdPath, route: OpenIdRoute) -> str:
