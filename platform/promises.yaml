@@ -1,21 +1,27 @@
 # What BlinkChamber promises while parts of it fail: the release gates. Its bounds are defined only here.
 # A bound applies to every round: the largest value counts, never an average.
 #
-# The engine's promises are in chaosblink/judgement/promises.yaml. An entry with the id of one of them says only what
-# differs on BlinkChamber. An entry that is `like` another one takes its checker, arguments, unit and reason, and is
-# about the component under fault unless it names another.
+# The engine's promises are in chaosblink/judgement/promises.yaml. An entry that has the id of one of them, or is
+# `like` one of them or an entry above, says only what differs. It is about the component under fault unless it or its
+# model names another.
 # docs/reference/experiments.md explains the keys, and the tags by which a promise finds its experiments.
 
 # The row of the owner's document from which a component's promises come, unless an entry names its own `source`.
 sources:
-  vault: "Vault: >= 3 nodes, Raft, failover automatic"
-  postgresql: "PostgreSQL: 3 replicas, streaming replication"
-  redis: "Redis: 3 masters + 3 replicas + 3 Sentinels, failover automatic"
-  "{component}": "Vault, PostgreSQL, Redis: failover automatic"
+  vault: "Vault: >= 3 nodes, Raft storage, auto-unseal, failover automatic"
+  postgresql: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication, failover automatic"
+  pgpool: "PostgreSQL: 2 PgPool"
+  redis: "Redis: 3 masters + 3 replicas + 3 Sentinels, replication, persistent volumes, failover automatic"
+  sentinel: "Redis: 3 Sentinels"
+  "{component}": "Vault, PostgreSQL, Redis: replication, persistent volumes, failover automatic"
   bystanders: "Vault, PostgreSQL, Redis: each with its own failover"
-  identity: "ZITADEL: database PostgreSQL-HA"
-  mail: "Mailu: Postfix, Dovecot, Roundcube, nginx"
+  identity: "ZITADEL: >= 2 nodes behind a load balancer, PDB minAvailable 1, database PostgreSQL-HA"
+  edge: "ingress controller: the entrance"
+  backup: "PostgreSQL: automatic backups"
+  mail: "Mailu: Postfix, Dovecot, Roundcube, nginx, 2 or more in front, users in PostgreSQL-HA"
   eventrelay: "ZITADEL: event streaming with priority queues"
+  replica: "Longhorn: 3 replicas of a volume, failover by itself"
+  videoapp: "Custom apps: video processing"
 
 promises:
   # Outage of the component under fault
@@ -40,13 +46,11 @@ promises:
       repmgr retries first, so that a short network problem causes no failover (reconnect attempts x interval), and then
       promotes a standby; PgPool sees the new primary at its next streaming check. In a cluster, PgPool and the standby
       that writes wait for may also restart or get another address: 3 s more.
-    source: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication, failover automatic"
 
   - id: redis-writes-back
     like: writes-back
     sentence: A Redis set accepts writes again within {bound} after its master is killed
     applies_to: {methods: [kill], components: [redis], except: [leader-untouched]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 6000
     in_cluster: 10000
     reason: >-
@@ -73,33 +77,27 @@ promises:
     arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
     bound: 6000
     in_cluster: 7500
-    source: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication"
 
   - id: redis-switchover-writes-back
     like: vault-switchover-writes-back
     sentence: A Redis set accepts writes again within {bound} after its master was asked to hand over
     applies_to: {methods: [switchover], components: [redis]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 3000
     in_cluster: 5000
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels"
 
   - id: every-switchover-is-short
-    like: writes-never-stop-for-long
+    like: postgresql-switchover-writes-back
     sentence: In twenty planned leader changes in a row, writes and logins are never interrupted for more than {bound}
     case_name: In twenty planned changes in a row neither writes nor logins are ever away for more than 6 s
     case_name_in_cluster: In twenty planned changes in a row neither writes nor logins are ever away for more than 7.5 s
     applies_to: {tags: [many-switchovers]}
+    checker: each_outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
-    bound: 6000
-    in_cluster: 7500
-    unit: ms
     reason: As postgresql-switchover-writes-back, which allows the longest of the three.
 
   - id: vault-switchover-is-cheap
     sentence: A planned change of Vault's leader interrupts writes for at most half as long as a crash
     case_name: A planned change of Vault's leader keeps writes away for at most half as long as its crash does
-    component: vault
     applies_to: {methods: [switchover], components: [vault]}
     checker: cheaper_than
     arguments: {paths: ["{store}/persistent", "{store}/fresh"], crash: vault-leader-kill}
@@ -115,53 +113,45 @@ promises:
     case_name: A planned change of PostgreSQL's primary keeps writes away for at most half as long as its crash does
     applies_to: {methods: [switchover], components: [postgresql]}
     arguments: {paths: ["{store}/persistent", "{store}/fresh"], crash: postgresql-primary-kill}
-    bound: 50
-    source: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication"
 
   - id: redis-switchover-is-cheap
     like: vault-switchover-is-cheap
     sentence: A planned change of a Redis master interrupts writes for at most half as long as a crash
     case_name: A planned change of a Redis master keeps writes away for at most half as long as its crash does
     applies_to: {methods: [switchover], components: [redis]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"], crash: redis-master-kill}
-    bound: 50
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels"
+    arguments: {paths: ["{store}/persistent", "{store}/fresh"], crash: redis-master-kill}
 
   # Applications: stock clients that are never restarted
   - id: vault-applications-back
-    like: applications-back
+    like: vault-writes-back
     sentence: Applications can write to Vault again within {bound}, without a restart
     case_name: An application with a kept hvac session writes to Vault again within 8 s, without a restart
     case_name_in_cluster: An application with a kept hvac session writes to Vault again within 10 s, without a restart
     applies_to: {methods: [kill, switchover], components: [vault], except: [leader-untouched]}
-    bound: 8000
-    in_cluster: 10000
+    checker: applications
     reason: >-
       As vault-writes-back, for an application that keeps one hvac session. If it stayed with its old leader, it would
       fail until it is restarted.
 
   - id: postgresql-applications-back
-    like: applications-back
+    like: postgresql-writes-back
     sentence: Applications can write to PostgreSQL again within {bound}, without a restart
     case_name: Applications with psycopg's pool and with SQLAlchemy write again within 12 s, without a restart
     case_name_in_cluster: Applications with psycopg's pool and with SQLAlchemy write again within 15 s, without a restart
     applies_to: {methods: [kill, switchover], components: [postgresql], except: [leader-untouched]}
-    bound: 12000
-    in_cluster: 15000
+    checker: applications
     reason: >-
       As postgresql-writes-back, for applications with psycopg's pool and with SQLAlchemy. After a planned change the
       old primary keeps running, and a pool that stayed connected to it would have every write refused until the
       application is restarted.
-    source: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication, failover automatic"
 
   - id: redis-applications-back
-    like: applications-back
+    like: redis-writes-back
     sentence: Applications can write to Redis again within {bound}, without a restart
     case_name: Applications with redis-py, through the edge and through Sentinel, write again within 6 s, without a restart
     case_name_in_cluster: Applications with redis-py, through the edge and through Sentinel, write again within 10 s, without a restart
     applies_to: {methods: [kill, switchover], components: [redis], except: [leader-untouched]}
-    bound: 6000
-    in_cluster: 10000
+    checker: applications
     reason: >-
       As redis-writes-back, for applications with redis-py, through the edge and through Sentinel. redis-py pauses for
       up to 1 s between retries, which the bound includes.
@@ -170,7 +160,6 @@ promises:
   - id: vault-configured-bound
     sentence: Vault's current settings allow no outage longer than {bound}
     case_name: Vault's live configuration allows no outage above 8 s
-    component: vault
     applies_to: {methods: [kill], components: [vault], except: [leader-untouched]}
     checker: configured
     bound: 8000
@@ -197,7 +186,6 @@ promises:
   - id: below-configured-bound
     sentence: No outage lasts longer than the current settings allow
     case_name: No measured outage exceeds the bound computed from the live configuration
-    component: "{component}"
     applies_to: {tags: [leader-killed]}
     checker: below_configured
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
@@ -235,7 +223,6 @@ promises:
       methods: [storm]
       components: [postgresql, pgpool]
       except: [every-pod-replaced, every-pod-replaced-twice]
-    source: "PostgreSQL: streaming replication"
 
   - id: postgresql-transfers-keep-their-total
     applies_to:
@@ -243,13 +230,11 @@ promises:
       methods: [storm]
       components: [postgresql, pgpool]
       except: [every-pod-replaced, every-pod-replaced-twice]
-    source: "PostgreSQL: streaming replication"
 
   - id: one-failover
     reason: >-
       A leader that restarts and keeps leading counts as one change. A second failover right after the first can lose
       acknowledged Redis writes on a busy machine, although the outage looks short.
-    source: "Vault, PostgreSQL, Redis: failover automatic; docs/architecture.md, the platform"
 
   - id: one-failover-while-held
     reason: >-
@@ -259,7 +244,6 @@ promises:
 
   - id: old-leader-steps-down
     like: steps-down
-    sentence: A leader that was replaced steps down within {bound} after it returns
     case_name: A leader that was replaced stops saying that it leads within 15 s after it is back
     applies_to: {tags: [leader-returns, ended-at-a-stage], except: [node-kill]}
     bound: 15000
@@ -270,7 +254,6 @@ promises:
 
   # Faults at a stage of a failover
   - id: stage-is-hit
-    source: docs/measuring.md, silence proves nothing
 
   - id: vault-writes-back-after-a-second-kill
     like: writes-back
@@ -278,7 +261,6 @@ promises:
     applies_to: {tags: [second-at-a-stage], components: [vault]}
     bound: 15000
     reason: "As vault-writes-back-after-two: a majority is gone until one of the victims is back."
-    source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: postgresql-writes-back-after-a-second-kill
     like: writes-back
@@ -287,7 +269,6 @@ promises:
     arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
     bound: 60000
     reason: As postgresql-writes-back-after-two, whose second victim is the new primary.
-    source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: redis-writes-back-after-a-second-kill
     like: writes-back
@@ -295,29 +276,24 @@ promises:
     applies_to: {tags: [second-at-a-stage], components: [redis]}
     bound: 15000
     reason: "As redis-survives-a-power-cut: at worst, both servers of the set are down at once."
-    source: "Vault, PostgreSQL, Redis: failover automatic"
 
   # A server starts with an empty disk
   - id: an-empty-disk-loses-nothing
     like: nothing-acknowledged-is-lost
     sentence: No acknowledged write is lost when a server comes back with an empty disk
     applies_to: {tags: [empty-disk]}
-    bound: 0
     reason: >-
       Another server has every acknowledged write and must copy them all to the empty one, so the copies on every server
       are counted.
-    source: "Vault, PostgreSQL, Redis: persistent volumes, replication"
 
   - id: an-empty-disk-alone-loses-nothing
-    like: nothing-acknowledged-is-lost
+    like: an-empty-disk-loses-nothing
     sentence: No acknowledged write is lost when a server comes back with an empty disk while its leader is down or restarting
     case_name: No acknowledged write is lost when a server comes back empty while its leader is away, or after it
     applies_to: {tags: [empty-disk-alone]}
-    bound: 0
     reason: >-
       If an empty server became the leader, the others would copy its empty data when they return, and everything would
       be lost.
-    source: "Vault, PostgreSQL, Redis: persistent volumes, replication"
 
   - id: writes-go-on-beside-an-empty-disk
     like: writes-never-stop-for-long
@@ -347,7 +323,6 @@ promises:
     applies_to: {tags: [empty-disk, empty-disk-alone]}
     bound: 60000
     reason: The whole store is copied, which takes seconds at this size. The rest are the servers' own timeouts.
-    source: "Vault, PostgreSQL, Redis: persistent volumes, replication"
 
   # A server keeps running with a bad link, disk or clock
   - id: writes-back-after-a-bad-link-or-disk
@@ -367,24 +342,20 @@ promises:
     experiments: [vault-leader-full-disk]
     bound: 8000
     reason: A Raft leader that cannot append to its log steps down. The rest is as in vault-writes-back.
-    source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: writes-go-on-through-a-clock-jump
     sentence: No write fails when the clock of Vault's leader jumps
-    component: vault
-    experiments: [vault-leader-clock-jump]
+    applies_to: {tags: [clock], components: [vault]}
     checker: steady
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
     bound: 0
     unit: operations
     reason: Raft does not use the wall clock, and tokens and certificates are valid for longer than the jump.
-    source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: a-working-leader-stays
     like: no-leader-changes
     sentence: A leader that is slow or has the wrong time is not replaced
     applies_to: {tags: [leader-impaired], except: [postgresql-primary-packet-loss, vault-leader-full-disk]}
-    bound: 0
     reason: The leader still answers well within every timeout, and a failover would interrupt writes for seconds.
 
   # A storm
@@ -394,32 +365,22 @@ promises:
     component: vault
     applies_to: {tags: [storm]}
     arguments: {stores: vault, copies: {vault: 3}}
-    bound: 0
     reason: Two servers have every acknowledged write, and a wave hits only one of the three.
-    source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: storm-loses-nothing-in-postgresql
     like: storm-loses-nothing-in-vault
     sentence: PostgreSQL loses no acknowledged write in a storm
     component: postgresql
-    applies_to: {tags: [storm]}
     arguments: {stores: postgresql, copies: {postgresql: 3}}
-    bound: 0
-    source: "Vault, PostgreSQL, Redis: failover automatic"
 
   - id: one-leader-in-a-storm
   - id: logins-back-after-every-wave
     like: logins-back-after-waves
-    sentence: Logins succeed again within {bound} after each wave of a storm
-    component: identity
-    applies_to: {tags: [storm]}
     bound: 20000
     reason: A wave may end just as a failover begins, so the bound is that of logins-recover-without-answer.
 
   - id: redundant-after-every-wave
     like: redundant-after-waves
-    sentence: Full redundancy is back within {bound} after each wave of a storm
-    applies_to: {tags: [storm]}
     bound: 60000
     reason: As redundant-after-the-fault, for all stores together.
 
@@ -427,31 +388,25 @@ promises:
   - id: backups-bring-back
     sentence: A backup restores every write acknowledged before it exactly once, and no refused write
     case_name: All that was acknowledged before a backup comes back from it, nothing refused and nothing twice
-    component: backup
-    experiments: [every-store-lost]
+    applies_to: {tags: [backup], components: [backup]}
     checker: restored
     bound: 60000
     unit: ms
     reason: >-
       The experiment kills the servers right after a backup, so only the writes of that moment may be lost. Between
       scheduled backups, more may be lost.
-    source: "PostgreSQL: automatic backups"
 
   - id: backups-are-quick
+    like: backups-bring-back
     sentence: Restoring any store from its backup takes at most {bound}
     case_name: Every store can be read again within 52 s from its backup alone
-    component: backup
-    experiments: [every-store-lost]
     checker: restored_within
     bound: 52000
-    unit: ms
     reason: A public daily drill restores a volume of 1 GiB within 52 s, and this platform holds less.
-    source: "PostgreSQL: automatic backups"
 
   - id: alert-reaches-the-receiver
     sentence: A dead server causes exactly one alert, which arrives within {bound} and is resolved after the fault
     case_name: The alert for a dead server reaches the receiver within 74 s, once, ends with the fault, and no other comes
-    component: "{component}"
     applies_to: {tags: [down-until-alert]}
     checker: alert
     arguments: {expected: {postgresql: PostgreSQLDown, redis: RedisDown, vault: VaultSealed}}
@@ -464,7 +419,6 @@ promises:
   - id: standbys-keep-up
     sentence: No standby falls more than {bound} behind when the PostgreSQL primary changes
     case_name: By the platform's own metrics no standby is ever more than 30 s behind when its primary changes
-    component: postgresql
     applies_to: {methods: [kill, switchover], components: [postgresql], except: [leader-untouched]}
     checker: metric
     arguments: {expression: "1000 * max(postgresql_replication_lag_seconds)"}
@@ -488,12 +442,10 @@ promises:
     source: "ZITADEL: >= 2 nodes behind a load balancer; Vault Injector: secrets read from files"
 
   - id: logins-recover-with-postgresql
-    like: logins-back
+    like: postgresql-writes-back
     sentence: Logins succeed again within {bound} after the PostgreSQL primary is killed
     component: identity
-    applies_to: {methods: [kill], components: [postgresql], except: [leader-untouched]}
-    bound: 12000
-    in_cluster: 15000
+    arguments: {paths: [login]}
     reason: >-
       A login writes a session and events to PostgreSQL, so it needs the primary. Once writes succeed again, only dead
       pooled connections remain, and they fail at once. Logins therefore have the same bound as writes, also in a
@@ -503,9 +455,7 @@ promises:
     like: no-login-fails-without-vault
     sentence: No login fails because of a fault in Redis
     case_name: No login fails because a Redis master is killed
-    component: identity
     applies_to: {tags: [one-component], methods: [all-kill, rolling-restart], components: [redis, sentinel]}
-    bound: 0
     reason: >-
       Redis is identity's cache. An error counts as a miss and is answered from SQL, and after five errors a circuit
       breaker bypasses Redis for 60 s. A login may take longer by the cache's connection timeout, which is well below
@@ -532,19 +482,15 @@ promises:
     case_name: "An identity node is killed or its pod deleted: no login fails but those open at that moment"
     applies_to: {tags: [one-component], components: [identity], except: [identity-scale, service-account-token-revoked]}
     experiments: [postgresql-standby-drain]
-    bound: 0
     reason: >-
       The other node finds every session in SQL, and the edge retries refused connections there. Only a request that the
       dead node had already received cannot be retried safely.
-    source: "ZITADEL: >= 2 nodes behind a load balancer, PDB minAvailable 1"
 
   - id: no-login-fails-while-identity-is-scaled
     like: no-login-fails-without-vault
     sentence: No login fails while an identity node is added and removed again
     case_name: No login fails while an identity node is added and taken away again
-    component: identity
-    experiments: [identity-scale]
-    bound: 0
+    applies_to: {tags: [scale], components: [identity]}
     reason: >-
       A new node gets no login before it is ready. A node that is removed finishes the logins it has begun, and the edge
       sends those that it refuses to another node.
@@ -553,8 +499,7 @@ promises:
   - id: no-pod-is-made-without-its-secrets
     sentence: No identity pod is created without its secrets while the Vault injector is down
     case_name: While the injector is away the API refuses to make an identity pod
-    component: identity
-    experiments: [injector-webhook-down]
+    applies_to: {tags: [injector], components: [identity]}
     checker: refused
     bound: 0
     unit: pods
@@ -567,8 +512,7 @@ promises:
     like: redundant-again
     sentence: Every identity node is ready again within {bound} after the Vault injector returns
     case_name: Every identity node is ready again within 60 s after the injector is back
-    component: identity
-    experiments: [injector-webhook-down]
+    applies_to: {tags: [injector], components: [identity]}
     arguments: {since: heal}
     bound: 60000
     unit: ms after the fault
@@ -581,9 +525,7 @@ promises:
     like: no-login-fails-without-vault
     sentence: No login fails when identity's Vault tokens are revoked, nor while its pods are replaced to get new ones
     case_name: No login fails while identity's tokens for Vault are revoked and while its pods are replaced for new ones
-    component: identity
-    experiments: [service-account-token-revoked]
-    bound: 0
+    applies_to: {tags: [token], components: [identity]}
     reason: >-
       A node logs in to Vault when it starts and keeps what it reads; it does not need its token afterwards. Then one
       node at a time is replaced, as in identity-rolling-restart.
@@ -592,9 +534,7 @@ promises:
   - id: no-login-fails-while-certificates-change
     like: no-login-fails-without-vault
     sentence: No login fails while the CA and every certificate are replaced
-    component: identity
-    experiments: [certificates-replaced]
-    bound: 0
+    applies_to: {tags: [replace-ca]}
     reason: >-
       All servers trust both CAs before one presents a certificate of the new CA, and a server changes its certificate
       without closing a connection.
@@ -617,7 +557,6 @@ promises:
     reason: >-
       Restart, auto-unseal and catch-up take 1 to 2 s; the bound includes a crash back-off of 10 s and autopilot's
       stabilization. Until then, a second fault would cost the quorum.
-    source: "Vault: >= 3 nodes, Raft, auto-unseal"
 
   - id: postgresql-redundant-again
     like: redundant-again
@@ -637,7 +576,6 @@ promises:
     reason: >-
       Writes already wait for the restarted replica, so this is the outage plus Sentinel's next INFO (10 s), from which
       all three Sentinels learn of the replica, with one INFO to spare.
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels"
 
   - id: identity-redundant-again
     like: redundant-again
@@ -647,24 +585,20 @@ promises:
     reason: >-
       A restarted node reads its secrets from Vault again and connects to PostgreSQL and Redis; the bound includes a
       crash back-off of 10 s.
-    source: "ZITADEL: >= 2 nodes, PDB minAvailable 1"
 
   # A server that is not the leader is killed
   - id: postgresql-survives-a-standby
     like: writes-back
     sentence: PostgreSQL accepts writes again within {bound} after a standby is killed or its node drained
-    component: postgresql
-    experiments: [postgresql-standby-kill, postgresql-standby-drain]
+    applies_to: {tags: [leader-untouched], components: [postgresql]}
     bound: 5000
     reason: >-
       A commit waits for any one standby, and the other one is still up; PgPool uses only the primary. On a busy machine
       a write may miss its deadline (2 s), and so may the next one (2 s); reconnecting takes 1 s.
-    source: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication"
 
   - id: logins-recover-with-a-standby
-    like: logins-back
+    like: logins-recover-with-postgresql
     sentence: Logins succeed again within {bound} after a PostgreSQL standby is killed
-    component: identity
     applies_to: {methods: [kill], components: [postgresql], except: [leader-killed]}
     bound: 5000
     reason: Logins have the same bound as writes; see postgresql-survives-a-standby.
@@ -679,14 +613,12 @@ promises:
       The edge sends a refused connection to the other PgPool at once, and clients reopen connections that were closed.
       If a connection is neither refused nor served, the edge's check excludes the dead PgPool within 3 s (every second,
       three times).
-    source: "PostgreSQL: 2 PgPool"
 
   - id: logins-recover-with-a-pgpool
-    like: logins-back
+    like: postgresql-survives-a-pgpool
     sentence: Logins succeed again within {bound} after a PgPool is killed
     component: identity
-    applies_to: {methods: [kill], components: [pgpool]}
-    bound: 3000
+    arguments: {paths: [login]}
     reason: >-
       Like ZITADEL's, identity's pool tests only connections that were idle for a second, so a login may get one that
       died with PgPool. After a second none is left; 3 s also covers the edge's check.
@@ -695,22 +627,18 @@ promises:
     like: writes-go-on-through-a-clock-jump
     sentence: No write fails because a Vault standby is killed
     applies_to: {methods: [kill], components: [vault], except: [leader-killed]}
-    bound: 0
     unit: writes
     reason: The leader and the other standby are a majority, and the edge sends requests only to the leader.
-    source: "Vault: >= 3 nodes, Raft"
 
   - id: redis-waits-for-its-replica
     like: writes-back
     sentence: A Redis set accepts writes again within {bound} after its replica is killed
     applies_to: {methods: [kill], components: [redis], except: [leader-killed]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 6000
     reason: >-
       Each master has one replica, and min-replicas-to-write refuses writes until it has restarted (1 s), asked the
       Sentinels, loaded its file and synchronised, and the master has counted it (once a second). The bound is the same
       as for the master, since losing a replica should not cost more than losing a master.
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels"
 
   - id: redis-reads-go-on
     sentence: No read from the Redis set fails
@@ -724,19 +652,15 @@ promises:
     reason: >-
       The other server of the set answers reads, whatever its role; a client asks it when the first gives no answer
       within 300 ms.
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels"
 
   - id: no-write-notices-a-sentinel
     like: no-write-notices-a-standby
     sentence: No write fails because Sentinels are killed
     component: redis
     applies_to: {tags: [leader-untouched], components: [sentinel]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
-    bound: 0
     reason: >-
       Sentinels store no data. A client that knows its master needs no Sentinel, and any remaining one can tell a new
       client which server is the master.
-    source: "Redis: 3 Sentinels"
 
   - id: writes-survive-an-edge
     like: writes-back
@@ -752,25 +676,21 @@ promises:
       records; a refused connection carried no data. Only what was open through the dead edge cannot be retried safely.
       A cluster has one address, that of the Service: half of the new connections are refused until the kubelet has seen
       the death (it checks every second) and every node's kube-proxy knows of it (another second).
-    source: "ingress controller: the entrance"
 
   - id: logins-survive-an-edge
-    like: logins-back
+    like: logins-recover-with-postgresql
     sentence: Logins succeed again within {bound} after an edge instance is killed
-    component: identity
     applies_to: {methods: [kill], components: [edge]}
     bound: 3000
     reason: >-
       A browser tries the other address at once. Identity's own connections to PgPool may have died with the edge, and
       for a second its pool hands them out, because it tests only those that were idle for a second.
-    source: "ZITADEL: >= 2 nodes behind a load balancer"
 
   - id: no-leader-changes
   # Several servers are killed, at once or one after another
   - id: nothing-acknowledged-without-majority
     sentence: Vault accepts no write while two of its three nodes are down
     case_name: While two of three Vault nodes are dead nothing is acknowledged
-    component: vault
     applies_to: {methods: [two-kill], components: [vault]}
     checker: no_majority
     bound: 0
@@ -778,7 +698,6 @@ promises:
     reason: >-
       One node of three cannot know whether the other two have elected a new leader, so it could not guarantee a write
       that it acknowledges.
-    source: "Vault: >= 3 nodes, Raft"
 
   - id: vault-writes-back-after-two
     like: writes-back
@@ -789,7 +708,6 @@ promises:
       A node restarts within a second and then waits three heartbeat timeouts (3 s, at most twice that) before it asks
       for votes. Two elections of at most 2 s each, a second of takeover and the edge's check follow: 12.5 s, rounded
       up.
-    source: "Vault: >= 3 nodes, Raft, auto-unseal"
 
   - id: vault-writes-back-with-majority
     like: writes-back-after-its-end
@@ -799,7 +717,6 @@ promises:
     bound: 15000
     reason: >-
       As vault-writes-back-after-two, counted from the start of the two nodes; before it, no write may be acknowledged.
-    source: "Vault: >= 3 nodes, Raft, auto-unseal"
 
   - id: postgresql-survives-a-power-cut
     like: writes-back
@@ -812,11 +729,10 @@ promises:
       PgPool, which had no server left, learns which one is the primary.
 
   - id: logins-recover-after-a-power-cut
-    like: logins-back
+    like: postgresql-survives-a-power-cut
     sentence: Logins succeed again within {bound} after all PostgreSQL servers were killed at once
     component: identity
-    applies_to: {methods: [all-kill], components: [postgresql]}
-    bound: 30000
+    arguments: {paths: [login]}
     reason: Logins have the same bound as PostgreSQL's writes; see logins-recover-with-postgresql.
 
   - id: postgresql-writes-back-after-two
@@ -829,18 +745,15 @@ promises:
       The first failover takes 12 s. Then the remaining standby may have no repmgrd that knows the second primary. In
       that case a majority of standbys promotes one after 30 s (PG_ORPHAN_TIMEOUT), for which the first victim must
       answer again, and PgPool follows.
-    source: "PostgreSQL: 3 replicas + 2 PgPool, failover automatic"
 
   - id: logins-recover-after-two
     like: logins-recover-after-a-power-cut
     sentence: Logins succeed again within {bound} after the PostgreSQL primary and then the new primary are killed
     case_name: Logins succeed again within 60 s after the PostgreSQL primary and then the new one were killed
-    component: identity
     applies_to: {methods: [kill-again], components: [postgresql]}
     bound: 60000
 
   - id: one-leader-at-a-time-after-two
-    source: "Vault, PostgreSQL: failover automatic"
 
   - id: one-leader-at-a-time-while-pods-are-replaced
     applies_to: {tags: [every-pod-replaced], components: [vault, postgresql, redis]}
@@ -854,7 +767,6 @@ promises:
     case_name: Nothing is acknowledged by two leaders in turn while every pod is replaced, and then once more
     applies_to: {tags: [every-pod-replaced-twice]}
     arguments: {changes: 8}
-    bound: 0
     reason: >-
       Each replaced pod may have led, and may lead again: up to eight times when PostgreSQL is scaled to five servers
       and back to three.
@@ -865,19 +777,16 @@ promises:
     applies_to: {methods: [kill-again]}
     bound: 2
     reason: As one-failover, for each of the two faults.
-    source: "Vault, PostgreSQL: failover automatic"
 
   - id: redis-survives-a-power-cut
     like: writes-back
     sentence: A Redis set accepts writes again within {bound} after all Redis servers were killed at once
     applies_to: {methods: [all-kill], components: [redis]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 15000
     reason: >-
       The replica is back within a second. The old master waits until the Sentinels name the replica or their failover
       window is over (down-after 2 s + 6 s). Then it becomes a replica or resumes, and writes wait until the two are
       synchronised (2 s).
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels, persistent volumes"
 
   - id: power-cut-loss-is-bounded
     like: loss-is-bounded
@@ -891,7 +800,6 @@ promises:
       A master acknowledges a write before its replica has it. When both die, that write may be in only one file, and
       Sentinel may promote the other server. With appendfsync everysec, a server keeps writes in its memory for up to 2
       s while the disk is busy with an fsync.
-    source: "Redis: persistent volumes"
 
   - id: other-stores-keep-writing
     like: no-write-notices-a-standby
@@ -900,18 +808,14 @@ promises:
     component: bystanders
     applies_to: {methods: [all-kill, rolling-restart], components: [redis]}
     arguments: {paths: [postgresql/persistent, vault/persistent]}
-    bound: 0
     reason: As bystanders-keep-writing, but here the other Redis sets are hit as well.
-    source: "Vault, PostgreSQL: each with its own failover"
 
   - id: no-store-loses-anything
-    like: nothing-acknowledged-is-lost
+    like: bystanders-lose-nothing
     sentence: No acknowledged write is lost or duplicated in any store, and no refused write is stored
     case_name: No acknowledged write on any store is lost, refused yet there, or there twice
-    component: bystanders
     applies_to: {tags: [every-store]}
     arguments: {stores: all, copies: {postgresql: 3, vault: 3, redis: 2}}
-    bound: 0
     reason: The edge stores nothing. It could only do harm by sending a write twice, or to a server that does not lead.
 
   # The leader is frozen or cut off: it runs but does not answer
@@ -933,14 +837,12 @@ promises:
       A port that neither answers nor refuses costs each of repmgr's attempts its connection timeout: monitor interval 1
       s + 3 x (2 s + 1 s) + elections 3 s + promotion 1 s + reattaching 1.5 s + PgPool 2.5 s = 18 s. This is longer than
       for a primary that is killed (12 s), so it has its own promise.
-    source: "PostgreSQL: 3 replicas + 2 PgPool, failover automatic"
 
   - id: logins-recover-without-answer
-    like: logins-back
+    like: postgresql-writes-back-without-answer
     sentence: Logins succeed again within {bound} after the PostgreSQL primary is frozen or cut off
     component: identity
-    applies_to: {tags: [ended-at-a-stage], methods: [freeze, isolate], components: [postgresql]}
-    bound: 20000
+    arguments: {paths: [login]}
     reason: >-
       Logins have the same bound as PostgreSQL's writes: identity's connection attempts time out after 2 s, and its
       statements, with their connection, after 5 s.
@@ -949,7 +851,6 @@ promises:
     like: writes-back-after-its-end
     sentence: A Redis set accepts writes again within {bound} after its frozen or cut-off master is back
     applies_to: {tags: [ended-at-a-stage], methods: [freeze, isolate], components: [redis]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 15000
     reason: >-
       Each master has one replica, and writes are refused until that peer is back, so that none is lost. Sentinel
@@ -968,7 +869,6 @@ promises:
       A master stops acknowledging when its replica has been silent for more than min-replicas-max-lag (2 s). It counts
       whole seconds and checks once a second, so this may take 4 s. Writes that it accepts until then are lost when the
       other side fails over.
-    source: "Redis: replication, failover automatic"
 
   # A whole node is lost, with everything that runs on it
   - id: node-lost-postgresql-writes
@@ -981,7 +881,6 @@ promises:
       A lost node does not refuse connections, so they time out, as with a primary that is cut off (20 s). A PgPool and
       an edge are lost with it, and Services still lead there until the control plane has noticed (8 to 10 s with a
       grace of 16 s).
-    source: "PostgreSQL: 3 replicas + 2 PgPool, failover automatic"
 
   - id: node-lost-vault-writes
     like: writes-back
@@ -995,19 +894,16 @@ promises:
       with a grace of 16 s.
 
   - id: node-lost-logins
-    like: logins-back
+    like: node-lost-postgresql-writes
     sentence: Logins succeed again within {bound} after the node under PostgreSQL's primary is lost
     component: identity
-    applies_to: {tags: [node-lost], components: [postgresql]}
-    bound: 30000
+    arguments: {paths: [login]}
     reason: Logins have the same bound as PostgreSQL's writes; an identity node and an edge may be lost as well.
-    source: "ZITADEL: >= 2 nodes behind a load balancer; database PostgreSQL-HA"
 
   - id: node-lost-redis-reads
-    like: writes-back
+    like: node-lost-vault-writes
     sentence: Every Redis set can be read again within {bound} after a node is lost
     component: redis
-    applies_to: {tags: [node-lost]}
     arguments: {paths: [redis-1/read, redis-2/read, redis-3/read]}
     bound: 30000
     reason: >-
@@ -1024,7 +920,6 @@ promises:
       Each master has one replica, so a set that has lost a server refuses writes until it is back, and loses none. The
       server returns with its node: the kubelet starts and creates new sandboxes (10 to 20 s), a returned master is
       demoted after 8 s, and then the two synchronise.
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels, persistent volumes"
 
   - id: node-lost-postgresql-loses-nothing
     like: nothing-acknowledged-is-lost
@@ -1033,55 +928,43 @@ promises:
     component: postgresql
     applies_to: {tags: [node-lost]}
     arguments: {stores: postgresql, copies: {postgresql: 3}}
-    bound: 0
     reason: A commit waits for one synchronous standby, and standbys are on other nodes.
 
   - id: node-lost-vault-loses-nothing
-    like: nothing-acknowledged-is-lost
+    like: node-lost-postgresql-loses-nothing
     sentence: When a node is lost, no acknowledged write to Vault is lost or duplicated, and no refused write is stored
     case_name: No acknowledged write on Vault is lost, refused yet there, or there twice when a node is lost
     component: vault
-    applies_to: {tags: [node-lost]}
     arguments: {stores: vault, copies: {vault: 3}}
-    bound: 0
     reason: Vault commits by majority, and its servers are on different nodes.
-    source: "Vault: Raft storage"
 
   - id: node-lost-redis-loss-is-bounded
-    like: loss-is-bounded
+    like: power-cut-loss-is-bounded
     sentence: When a node is killed, Redis loses at most the last {bound} of writes
     case_name: "A node is killed: what Redis loses was acknowledged in the second before"
     component: redis
-    experiments: [node-kill, control-plane-kill]
+    applies_to: {tags: [node-lost], except: [freeze, partition]}
     arguments: {stores: redis, side: before, copies: {redis: 2}}
     bound: 1000
-    unit: ms before the fault
     reason: A master acknowledges a write before its replica has it, and the replica takes over without it.
-    source: "Redis: replication, failover automatic"
 
   - id: node-away-redis-loss-is-bounded
-    like: loss-is-bounded
+    like: partition-loss-is-bounded
     sentence: When a node is frozen or cut off, Redis loses at most the first {bound} of writes
     case_name: "A node is frozen or cut off: what Redis loses was acknowledged within 4 s after"
     component: redis
-    experiments: [node-pause, node-isolate]
+    applies_to: {tags: [node-lost], except: [kill]}
     arguments: {stores: redis, side: after, copies: {redis: 2}}
-    bound: 4000
-    unit: ms after the fault
     reason: As partition-loss-is-bounded; the run's clients are on the other side and cannot write to the lost node.
-    source: "Redis: replication, failover automatic"
 
   - id: no-login-fails-without-control-plane
     like: no-login-fails-without-vault
     sentence: Only logins in flight fail when the control plane is lost
     case_name: No login fails because the control plane is lost, but those open at that moment
-    component: identity
-    experiments: [control-plane-kill]
-    bound: 0
+    applies_to: {tags: [control-plane]}
     reason: >-
       The platform's servers find each other without the API, and no leader that a login needs is on that node: the
       steady state requires PostgreSQL's primary to be elsewhere, and Redis is only a cache.
-    source: "ZITADEL: >= 2 nodes behind a load balancer"
 
   - id: node-back-postgresql-redundant
     like: redundant-again
@@ -1102,29 +985,22 @@ promises:
     bound: 30000
     unit: ms after the fault
     reason: A restart waits until every server answers (at most 6 s); the bound includes a crash back-off of 10 s.
-    source: "PostgreSQL: 2 PgPool"
 
   - id: sentinel-redundant-again
-    like: redundant-again
+    like: pgpool-redundant-again
     sentence: All Sentinels know each other and agree on every master again within {bound} of the end of the fault
     applies_to: {methods: [kill, two-kill], components: [sentinel]}
-    arguments: {since: heal}
     bound: 30000
-    unit: ms after the fault
     reason: >-
       A Sentinel keeps what it knows in its configuration, and a hello (2 s) makes the others reconnect. The bound
       includes a crash back-off of 10 s and the next INFO (10 s).
-    source: "Redis: 3 Sentinels"
 
   - id: edge-redundant-again
-    like: redundant-again
+    like: pgpool-redundant-again
     sentence: Both edges answer again within {bound} of the end of the fault
     applies_to: {methods: [kill], components: [edge]}
-    arguments: {since: heal}
     bound: 15000
-    unit: ms after the fault
     reason: HAProxy starts within a second; the bound includes a crash back-off of 10 s.
-    source: "ingress controller: the entrance"
 
   - id: postgresql-redundant-after-two
     like: redundant-again
@@ -1143,15 +1019,12 @@ promises:
     reason: >-
       Three sets fail over or restart at the same time, and the Sentinels' next INFO follows (10 s). The bound is twice
       that of one set.
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels"
 
   - id: redundant-after-the-fault
-    like: redundant-again
+    like: pgpool-redundant-again
     sentence: Full redundancy is back within {bound} after the fault has ended
     applies_to: {tags: [held-then-undone]}
-    arguments: {since: heal}
     bound: 60000
-    unit: ms after the fault
     reason: >-
       The returned server must catch up. An old leader must notice that it was replaced and discard its own history;
       PostgreSQL may have to copy the whole database.
@@ -1164,21 +1037,16 @@ promises:
     component: mail
     applies_to: {tags: [with-mail]}
     arguments: {stores: dovecot, copies: {}}
-    bound: 0
     unit: mails
     reason: >-
       Postfix accepts a mail once it is on its own disk, and removes it once it is on Dovecot's. If Dovecot's answer was
       cut off, Postfix sends the mail again, and the duplicate is removed within five seconds.
 
   - id: mail-survives-its-stores
-    like: nothing-acknowledged-is-lost
+    like: every-mail-arrives-once
     sentence: Every accepted mail arrives unchanged and exactly once, even if PostgreSQL and Redis lose their leaders
     case_name: Every acknowledged mail arrives, unchanged and once, though PostgreSQL and Redis lose their leaders
-    component: mail
     experiments: [mail-stores-kill]
-    arguments: {stores: dovecot, copies: {}}
-    bound: 0
-    unit: mails
     reason: Neither store holds the mails themselves; Postfix keeps a mail until it can look up its mailbox.
 
   - id: mail-is-taken-again
@@ -1192,33 +1060,24 @@ promises:
     reason: >-
       There are two of each, and a refused client tries the other one at once. A server that does not even refuse costs
       its timeout: 1 s for a webmail server, 1.5 s for Postfix (connection and greeting).
-    source: "Mailu: 2 or more in front"
 
   - id: mail-is-read-and-shown-again
     like: mail-is-taken-again
     sentence: Mailboxes and webmail open again within {bound} after a Postfix, front-end or webmail server is killed
     case_name: Mailboxes and the webmail open again within 1.5 s after a Postfix, a front or a webmail is killed
-    component: mail
-    applies_to: {tags: [with-mail], components: [postfix, mailfront, webmail]}
     arguments: {paths: [dovecot/read, dovecot/webmail]}
-    bound: 1500
-    source: "Mailu: 2 or more in front"
 
   - id: mail-is-taken-without-dovecot
-    like: writes-back
+    like: mail-is-taken-again
     sentence: Mail is accepted without interruption when Dovecot is killed
     case_name: Mail is taken all the while when Dovecot is killed
-    component: mail
     applies_to: {methods: [all-kill], components: [dovecot]}
-    arguments: {paths: [dovecot/fresh]}
     bound: 0
     reason: The webmail servers check passwords, and Postfix keeps what it cannot deliver yet.
 
   - id: mailboxes-open-again
-    like: writes-back
+    like: mail-is-taken-without-dovecot
     sentence: Mailboxes open again within {bound} after Dovecot is killed
-    component: mail
-    applies_to: {methods: [all-kill], components: [dovecot]}
     arguments: {paths: [dovecot/read]}
     bound: 3000
     reason: >-
@@ -1226,10 +1085,9 @@ promises:
       Dovecot starts within another second.
 
   - id: mail-survives-a-power-cut
-    like: writes-back
+    like: mail-is-taken-again
     sentence: Mail, mailboxes and webmail work again within {bound} after all mail servers are killed
     case_name: Mail is taken, mailboxes and the webmail open again within 8 s after all servers of the mail are killed
-    component: mail
     experiments: [mail-all-kill]
     arguments: {paths: [dovecot/fresh, dovecot/read, dovecot/webmail]}
     bound: 8000
@@ -1238,15 +1096,12 @@ promises:
       which takes a second or two, and a Postfix whose first service failed waits a second.
 
   - id: mail-is-taken-after-postgresql
-    like: writes-back
+    like: mail-is-taken-again
     sentence: Mail is accepted again within {bound} after the PostgreSQL primary and a Redis master are killed
     case_name: Mail is taken again within 14 s after the PostgreSQL primary and a Redis master are killed
-    component: mail
     experiments: [mail-stores-kill]
-    arguments: {paths: [dovecot/fresh]}
     bound: 14000
     reason: Passwords are in PostgreSQL, which may take 12 s to accept writes again; reconnecting takes 2 s.
-    source: "Mailu: users in PostgreSQL-HA"
 
   - id: mail-redundant-again
     like: redundant-again
@@ -1261,7 +1116,6 @@ promises:
   - id: events-arrive-in-time
     sentence: Every event reaches its consumer within {bound}, even if the active relay or the consumer is killed
     case_name: Every event reaches its consumer within 8 s, also while the active relay or the consumer is killed
-    component: eventrelay
     applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_arrive
     bound: 8000
@@ -1276,8 +1130,7 @@ promises:
     like: vault-configured-bound
     sentence: The event relay's current settings delay no event by more than {bound}
     case_name: The event relay's live configuration lets no event be later than 8 s
-    component: eventrelay
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill]
+    applies_to: {tags: [one-component], components: [eventrelay], except: [every-pod-replaced]}
     bound: 8000
     source: docs/measuring.md, bounds
 
@@ -1285,8 +1138,7 @@ promises:
     like: events-arrive-in-time
     sentence: No event takes longer than the event relay's current settings allow
     case_name: No event is later than what the event relay's live configuration allows
-    component: eventrelay
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill]
+    applies_to: {tags: [one-component], components: [eventrelay], except: [every-pod-replaced]}
     bound: null
     reason: A later event means that the formula misses a cause, and the next event may break the promise.
     source: docs/measuring.md, bounds
@@ -1294,7 +1146,6 @@ promises:
   - id: every-event-is-delivered
     sentence: Every event that ZITADEL writes is delivered through the right queue, and no other event is
     case_name: Every event ZITADEL wrote is delivered from its own list, and none that it did not write
-    component: eventrelay
     applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_delivered
     bound: 0
@@ -1304,23 +1155,17 @@ promises:
       committed. A crash at any point therefore repeats a batch and never skips one.
 
   - id: events-have-their-effect-once
+    like: every-event-is-delivered
     sentence: No event takes effect twice, even if it is sent again
     case_name: No event has its effect twice, whatever is sent again
-    component: eventrelay
-    applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_once
-    bound: 0
-    unit: events
     reason: The consumer commits the ids of a batch in the same transaction as its work, in its own database.
 
   - id: events-keep-their-order
+    like: every-event-is-delivered
     sentence: Each queue delivers its events in the order in which ZITADEL wrote them
     case_name: Events are delivered in the order in which ZITADEL wrote them, list by list
-    component: eventrelay
-    applies_to: {tags: [one-component], components: [eventrelay]}
     checker: events_in_order
-    bound: 0
-    unit: events
     reason: >-
       One relay at a time appends events, with one cursor, and one consumer at a time works on a queue. The next
       consumer begins with the unfinished batch.
@@ -1328,9 +1173,7 @@ promises:
   - id: no-login-fails-without-events
     like: no-login-fails-without-vault
     sentence: No login fails because the event relay or a consumer is killed
-    component: identity
     applies_to: {tags: [one-component], components: [eventrelay]}
-    bound: 0
     reason: Events are read from the database afterwards; no step of a login waits for a relay.
     source: "ZITADEL: event streaming with priority queues"
 
@@ -1338,8 +1181,7 @@ promises:
     like: redundant-again
     sentence: An active relay, a standby relay and the consumer are running again within {bound}
     case_name: One relay is active, the other stands by and the consumer works again within 30 s
-    component: eventrelay
-    experiments: [eventrelay-active-kill, eventrelay-consumer-kill]
+    applies_to: {tags: [one-component], components: [eventrelay], except: [every-pod-replaced]}
     bound: 30000
     reason: >-
       A restart, with the connections to PostgreSQL and Redis, takes 1 to 3 s; the bound includes a crash back-off of 10
@@ -1363,13 +1205,11 @@ promises:
     reason: >-
       As postgresql-writes-back, counted from the deletion. An orderly shutdown writes a checkpoint and waits until the
       standbys have it; only then does repmgr notice that the primary is gone.
-    source: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication, failover automatic"
 
   - id: redis-writes-back-after-its-pod
     like: writes-back
     sentence: A Redis set accepts writes again within {bound} after the pod of its master is deleted
     applies_to: {methods: [pod-delete, pod-force], components: [redis]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 10000
     reason: >-
       As redis-writes-back. The replica that writes wait for is a new pod, which must be scheduled, mount its volume and
@@ -1378,7 +1218,6 @@ promises:
   - id: logins-recover-after-a-postgresql-pod
     like: logins-recover-after-a-power-cut
     sentence: Logins succeed again within {bound} after the pod of the PostgreSQL primary is deleted
-    component: identity
     applies_to: {tags: [leader-pod-deleted], components: [postgresql]}
     bound: 15000
 
@@ -1386,8 +1225,7 @@ promises:
     like: writes-never-stop-for-long
     sentence: While every Vault pod is replaced, writes are never interrupted for more than {bound} at a time
     case_name: While every Vault pod is replaced, writes are never away for more than 10 s at a time
-    component: vault
-    experiments: [vault-rolling-restart, vault-configuration-change]
+    applies_to: {tags: [every-pod-replaced, every-pod-replaced-twice], components: [vault]}
     bound: 10000
     reason: >-
       A rolling restart deletes one pod after another, and each may be the leader; see vault-writes-back-after-its-pod.
@@ -1402,26 +1240,22 @@ promises:
     reason: >-
       A rolling restart deletes one pod after another, and each may be the primary; see
       postgresql-writes-back-after-its-pod.
-    source: "PostgreSQL: 3 replicas + 2 PgPool, streaming replication, failover automatic"
 
   - id: redis-is-upgraded-in-service
     like: writes-never-stop-for-long
     sentence: While every Redis pod is replaced, writes to a set are never interrupted for more than {bound} at a time
     case_name: While every Redis pod is replaced, writes to a set are never away for more than 10 s at a time
     applies_to: {methods: [rolling-restart], components: [redis]}
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
     bound: 10000
     reason: >-
       Each pod of a set is replaced once, as master or as the replica that writes wait for; see
       redis-writes-back-after-its-pod.
 
   - id: postgresql-is-scaled-in-service
-    like: writes-never-stop-for-long
+    like: postgresql-is-upgraded-in-service
     sentence: While PostgreSQL is scaled to five servers and back, writes and logins are never interrupted for more than {bound} at a time
     case_name: While PostgreSQL is scaled to five and back, writes and logins are never away for more than 30 s at a time
-    component: postgresql
-    experiments: [postgresql-scale]
-    arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
+    applies_to: {tags: [scale], components: [postgresql]}
     bound: 30000
     reason: >-
       Every server restarts to learn its new peers, and so does every PgPool at the same time. The server that takes
@@ -1434,7 +1268,7 @@ promises:
     sentence: While the edges restart for new Redis replicas, logins are never interrupted for more than {bound} at a time
     case_name: While the edges are replaced beside the Redis pods, logins are never away for more than 3 s at a time
     component: identity
-    experiments: [redis-scale]
+    applies_to: {tags: [scale], components: [redis]}
     bound: 3000
     reason: An edge restarts to learn the new servers; see clients-follow-while-pods-are-replaced.
     source: "Procedures: scale"
@@ -1443,9 +1277,7 @@ promises:
     like: writes-never-stop-for-long
     sentence: While Redis masters gain and lose a second replica, writes are never interrupted for more than {bound} at a time
     case_name: While Redis masters get a second replica and lose it, writes are never away for more than 20 s at a time
-    component: redis
-    experiments: [redis-scale]
-    arguments: {paths: ["redis-{set}/persistent", "redis-{set}/fresh"]}
+    applies_to: {tags: [scale], components: [redis]}
     bound: 20000
     reason: >-
       Scaling restarts no server, but the same upgrade restarts all of them if the release came from another chart. Both
@@ -1496,12 +1328,9 @@ promises:
     like: redis-reads-go-on
     sentence: No read from any Redis set fails while a node is drained
     case_name: Reads from every Redis set go on without one failure while a node is drained
-    component: redis
     applies_to: {methods: [drain], components: [postgresql]}
     arguments: {paths: [redis-1/read, redis-2/read, redis-3/read]}
-    bound: 0
     reason: No two servers of a set share a node; see redis-reads-go-on.
-    source: "Redis: 3 masters + 3 replicas + 3 Sentinels"
 
   # The replicated volume and the tenant's application on it
   - id: uploads-lose-nothing
@@ -1511,7 +1340,6 @@ promises:
     component: videoapp
     applies_to: {tags: [with-uploads]}
     arguments: {stores: under-fault, copies: {videoapp: 2}}
-    bound: 0
     unit: chunks
     reason: >-
       A chunk is acknowledged once its file is on every running replica and its row is committed. Every step can safely
@@ -1527,24 +1355,20 @@ promises:
     reason: >-
       The replica's connection ends with it, and the others have every write, so no client waits. An upload in progress
       may be slow for a moment, because the replica is rebuilt meanwhile.
-    source: "Longhorn: 3 replicas of a volume, failover by itself"
 
   - id: uploads-back-after-a-hung-replica
-    like: writes-back
+    like: uploads-go-on-without-a-replica
     sentence: Uploads are back within {bound} after a replica of the volume hangs
     applies_to: {methods: [freeze], components: [replica]}
-    arguments: {paths: [videoapp/upload]}
     bound: 12000
     reason: >-
       A write waits for every replica. A silent one is detached after 8 s, as in Longhorn, and a ping every 2 s detects
       it; detaching it and finishing the writes that waited takes up to 2 s.
-    source: "Longhorn: 3 replicas of a volume, failover by itself"
 
   - id: uploads-back-after-the-volume
-    like: writes-back
+    like: uploads-go-on-without-a-replica
     sentence: Uploads are back within {bound} after the volume's controller, or the server that mounts it, is killed
     applies_to: {methods: [kill], components: [fileservice, volume]}
-    arguments: {paths: [videoapp/upload]}
     bound: 16000
     reason: >-
       There is only one of each, since two would destroy the file system. The server that mounts the volume reconnects
@@ -1553,22 +1377,19 @@ promises:
     source: "Longhorn: 3 replicas of a volume, failover by itself"
 
   - id: uploads-back-after-an-instance
-    like: writes-back
+    like: uploads-go-on-without-a-replica
     sentence: Uploads are back within {bound} after an instance of the video application is killed
     applies_to: {methods: [kill], components: [videoapp]}
-    arguments: {paths: [videoapp/upload]}
     bound: 3000
     reason: >-
       The edge excludes a dead instance after three checks (1 s), and its requests in progress end after 2 s at most.
-    source: "Custom apps: video processing"
 
   - id: uploads-back-after-the-primary
-    like: writes-back
+    like: uploads-go-on-without-a-replica
     sentence: Uploads are back within {bound} after the PostgreSQL primary is killed, without a restart of the application
     case_name: Uploads are back within 14 s after the PostgreSQL primary is killed, and nobody restarts the application
     component: videoapp
     experiments: [videoapp-without-primary]
-    arguments: {paths: [videoapp/upload]}
     bound: 14000
     reason: As postgresql-writes-back, plus 2 s in which the application's pool reconnects.
     source: "Custom apps: video processing; PostgreSQL: failover automatic"
@@ -1586,10 +1407,8 @@ promises:
 
   # The experiment itself
   - id: fault-bites
-    source: docs/architecture.md, a round
 
   - id: fault-is-gone
-    source: docs/architecture.md, a round
 
   - id: sessions-last
     source: "ZITADEL: identity platform, sessions"

@@ -123,6 +123,18 @@ def test_an_entry_is_like_an_engines_promise_or_one_above(tmp_path):
         load(file)
 
 
+def test_a_bound_or_checker_of_its_own_drops_what_belongs_to_the_models(tmp_path):
+    first = {"id": "a", "like": "writes-back", "sentence": "s", "experiments": ["storm"], "bound": 1, "in_cluster": 2}
+    others = [{"id": "b", "like": "a", "bound": 3}, {"id": "c", "like": "a", "checker": "applications"}]
+    file = tmp_path / "mine.yaml"
+    file.write_text(
+        yaml.safe_dump({"sources": {"{component}": "ours"}, "promises": [first | {"reason": "r"}, *others]})
+    )
+    a, b, c = load(file)
+    assert (b.bound, b.in_cluster, b.arguments) == (3, None, a.arguments)
+    assert (c.bound, c.in_cluster, c.arguments) == (1, 2, {})
+
+
 def test_a_released_files_entries_for_described_platforms_are_ignored(tmp_path):
     file = one_promise(tmp_path, "{experiments: [storm], anywhere: {tags: [own-file]}}")
     only_described = {"id": "$component-x", "anywhere": {"tags": ["may-lose"], "bound": "may_lose"}, "bound": None}

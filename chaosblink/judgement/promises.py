@@ -19,8 +19,15 @@ from chaosblink.schemas import Schema, did_you_mean, problems
 
 OF_ENGINE_ONLY = ("name", "applies_to", "needs", "for_each")
 """The keys of the engine's entries that say where a promise applies, and are not part of it."""
-ALIKE = ("checker", "arguments", "unit", "reason")
-"""The keys that an entry takes from the one that it is `like`."""
+REPLACES = {
+    "like": ("name", "source"),
+    "sentence": ("case_name", "case_name_in_cluster"),
+    "checker": ("arguments",),
+    "bound": ("in_cluster",),
+    "applies_to": ("experiments",),
+    "experiments": ("applies_to",),
+}
+"""An entry that states one of these keys does not take the keys beside it from the entry that it is `like`."""
 OWN = "promises.json"
 """In a run's folder: the promises that it was first judged by."""
 ASKED = "promises-asked.json"
@@ -94,7 +101,17 @@ def _engines_files() -> list[dict[str, Any]]:
 
 def of_engine() -> list[dict[str, Any]]:
     """Return the entries that hold for every platform, with the words and bounds that a description fills in."""
-    return [dict(entry) for file in _engines_files() for entry in file.get("promises", ())]
+    found: dict[str, dict[str, Any]] = {}
+    for entry in (entry for file in _engines_files() for entry in file.get("promises", ())):
+        found[entry.get("name", entry["id"])] = _merged(found[entry["like"]] if "like" in entry else {}, entry)
+    return list(found.values())
+
+
+def _merged(model: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, Any]:
+    """Return an entry with all that it takes from the one that it is like."""
+    own = {other for key in written for other in REPLACES.get(key, ())}
+    taken = {key: value for key, value in model.items() if key not in own}
+    return taken | {key: value for key, value in written.items() if key not in ("like", "anywhere")}
 
 
 def for_own_experiments() -> list[Promise]:
@@ -159,47 +176,45 @@ def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
     if not isinstance(content, dict) or not isinstance(content.get("promises"), list):
         raise PromiseError(f"{path}: it has no list `promises`")
     found: dict[str, dict[str, Any]] = {}
-    for number, written in enumerate(content["promises"], 1):
-        name = str(written["id"]) if isinstance(written, dict) and written.get("id") else f"promise {number}"
-        try:
-            entry = _completed(written, found, content.get("sources")) if isinstance(written, dict) else written
-        except LookupError as unknown:
-            raise PromiseError(f"{path}: {name}: {unknown}") from None
-        if isinstance(entry, dict) and entry.get("applies_to") == kinds.NONE:
-            continue
+    models = {entry.get("name", entry["id"]): _for_a_file(entry) for entry in of_engine()}
+    for number, entry in enumerate(content["promises"], 1):
+        name = f"promise {number}"
+        if isinstance(entry, dict):
+            name = str(entry.get("id") or name)
+            if _is_off(entry):
+                continue
+            like = str(entry.get("like", "" if "checker" in entry else name))
+            if "like" in entry and like not in models:
+                unknown = f"neither the engine nor an entry above has {like}{did_you_mean(like, models)}"
+                raise PromiseError(f"{path}: {name}: like: {unknown}")
+            models[name] = _merged(models.get(like, {}), entry)
+            entry = _defaults(models[name], content.get("sources")) | models[name]
         if wrong := "it is listed more than once" if name in found else next(_problems(entry), ""):
             raise PromiseError(f"{path}: {name}: {wrong}")
         found[name] = entry
     return list(found.values())
 
 
-def _completed(written: dict[str, Any], earlier: Mapping[str, dict[str, Any]], sources: Any) -> dict[str, Any]:
-    """Return an entry with the keys of the one that it is `like`, or of the engine's promise with its id.
+def _for_a_file(entry: dict[str, Any]) -> dict[str, Any]:
+    """Return an engine's entry without what only a platform file or the fault decides."""
+    fixed = {key: value for key, value in entry.items() if "$" not in str(value) and value != "{component}"}
+    return {key: value for key, value in fixed.items() if key not in ("name", "needs", "for_each")}
 
-    An entry that names its checker takes nothing from the engine. LookupError if there is no such promise.
-    """
-    entry = {key: value for key, value in written.items() if key not in ("like", "anywhere")}
-    if "anywhere" in written and not {"applies_to", "experiments"} & entry.keys():  # a released file has the engine's
-        return {"applies_to": kinds.NONE}
-    taken: dict[str, Any] = {}
-    if "like" in written:
-        known = {each.get("name", each["id"]): each for each in of_engine()} | dict(earlier)
-        if (like := str(written["like"])) not in known:
-            raise LookupError(f"like: neither the engine nor an entry above has {like}{did_you_mean(like, known)}")
-        taken = {key: value for key, value in known[like].items() if key in ALIKE}
-        kind = written.get("applies_to")
-        hit = kind.get("components") if isinstance(kind, dict) else None
-        taken["component"] = hit[0] if isinstance(hit, list) and len(hit) == 1 else "{component}"
-    elif "checker" not in written:
-        taken = next((each for each in of_engine() if each["id"] == written.get("id")), {})
-        taken.pop("needs", None)
-        if "experiments" in written:
-            taken.pop("applies_to", None)
-    taken = {key: value for key, value in taken.items() if "$" not in str(value)}  # only a platform file fills those
-    component = str((taken | entry).get("component"))
-    if isinstance(sources, dict) and component in sources:
-        taken["source"] = sources[component]
-    return taken | entry
+
+def _is_off(entry: dict[str, Any]) -> bool:
+    """Return whether an entry applies to nothing; a released file also holds the engine's promises, as `anywhere`."""
+    only_anywhere = "anywhere" in entry and not {"applies_to", "experiments"} & entry.keys()
+    return only_anywhere or entry.get("applies_to") == kinds.NONE
+
+
+def _defaults(entry: dict[str, Any], sources: Any) -> dict[str, Any]:
+    """Return the component under fault, and the file's source for the component that the entry is about."""
+    kind = entry.get("applies_to")
+    hit = kind.get("components") if isinstance(kind, dict) else None
+    found = {"component": hit[0] if isinstance(hit, list) and len(hit) == 1 else "{component}"}
+    if isinstance(sources, dict) and (about := str((found | entry)["component"])) in sources:
+        found["source"] = sources[about]
+    return found
 
 
 def _problems(entry: Any) -> Iterator[str]:
@@ -273,12 +288,3 @@ def judged_by(run: Path, target: str) -> str:
     bounds = {promise.id: promise.on(target).bound for promise in of_run(run)}
     changed = [f"{name} ({today[name]}, not {was})" for name, was in bounds.items() if today.get(name, was) != was]
     return f"the run's own; changed since: {', '.join(changed)}" if changed else "the run's own"
-
-
-def __getattr__(name: str) -> Any:
-    """Return the constants of earlier releases, which are now read on demand."""
-    if name == "FOR_USERS_EXPERIMENTS":
-        return tuple(for_own_experiments())
-    if name == "PROMISES" and (platforms := plugins.every("promises")):
-        return next(iter(platforms.values())).PROMISES
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

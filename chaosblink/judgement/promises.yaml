@@ -12,7 +12,7 @@
 #                applications   it has stock clients
 #                logins         the platform has an identity provider
 #   for_each   `path` makes one promise for each path of the user's application, with its $name and $path
-#   name       by which a platform's own promise can be `like` this one, if the id depends on the experiment
+#   name       by which another promise can be `like` this one, if the id depends on the experiment
 #
 # $component is the component under fault, $event what happens to it, and $suffix the rest of the experiment's name,
 # which is empty for the default kills. A user's own experiment has only the tag own-file.
@@ -32,15 +32,13 @@ promises:
     reason: A fault in one server should cost time, but no acknowledged write.
 
   - id: bystanders-lose-nothing
+    like: nothing-acknowledged-is-lost
     sentence: No acknowledged write is lost or duplicated in any other store, and no refused write is stored
     case_name: No acknowledged write on any other store is lost, refused yet there, or there twice
     component: bystanders
     applies_to: {tags: [one-component, own-file], except: [storm]}
     needs: {other_stores: true}
-    checker: durability
     arguments: {stores: bystanders, copies: $copies}
-    bound: 0
-    unit: writes
     reason: The stores replicate independently of each other, so a fault in one cannot affect the data of another.
 
   - id: one-leader-acknowledges
@@ -70,15 +68,11 @@ promises:
       acknowledged writes on a busy machine, although the outage looks short.
 
   - id: one-failover-while-held
+    like: one-failover
     sentence: A leader that is frozen or cut off is replaced once, and confirms no write when it returns
     case_name: A leader that is frozen or cut off is replaced once, and leads no more when it is back
-    component: "{component}"
     applies_to: {tags: [leader-returns]}
-    needs: {store: true}
-    checker: failover
     arguments: {returns: true}
-    bound: 1
-    unit: leader changes
     reason: >-
       As one-failover. A leader that resumes does not know that it was replaced. Its claim to lead does not count as a
       change while its successor keeps leading; old-leader-steps-down limits how long it may last.
@@ -106,27 +100,20 @@ promises:
     reason: A failover interrupts writes for seconds. One without a cause is a defect of the failover itself.
 
   - id: one-leader-at-a-time-after-two
+    like: one-leader-acknowledges
     sentence: Two leaders never accept writes at the same time, even if the first one leads again later
     case_name: Nothing is acknowledged by two leaders in turn, also when leadership goes back to the first
-    component: "{component}"
     applies_to: {tags: [second-at-a-stage], methods: [kill-again]}
-    needs: {names_servers: true}
-    checker: single_leader
     arguments: {changes: 2}
-    bound: 0
     unit: turns
     reason: As one-leader-acknowledges, but after a second fault the first victim may lead again.
 
   - id: one-leader-at-a-time-while-pods-are-replaced
+    like: one-leader-at-a-time-after-two
     sentence: Two leaders never accept writes at the same time while every pod is replaced
     case_name: Nothing is acknowledged by two leaders in turn while every pod is replaced
-    component: "{component}"
     applies_to: {tags: [every-pod-replaced]}
-    needs: {names_servers: true}
-    checker: single_leader
     arguments: {changes: 3}
-    bound: 0
-    unit: turns
     reason: >-
       Each of three replaced pods may have led. If two servers led at once, the acknowledging server would change more
       often than that within a second.
@@ -280,28 +267,19 @@ promises:
 
   - id: $component-logins-within$suffix
     name: logins-back
+    like: writes-back
     sentence: Logins succeed again within {bound} after $event
     case_name: Logins succeed again in time after $event
-    component: $component
-    applies_to: {except: [storm, own-file, restarted, every-pod-replaced, many-switchovers]}
     needs: {logins: true}
-    checker: outage
     arguments: {paths: [login]}
-    bound: back_within
-    unit: ms
-    reason: $component.back_within
 
   - id: $component-applications-within$suffix
     name: applications-back
+    like: writes-back
     sentence: Applications write again within {bound} after $event, without a restart
     case_name: Applications write again in time after $event
-    component: $component
-    applies_to: {except: [storm, own-file, restarted, every-pod-replaced, many-switchovers]}
     needs: {applications: true}
     checker: applications
-    bound: back_within
-    unit: ms
-    reason: $component.back_within
 
   - id: $component-writes-after-a-restart
     name: writes-back-after-its-end
@@ -316,53 +294,35 @@ promises:
     reason: $component.back_within. A kubelet waits longer before each further restart, which does not count.
 
   - id: $component-logins-after-a-restart
+    like: writes-back-after-its-end
     sentence: Logins succeed again within {bound} after the killed leader has been restarted
     case_name: Logins succeed again in time after a restart in place
-    component: $component
-    applies_to: {tags: [restarted]}
     needs: {logins: true}
-    checker: after_heal
     arguments: {paths: [login]}
-    bound: back_within
-    unit: ms after the fault
     reason: $component.back_within
 
   - id: $component-writes-while-replaced
     name: writes-never-stop-for-long
+    like: writes-back
     sentence: Writes never stop for more than {bound} while $event
     case_name: Writes never stop for long while $event
-    component: $component
     applies_to: {tags: [every-pod-replaced]}
-    needs: {store: true}
     checker: each_outage
     arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
-    bound: back_within
     unit: ms at a time
-    reason: $component.back_within
 
   - id: $component-logins-while-replaced
     name: logins-never-stop-for-long
+    like: writes-never-stop-for-long
     sentence: Logins never stop for more than {bound} while $event
     case_name: Logins never stop for long while $event
-    component: $component
-    applies_to: {tags: [every-pod-replaced]}
     needs: {logins: true}
-    checker: each_outage
     arguments: {paths: [login]}
-    bound: back_within
-    unit: ms at a time
-    reason: $component.back_within
 
   - id: $component-writes-while-handed-over
-    sentence: Writes never stop for more than {bound} while $event
-    case_name: Writes never stop for long while $event
-    component: $component
+    like: writes-never-stop-for-long
     applies_to: {tags: [many-switchovers]}
-    checker: each_outage
-    arguments: {paths: ["{store}/persistent", "{store}/fresh"]}
-    bound: back_within
-    unit: ms at a time
-    reason: $component.back_within
+    needs: {}
 
   - id: $component-redundant-within$suffix
     name: redundant-again
@@ -390,14 +350,11 @@ promises:
     reason: $store.may_lose
 
   - id: $component-loses-nothing
+    like: nothing-acknowledged-is-lost
     sentence: No store loses an acknowledged write, except one that may lose some
-    component: "{component}"
     applies_to: {tags: [storm, every-store]}
     needs: {safe_stores: true}
-    checker: durability
     arguments: {stores: $safe_stores, copies: $copies}
-    bound: 0
-    unit: writes
     reason: A drain, or a wave of a storm, may hit any store.
 
   - id: $name-within-$component$suffix
@@ -413,16 +370,13 @@ promises:
     reason: back_within
 
   - id: $name-within-$component$suffix-each
+    like: $name-within-$component$suffix
     sentence: The path $name never stops answering for more than {bound}
     case_name: The path $name never stops answering for long
-    component: $name
     applies_to: {tags: [storm, own-file, every-pod-replaced, many-switchovers]}
-    for_each: path
     checker: each_outage
     arguments: {paths: [$path]}
-    bound: back_within
     unit: ms at a time
-    reason: back_within
 
   - id: own-steady-state
     sentence: The experiment runs to its end, and its steady state holds

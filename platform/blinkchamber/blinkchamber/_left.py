@@ -117,6 +117,7 @@ LEFT: dict[str, dict[str, str]] = {
     "judgement.checkers.rounds": {RETIRED: "STORES"},
     "judgement.kinds": {RETIRED: "ANYWHERE Tags tags_in"},
     "judgement.machine": {RETIRED: "OTHERS_SHARE"},
+    "judgement.promises": {"blinkchamber.promised": "PROMISES", RETIRED: "FOR_USERS_EXPERIMENTS"},
     "judgement.recorded_run": {"report.verdict_view": "title"},
     "observer.processes": {
         "blinkchamber.samplers": "COUNTED ORPHANED_S CpuSampler OthersSampler read_processes",

@@ -205,6 +205,7 @@ def _tasks() -> Any:
 
 _DERIVED: dict[str, Callable[[], Any]] = {
     "ANYWHERE": lambda: _now("judgement.kinds:KIND") | {"additionalProperties": True},
+    "FOR_USERS_EXPERIMENTS": lambda: tuple(_now("judgement.promises:for_own_experiments")()),
     "KINDS": lambda: {name: kind_of(name) for name in _now("components:describable")()},
     "PORT_NAMES": lambda: {name: kind for kind, signs in _signs().items() for name in signs.port_names},
     "PRODUCTS": lambda: tuple(product for signs in _signs().values() for product in signs.products),
