@@ -28,10 +28,10 @@ class Server:
         self._where: Where = ("database", pod)
         self._password = target.secret("postgres-password")
 
-    def __call__(self, *command: str, given: str = "") -> str:
-        """Run a program and return its standard output; its standard input is the password's line, then `given`."""
+    def __call__(self, *command: str, stdin: str = "") -> str:
+        """Run a program and return its standard output; its standard input is the password's line, then `stdin`."""
         line = with_secret("PGPASSWORD", *command)
-        return self._kubectl.inside(self._where, *line, given=f"{self._password}\n{given}", within=300)
+        return self._kubectl.inside(self._where, *line, stdin=f"{self._password}\n{stdin}", within=300)
 
     def ask(self, host: str, database: str, question: str) -> str:
         """Return the unformatted answer to a query."""
@@ -59,7 +59,7 @@ def test_a_dump_is_restored_row_for_row(target: Target, kubectl: Kubectl) -> Non
     server.ask(host, "postgres", f"CREATE DATABASE {fresh}")
     try:
         restore = ("psql", "-h", host, "-U", "postgres", "-d", fresh, "-Xq", "-v", "ON_ERROR_STOP=1")
-        server(*restore, given=backup)
+        server(*restore, stdin=backup)
         assert server.digests(host, fresh) == before
     finally:
         server.ask(host, "postgres", f"DROP DATABASE {fresh} WITH (FORCE)")
@@ -72,9 +72,9 @@ def test_the_documents_restore_by_a_standbys_address_is_refused(target: Target, 
     standby = next(i for i in postgresql.instances() if postgresql.role(i) == "standby")
     server = Server(target, kubectl, standby.name)
     line = with_secret("PGPASSWORD", "psql", "-h", f"{standby.name}.{NAMED}", "-U", "postgres", "-d", "zitadel")
-    given = f"{target.secret('postgres-password')}\nCREATE TABLE nobody_wants (id int);\n"
+    stdin = f"{target.secret('postgres-password')}\nCREATE TABLE nobody_wants (id int);\n"
     command = (*line, "-X", "-v", "ON_ERROR_STOP=1")
-    done = kubectl.tried(*executing(("database", standby.name), command, stdin=True), given=given)
+    done = kubectl.tried(*executing(("database", standby.name), command, stdin=True), stdin=stdin)
     assert done.code != 0
     assert "read-only transaction" in done.stderr
     assert server.ask(f"{standby.name}.{NAMED}", "zitadel", "SELECT to_regclass('nobody_wants')").strip() == ""

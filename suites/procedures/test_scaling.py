@@ -46,13 +46,13 @@ def test_the_documents_upgrade_would_forget_every_other_value(target: Target) ->
     context = cluster.of(target).api.cluster
     change = {"postgresql-ha": {"postgresql": {"replicaCount": 5}}}
     helm = Helm(context, NAMESPACE, chart_names.RELEASE)
-    given = helm.values().get("images", {})
+    images = helm.values().get("images", {})
     forgetful = images(helm.planned(CHART, change))
     careful = images(helm.planned(CHART, change, "--reuse-values"))
     wanted = {
-        f"{given[name]['repository']}:{given[name]['tag']}"
+        f"{images[name]['repository']}:{images[name]['tag']}"
         for name in ("identity", "edge", "postgresql")
-        if name in given
+        if name in images
     }
     assert wanted, "the release was installed without images of its own, so there is nothing to forget"
     assert wanted <= careful
@@ -68,16 +68,16 @@ def images(manifest: str) -> set[str]:
 def test_an_upgrade_keeps_every_other_value_and_a_rollback_takes_it_back(target: Target) -> None:
     """Use the library behind scripts/deploy-umbrella.sh to add an identity node by a value, then roll back."""
     release = Release(cluster.of(target).api.cluster, lambda _: None)
-    given = release.given()
+    before = release.chosen_values()
     wanted = int(target.settings["zitadel"]["replicaCount"]) + 1
     release.upgrade({"zitadel": {"replicaCount": wanted}})
     try:
-        kept = release.given()
+        kept = release.chosen_values()
         assert kept["zitadel"]["replicaCount"] == wanted
         assert {key: value for key, value in kept.items() if key != "zitadel"} == {
-            key: value for key, value in given.items() if key != "zitadel"
+            key: value for key, value in before.items() if key != "zitadel"
         }
         assert len(Identity(target).instances()) == wanted
     finally:
         release.rollback()
-    assert release.given() == given
+    assert release.chosen_values() == before

@@ -67,7 +67,7 @@ class Volume:
         """Apply an object in the test's namespace."""
         metadata = {"name": name, "namespace": self.namespace}
         made = {"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}
-        self.kubectl("apply", "-f", "-", given=json.dumps(made))
+        self.kubectl("apply", "-f", "-", stdin=json.dumps(made))
 
     def run(self, *command: str) -> str:
         """Run a command in the pod."""

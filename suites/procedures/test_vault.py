@@ -30,15 +30,15 @@ def digest(text: str) -> str:
 def as_application(kubectl: Kubectl) -> str:
     """Log in to Vault like identity, with its service account's token, and return Vault's token."""
     shown = kubectl("create", "token", "zitadel", "-n", "identity", "--duration=10m").strip()
-    given = json.dumps({"role": "app-role", "jwt": shown})
-    return kubectl.inside(LIVE, "vault", "write", "-field=token", "auth/kubernetes/login", "-", given=given + "\n")
+    stdin = json.dumps({"role": "app-role", "jwt": shown})
+    return kubectl.inside(LIVE, "vault", "write", "-field=token", "auth/kubernetes/login", "-", stdin=stdin + "\n")
 
 
 def log_in(kubectl: Kubectl, target: Target, role: str, where: Where = LIVE) -> str:
     """Log in with an AppRole and return the token; the setup stored the suite's credentials apart from all others."""
     kept = target.secret if role == "chaos" else partial(of_the_owner, target)
-    given = json.dumps({f"{half}_id": kept(f"{role}-{half}-id") for half in ("role", "secret")})
-    return kubectl.inside(where, "vault", "write", "-field=token", "auth/approle/login", "-", given=given + "\n")
+    stdin = json.dumps({f"{half}_id": kept(f"{role}-{half}-id") for half in ("role", "secret")})
+    return kubectl.inside(where, "vault", "write", "-field=token", "auth/approle/login", "-", stdin=stdin + "\n")
 
 
 def of_the_owner(target: Target, name: str) -> str:
@@ -48,14 +48,14 @@ def of_the_owner(target: Target, name: str) -> str:
 
 def as_holder(kubectl: Kubectl, where: Where, token: str, *command: str) -> str:
     """Run a `vault` command with a token."""
-    return kubectl.inside(where, *with_secret("VAULT_TOKEN", "vault", *command), given=token.strip() + "\n")
+    return kubectl.inside(where, *with_secret("VAULT_TOKEN", "vault", *command), stdin=token.strip() + "\n")
 
 
 def test_kv_get_reads_a_secret_by_its_corrected_path(target: Target, kubectl: Kubectl) -> None:
     """Finding 8: with the document's path, the request contains `data` twice."""
     token = as_application(kubectl)
     command = with_secret("VAULT_TOKEN", "vault", "kv", "get", "secret/data/postgres")
-    written = kubectl.tried(*executing(LIVE, command, stdin=True), given=token.strip() + "\n")
+    written = kubectl.tried(*executing(LIVE, command, stdin=True), stdin=token.strip() + "\n")
     assert written.code != 0
     assert "secret/data/data/postgres" in written.stderr + written.stdout
     found = as_holder(kubectl, LIVE, token, "kv", "get", "-field=password", "secret/postgres/zitadel")
@@ -91,7 +91,7 @@ def test_a_snapshot_restores_every_secret_in_a_fresh_vault(
         kubectl.inside(LIVE, "rm", "-f", SNAPSHOT)
     with fresh_vault(cluster.of(target).api, kubectl, target.settings, unseals_itself=True) as where:
         root = initialise(kubectl, where)["root_token"]
-        kubectl.inside(where, "sh", "-c", f"head -c {len(held)} | base64 -d >{SNAPSHOT}", given=held)
+        kubectl.inside(where, "sh", "-c", f"head -c {len(held)} | base64 -d >{SNAPSHOT}", stdin=held)
         until(lambda: mode(kubectl, where) == "active", 60, "the fresh Vault leads", every=0.5)
         as_holder(kubectl, where, root, "operator", "raft", "snapshot", "restore", "-force", SNAPSHOT)
         until(lambda: mode(kubectl, where) == "active", 60, "the restored Vault leads", every=0.5)

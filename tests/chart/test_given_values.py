@@ -6,7 +6,7 @@ import socket
 import pytest
 
 from blinkchamber import helm
-from blinkchamber.chart.chart_values import complete, defaults, given, means_itself, webhook_host
+from blinkchamber.chart.chart_values import complete, defaults, means_itself, of_options, webhook_host
 from blinkchamber.cluster.release import values as for_cluster
 from blinkchamber.local.layout import Layout, environment, load_values
 from blinkchamber.locations import CHART
@@ -16,7 +16,7 @@ from chaosblink.platforms import PlatformError
 
 def refused(*sets):
     with pytest.raises(PlatformError) as caught:
-        complete(given((), sets, ()))
+        complete(of_options((), sets, ()))
     assert "\n" not in str(caught.value)
     return str(caught.value)
 
@@ -33,7 +33,7 @@ def refused(*sets):
     ],
 )
 def test_set_is_read_as_helm_reads_it(expression, meant):
-    assert given((), (expression,), ()) == meant
+    assert of_options((), (expression,), ()) == meant
 
 
 @pytest.mark.parametrize("url", ["localhost:8000", "http://[::1/", "http:///x", "ftp://a.test/"])
@@ -63,8 +63,8 @@ def test_later_files_win_over_earlier_ones_and_set_over_all(tmp_path):
     (tmp_path / "a.yaml").write_text("edge: {replicaCount: 3, serviceType: NodePort}\nimagePullSecrets: [a, b]\n")
     (tmp_path / "b.yaml").write_bytes("edge: {replicaCount: 4}\r\n".encode("utf-16"))
     files = (tmp_path / "a.yaml", tmp_path / "b.yaml")
-    assert given(files, (), ())["edge"] == {"replicaCount": 4, "serviceType": "NodePort"}
-    chosen = given(files, ("edge.replicaCount=5", "imagePullSecrets[1]=c"), ("redis.env.REDIS_MAXMEMORY=1",))
+    assert of_options(files, (), ())["edge"] == {"replicaCount": 4, "serviceType": "NodePort"}
+    chosen = of_options(files, ("edge.replicaCount=5", "imagePullSecrets[1]=c"), ("redis.env.REDIS_MAXMEMORY=1",))
     assert chosen["edge"]["replicaCount"] == 5
     assert chosen["imagePullSecrets"] == ["a", "c"]
     assert chosen["redis"]["env"] == {"REDIS_MAXMEMORY": "1"}
@@ -94,12 +94,12 @@ def test_an_invalid_value_is_refused_in_one_line(expression, said):
 def test_an_unknown_key_is_refused_and_its_file_named(tmp_path):
     (tmp_path / "mine.yaml").write_text("edge: {replicas: 3}\n")
     with pytest.raises(PlatformError, match=r"mine\.yaml: there is no edge\.replicas, did you mean edge\.replicaCount"):
-        given((tmp_path / "mine.yaml",), (), ())
+        of_options((tmp_path / "mine.yaml",), (), ())
 
 
 def test_one_postgresql_server_may_acknowledge_alone():
     complete(
-        given(
+        of_options(
             (),
             ("postgresql-ha.postgresql.replicaCount=1,postgresql-ha.postgresql.env.PG_SYNCHRONOUS_COMMIT=local",),
             (),
@@ -153,7 +153,7 @@ def test_the_schema_names_the_variables_that_the_start_scripts_read(place):
 
 def from_file(folder, text):
     (folder / "mine.yaml").write_text(text)
-    return complete(given((folder / "mine.yaml",), (), ()))
+    return complete(of_options((folder / "mine.yaml",), (), ()))
 
 
 @pytest.mark.parametrize("text", ["no", "off", "Yes", "y", "1.10", "010", "1e3", "12:30", "0x1F", "2024-01-02", "true"])
@@ -174,7 +174,7 @@ zitadel: {replicaCount: 010, env: {SEED_USERS: 050}}
     assert values["vault"]["env"]["VAULT_AUTO_UNSEAL"] == "true"
     assert values["servers"]["backup"]["env"].items() >= {"VAULT_AUTO_UNSEAL": "true", "SIZE": "1000000"}.items()
     assert (values["zitadel"]["replicaCount"], values["zitadel"]["env"]["SEED_USERS"]) == (10, "50")
-    assert complete(given((), ("zitadel.env.SEED_USERS=050",), ()))["zitadel"]["env"]["SEED_USERS"] == "50"
+    assert complete(of_options((), ("zitadel.env.SEED_USERS=050",), ()))["zitadel"]["env"]["SEED_USERS"] == "50"
 
 
 @pytest.mark.parametrize(

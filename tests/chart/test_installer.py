@@ -126,7 +126,7 @@ def test_a_new_ca_reaches_all_clients_and_a_certificate_its_server(api: Api, kep
 
 def test_tls_cannot_be_switched_on_while_the_platform_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Release, "helm_status", lambda _: "deployed")
-    monkeypatch.setattr(Release, "given", lambda _: {})
+    monkeypatch.setattr(Release, "chosen_values", lambda _: {})
     release = Release.__new__(Release)
     release.api = SimpleNamespace(cluster="kind-x")
     with pytest.raises(PlatformError, match="install it again"):
@@ -226,8 +226,8 @@ def test_a_rollback_leaves_the_renewed_ca_in_the_webhook_even_if_it_fails(
         raise PlatformError("refused")
 
     monkeypatch.setattr(generated, "put_webhook_ca", lambda _, bundle: trusted.append(bundle))
-    monkeypatch.setattr(Release, "given", lambda *_: {"tls": {"caBundle": "earlier"}})
-    monkeypatch.setattr(Release, "_settle", lambda *_: None)
+    monkeypatch.setattr(Release, "chosen_values", lambda *_: {"tls": {"caBundle": "earlier"}})
+    monkeypatch.setattr("blinkchamber.cluster.release.rendered", lambda _: [])
     monkeypatch.setattr(Release, "_roll_back", roll_back)
     with pytest.raises(PlatformError, match="refused"):
         release.rollback(3)

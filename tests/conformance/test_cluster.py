@@ -48,7 +48,7 @@ def test_a_finished_pod_of_a_job_does_not_count_as_serving(target: ReleaseTarget
 
 def test_a_refused_list_is_not_treated_as_empty(api: fake_api.FakeApi, target: ReleaseTarget) -> None:
     api.refused.add("/api/v1/namespaces/ingress/pods")
-    with pytest.raises(PlatformError, match="pods in namespace ingress returned 403"):
+    with pytest.raises(PlatformError, match="no permission to list pods in namespace ingress"):
         cluster.listed(target, "api/v1:pods")
 
 

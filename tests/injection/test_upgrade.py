@@ -26,7 +26,7 @@ class Helm:
     def helm_status(self) -> str:
         return self.status
 
-    def given(self, revision: int | None = None) -> dict[str, Any]:
+    def chosen_values(self, revision: int | None = None) -> dict[str, Any]:
         return self.revisions[(revision or len(self.revisions)) - 1]
 
     def upgrade(self, chosen: dict[str, Any]) -> None:
@@ -36,7 +36,7 @@ class Helm:
             raise PlatformError("upgrade of blinkchamber failed: a pod is not ready")
 
     def rollback(self, revision: int) -> None:
-        self.revisions.append(self.given(revision))
+        self.revisions.append(self.chosen_values(revision))
         self.status = "deployed"
 
 
@@ -59,11 +59,11 @@ def test_new_values_are_applied_and_rolled_back(driver: Any, helm: Helm) -> None
     reply = driver.client().ask("upgrade", asked)
     assert reply.received <= reply.result["t0"] <= reply.replied
     assert reply.result["proof"]["victims"] == [{"instance": "blinkchamber", "before": 1, "revision": 2}]
-    assert helm.given() == {"redis": {"replica": {"replicaCount": 6}}}
+    assert helm.chosen_values() == {"redis": {"replica": {"replicaCount": 6}}}
     assert driver.client().ask("residue", asked).result == ["blinkchamber has other values than in revision 1"]
     (line,) = driver.client().ask("undo", asked).result
     assert "nothing is left" in line
-    assert helm.given() == helm.given(1)
+    assert helm.chosen_values() == helm.chosen_values(1)
     assert driver.client().ask("residue", asked).result == []
 
 
@@ -71,7 +71,7 @@ def test_an_upgrade_that_fails_is_rolled_back(driver: Any, helm: Helm) -> None:
     helm.fails = True
     with pytest.raises(PlatformError, match="a pod is not ready"):
         driver.client().ask("upgrade", body(driver))
-    assert (helm.given(), helm.status) == (helm.given(1), "deployed")
+    assert (helm.chosen_values(), helm.status) == (helm.chosen_values(1), "deployed")
     assert journal.open_faults(driver.node) == []
 
 
@@ -85,7 +85,7 @@ def test_a_release_that_was_changed_meanwhile_is_left_alone(driver: Any, helm: H
 def test_it_is_rolled_back_when_the_run_is_lost(driver: Any, helm: Helm, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Guardian, "CONTACT_S", 1.0)
     driver.client().ask("upgrade", body(driver, ttl=600))
-    until(lambda: helm.given() == helm.given(1), 10, "the release has its old values")
+    until(lambda: helm.chosen_values() == helm.chosen_values(1), 10, "the release has its old values")
 
 
 def test_no_upgrade_without_a_time_to_live(driver: Any, helm: Helm) -> None:
@@ -101,5 +101,5 @@ def test_a_restarted_driver_rolls_back_its_open_upgrade(driver: Any, helm: Helm)
     journal.plan(driver.node, "upgrade", asked["arguments"], "blinkchamber", victims, 600)
     helm.revisions.append({"redis": {"replica": {"replicaCount": 6}}})
     driver.start()
-    assert helm.given() == helm.given(1)
+    assert helm.chosen_values() == helm.chosen_values(1)
     assert journal.open_faults(driver.node) == []

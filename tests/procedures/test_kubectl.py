@@ -58,7 +58,7 @@ def test_a_command_that_hangs_is_ended(kubectl: Kubectl) -> None:
 
 def test_a_secret_reaches_the_environment_and_no_argument(kubectl: Kubectl, tmp_path: Path) -> None:
     command = with_secret("TOKEN", "sh", "-c", 'printf "%s|" "$TOKEN"; cat')
-    assert kubectl.inside(("here", "pod-0"), *command, given="s3cr3t\nand the rest") == "s3cr3t|and the rest"
+    assert kubectl.inside(("here", "pod-0"), *command, stdin="s3cr3t\nand the rest") == "s3cr3t|and the rest"
     assert "s3cr3t" not in (tmp_path / "seen").read_text() + str(kubectl.done)
 
 

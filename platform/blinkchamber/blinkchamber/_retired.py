@@ -233,6 +233,11 @@ class Also(NamedTuple):
         return wraps(function)(lambda *values, **named: self.adapt(function, *values, **named))
 
 
+def _alias(name: str) -> Callable[..., Any]:
+    """Return a function that calls one of today's, which had another name."""
+    return lambda *values, **named: _now(name)(*values, **named)
+
+
 def _renamed(old: str, new: str) -> Also:
     return Also(lambda call, *values, **named: call(*values, **{new if k == old else k: v for k, v in named.items()}))
 
@@ -301,6 +306,11 @@ def _ending(isolate: Any, effect: Any) -> Any:
 _TYPED = _renamed("given", "typed")
 _WRITER = _with_last("sweeper", 2, _use_sweeper)
 CHANGED: dict[str, dict[str, Any]] = {
+    "blinkchamber.chart.chart_values": {"given": _alias("blinkchamber.chart.chart_values:of_options")},
+    "blinkchamber.cluster.release": {"Release.given": _alias("blinkchamber.cluster.release:Release.chosen_values")},
+    "blinkchamber.conformance.cluster": {
+        f"Kubectl.{name}": _renamed("given", "stdin") for name in ("tried", "__call__", "inside")
+    },
     "arguments": {"converted": _renamed("given", "values")},
     "clients.__main__": {"run": _with_last("sweeper", 1, _use_sweeper)},
     "clients.paths": {"path_of": _WRITER},

@@ -31,7 +31,7 @@ SWITCHES = ("VAULT_AUTO_UNSEAL",)
 """Variables that a start script compares with `true`, although the schema takes any text for them below `servers`."""
 
 
-def given(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]) -> Values:
+def of_options(files: tuple[Path, ...], sets: tuple[str, ...], texts: tuple[str, ...]) -> Values:
     """Return the values of `-f`, `--set` and `--set-string`; later ones win. PlatformError for an invalid one."""
     chosen: Values = {}
     for file in files:

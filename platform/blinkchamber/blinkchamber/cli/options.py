@@ -88,7 +88,7 @@ def _overrides(
     from blinkchamber.local import network
     from blinkchamber.local.layout import load_values
 
-    chosen = chart_values.given(files, sets, texts)
+    chosen = chart_values.of_options(files, sets, texts)
     overrides = (json.dumps(chosen),) if chosen else ()
     local = os.environ.get(TARGET, "local") == "local"
     host = chart_values.webhook_host(load_values(overrides) if local else chart_values.complete(chosen))

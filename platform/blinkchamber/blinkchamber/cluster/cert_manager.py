@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from blinkchamber.cluster import chart_names, generated
-from chaosblink.platforms.kubernetes.api import Api, Json, Missing
+from chaosblink.platforms.kubernetes.api import Api, Json
 
 VERSION = "/apis/cert-manager.io/v1"
 ISSUER = "vault-issuer"
@@ -16,9 +16,7 @@ def wanted(api: Api, authority: str) -> list[Json]:
 
     Empty if it is not installed, or if Vault has not got the CA's key, which it gets when the platform is installed.
     """
-    try:
-        api.ask("look for cert-manager", VERSION)
-    except Missing:
+    if not generated.serves(api, VERSION.removeprefix("/apis/")):
         return []
     if "ca.pem" in api.secret(*chart_names.VAULT_INIT):
         password = api.secret("blinkchamber", chart_names.SECRETS)["vault-certificates-password"]

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import base64
 import datetime
-import tempfile
 from contextlib import suppress
-from pathlib import Path
+from itertools import chain
 
 from cryptography import x509
 
@@ -117,7 +116,7 @@ def ensure_secrets(api: Api, generated_ids: bool = True) -> int:
     for data in held.values():
         values |= data or {}
     # Vault is set up only once, so a platform from an earlier release keeps its fixed client ids.
-    fresh = _fresh(generated_ids and "login-client-token" not in values)
+    fresh = secret_files.fresh(chain(*HOLDERS.values()), generated_ids and "login-client-token" not in values)
     made = 0
     for namespace, names in HOLDERS.items():
         missing = {name: values.setdefault(name, fresh[name]) for name in names if name not in (held[namespace] or {})}
@@ -141,7 +140,7 @@ def ensure_certificates(api: Api, renewed: bool = False) -> tuple[str, bool]:
     handed_on = renewed and not held_secret(api, *chart_names.VAULT_INIT)
     made = Authority("blinkchamber", LIFETIME, handed_on)
     for namespace, name, names in CERTIFICATES:
-        put_secret(api, namespace, name, _issue(made, list(names)), TLS)
+        put_secret(api, namespace, name, made.files(["127.0.0.1"], list(names)), TLS)
     if handed_on:
         put_secret(api, *chart_names.VAULT_INIT, {"ca.pem": made.with_key()})
     pem = made.certificate().decode()
@@ -159,16 +158,12 @@ def _authority_in_use(api: Api) -> str | None:
     return pem if left > RENEW_BEFORE else None
 
 
-def _issue(authority: Authority, names: list[str]) -> dict[str, bytes]:
-    with tempfile.TemporaryDirectory(prefix="chaosblink-") as place:
-        authority.issue(Path(place), ["127.0.0.1"], names)
-        return {name: (Path(place) / name).read_bytes() for name in ("ca.crt", "tls.crt", "tls.key")}
-
-
-def _fresh(generated_ids: bool) -> dict[str, bytes]:
-    with tempfile.TemporaryDirectory(prefix="chaosblink-") as place:
-        secret_files.create(Path(place), {name for names in HOLDERS.values() for name in names}, generated_ids)
-        return {path.name: path.read_bytes() for path in Path(place).iterdir()}
+def serves(api: Api, group: str) -> bool:
+    """Return whether the cluster has this group of its API, such as `cert-manager.io/v1`."""
+    with suppress(Missing):
+        api.ask(f"look for {group}", f"/apis/{group}")
+        return True
+    return False
 
 
 def held_secret(api: Api, namespace: str, name: str) -> dict[str, bytes] | None:

@@ -26,10 +26,10 @@ from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.locations import PLATFORM
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import CORE, Json, Missing, of_context
+from chaosblink.platforms.kubernetes.api import CORE, Json, of_context
 from chaosblink.platforms.kubernetes.listing import Workload
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import require
 
 Progress = Callable[[str], None]
 
@@ -82,6 +82,13 @@ def values(context: str, overrides: tuple[str, ...], images_file: Path | None, u
     return chosen
 
 
+def rendered(chosen: dict[str, Any], ending: str = ".yaml") -> list[Json]:
+    """Return the chart's objects for these values, from the templates whose path has this ending."""
+    with _helm_errors("rendering the chart"):
+        texts = helm.render(CHART, chosen, name=RELEASE, namespace=NAMESPACE)
+    return [each for name, text in texts.items() if name.endswith(ending) for each in yaml_files.load_all(text) if each]
+
+
 class Release:
     """The release on one cluster. All methods raise PlatformError with one line that includes the next step."""
 
@@ -132,7 +139,7 @@ class Release:
         """
         if not self.helm_status():
             raise PlatformError(f"{RELEASE} is not installed on {self.api.cluster}: install it first")
-        before = laid_over(usual(self.api.cluster), self.given())
+        before = laid_over(usual(self.api.cluster), self.chosen_values())
         chosen = with_text_variables(laid_over(before, chosen))
         if complete(chosen)["tls"]["everywhere"] != complete(before)["tls"]["everywhere"]:
             raise PlatformError(
@@ -150,15 +157,15 @@ class Release:
                 "database: install a new platform with it"
             )
         chosen = laid_over(chosen, self._generated(chosen))
-        self._settle(chosen)
+        settle(Applier(self.api), rendered(chosen))
         with self._watched("upgrade") as client:
             client.upgrade(CHART, chosen, within)
         self._set_up_zitadel(complete(chosen), within)
 
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""
-        self._settle(self.given(revision))
-        earlier = self.given(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
+        settle(Applier(self.api), rendered(self.chosen_values(revision)))
+        earlier = self.chosen_values(revision or max(1, self.revision() - 1)).get("tls", {}).get("caBundle")
         now = generated.bundle_in_use(self.api)
         if not earlier or now in ("", earlier):
             self._roll_back(revision, within)
@@ -169,7 +176,7 @@ class Release:
             self._roll_back(revision, within, wait=False)
         finally:
             generated.put_webhook_ca(self.api, now)
-        self._wait("every pod is ready", lambda: all(each.whole for each in self.workloads()), within)
+        require(lambda: all(each.whole for each in self.workloads()), within, "every pod is ready", every=0.5)
 
     def _roll_back(self, revision: int | None, within: int, wait: bool = True) -> None:
         with self._watched("rollback") as client:
@@ -179,7 +186,7 @@ class Release:
         """Remove the release. Volumes and secrets stay for the next one; `purge` removes them with the namespaces."""
         with self._watched("uninstall") as client:
             client.uninstall(within)
-        self._wait("no pod is left", lambda: not pods(self.api), within)
+        require(lambda: not pods(self.api), within, "no pod is left", every=0.5)
         if purge:
             self._purge(within)
 
@@ -204,14 +211,14 @@ class Release:
         try:
             return self._helm.status()
         except helm.HelmError as error:
-            raise PlatformError(f"{self.api.cluster}: {_line(error)}") from None
+            raise PlatformError(f"{self.api.cluster}: {error!s:.400}") from None
 
     def revision(self) -> int:
         """Return the number of the newest revision."""
         return self._helm.revision()
 
-    def given(self, revision: int | None = None) -> dict[str, Any]:
-        """Return the values given to the chart, in this or an earlier revision, without the chart's defaults."""
+    def chosen_values(self, revision: int | None = None) -> dict[str, Any]:
+        """Return the values of this or an earlier revision, without the chart's defaults."""
         with _helm_errors("reading the values"):
             return self._helm.values(revision)
 
@@ -246,35 +253,17 @@ class Release:
                 admits = "baseline" if name in chart_names.STARTS_AS_ROOT.values() else "restricted"
                 labels["pod-security.kubernetes.io/enforce"] = admits
                 labels |= {names.LABEL: names.ALLOWED} if allow_chaos else {}
-            body = {"metadata": {"name": name, "labels": labels}}
-            try:
-                self.api.ask(f"label namespace {name}", f"{CORE}/namespaces/{name}", "PATCH", body)
-            except Missing:
-                self.api.ask(f"create namespace {name}", f"{CORE}/namespaces", "POST", body)
-
-    def _settle(self, chosen: dict[str, Any]) -> None:
-        with _helm_errors("rendering the chart"):
-            texts = helm.render(CHART, chosen, name=RELEASE, namespace=NAMESPACE)
-        found = [each for name, text in texts.items() if name.endswith(".yaml") for each in yaml_files.load_all(text)]
-        settle(Applier(self.api), [each for each in found if each])
+            self.api.put(f"{CORE}/namespaces", {"metadata": {"name": name, "labels": labels}})
 
     def _apply_webhook(self, chosen: dict[str, Any]) -> None:
         """Create the injector's webhook before Helm does, but owned by Helm.
 
         Pods are injected only at creation, and Helm creates webhooks last, when identity pods exist without secrets.
         """
-        with _helm_errors("rendering the chart"):
-            text = helm.render(CHART, chosen, name=RELEASE, namespace=NAMESPACE).get(WEBHOOK, "")
-        body = yaml_files.load(text)
-        if not body:
-            return
         owner = {"meta.helm.sh/release-name": RELEASE, "meta.helm.sh/release-namespace": NAMESPACE}
-        body["metadata"]["annotations"] = owner
-        what = "apply the injector's webhook"
-        try:
-            self.api.ask(what, f"{WEBHOOKS}/{body['metadata']['name']}", "PATCH", body)
-        except Missing:
-            self.api.ask(what, WEBHOOKS, "POST", body)
+        for webhook in rendered(chosen, WEBHOOK):
+            webhook["metadata"]["annotations"] = owner
+            self.api.put(WEBHOOKS, webhook)
 
     @contextmanager
     def _watched(self, what: str) -> Iterator[helm.Helm]:
@@ -301,14 +290,8 @@ class Release:
 
         for name in (item["metadata"]["name"] for item in left()):
             self.api.ask(f"delete namespace {name}", f"{CORE}/namespaces/{name}", "DELETE")
-        self._wait("the namespaces are gone", lambda: not left(), within)
+        require(lambda: not left(), within, "the namespaces are gone", every=0.5)
         self._progress("namespaces, volumes and secrets are gone")
-
-    def _wait(self, what: str, condition: Callable[[], bool], within: float) -> None:
-        try:
-            until(condition, within, what, every=0.5)
-        except Timeout as timeout:
-            raise PlatformError(str(timeout)) from None
 
 
 @contextmanager
@@ -319,12 +302,8 @@ def _helm_errors(what: str, unready: Callable[[], list[str]] = list) -> Iterator
     except helm.HelmError as error:
         pods = unready()
         reasons = f"; not ready: {'; '.join(pods)}" if pods else ""
-        raise PlatformError(f"{what} of {RELEASE} failed: {_line(error)}{reasons}") from None
+        raise PlatformError(f"{what} of {RELEASE} failed: {error!s:.400}{reasons}") from None
 
 
 def _checksum(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
-
-
-def _line(error: Exception) -> str:
-    return " ".join(str(error).split())[:400]

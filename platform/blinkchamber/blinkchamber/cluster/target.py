@@ -16,6 +16,7 @@ from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.chart_names import FROM_HOST
 from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
 from blinkchamber.cluster.release_rights import command_options, guard
+from chaosblink import text_files
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import allowing, names
@@ -185,6 +186,4 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         if len(texts) == 1:  # otherwise the edge's formulas report that it is missing
             place = self.state / "files" / "edge" / "haproxy.cfg"
             place.parent.mkdir(parents=True, exist_ok=True)
-            part = place.with_name(f"haproxy.cfg.{os.getpid()}")
-            part.write_text(texts[0])
-            part.replace(place)
+            text_files.write_text(place, texts[0])

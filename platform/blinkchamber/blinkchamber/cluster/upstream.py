@@ -12,19 +12,20 @@ import httpx
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete, laid_over, merged
 from blinkchamber.cluster import chart_names, zitadel
-from blinkchamber.cluster.generated import held_secret, put_secret
+from blinkchamber.cluster.generated import held_secret, put_secret, serves
 from blinkchamber.cluster.release import Progress, Release
 from blinkchamber.cluster.release_listing import PART_OF
 from blinkchamber.cluster.values import of_release
 from blinkchamber.locations import SCRIPTS
 from chaosblink import text_files, yaml_files
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, one_line
 from chaosblink.locations import PLATFORM
-from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing, of_context
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, of_context
+from chaosblink.platforms.kubernetes.granting import existing
 from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.platforms.kubernetes.names import COMPONENT
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import require
 
 UPSTREAM = PLATFORM / "upstream"
 DEFINITION = "CustomResourceDefinition"
@@ -34,14 +35,12 @@ DEFINED_WITHIN_S = 60
 
 def releases() -> list[dict[str, Any]]:
     """Return the pinned releases in the order of installation."""
-    found: list[dict[str, Any]] = yaml_files.read_yaml(UPSTREAM / "releases.yaml")["releases"]
-    return found
+    return list(yaml_files.read_yaml(UPSTREAM / "releases.yaml")["releases"])
 
 
 def values_of(release: dict[str, Any]) -> dict[str, Any]:
     """Return our values for a release."""
-    found: dict[str, Any] = yaml_files.read_yaml(UPSTREAM / release["values"])
-    return found
+    return dict(yaml_files.read_yaml(UPSTREAM / release["values"]))
 
 
 def replaced() -> dict[str, Any]:
@@ -105,7 +104,7 @@ def uninstall(context: str, progress: Progress, within: int = 180) -> None:
         try:
             helm.Helm(context, release["namespace"], release["name"]).uninstall(within)
         except helm.HelmError as error:
-            raise PlatformError(f"uninstall of {release['name']} failed: {_line(error)}") from None
+            raise PlatformError(f"uninstall of {release['name']} failed: {error!s:.300}") from None
         Applier(api).remove([each for each in _beside(release) if each["kind"] != "PersistentVolumeClaim"])
         progress(f"{release['name']} removed")
 
@@ -120,7 +119,7 @@ def _one(api: Api, release: Json, values: Json, within: int) -> str:
         if status.startswith("pending"):  # interrupted, and Helm would wait for it forever
             client.uninstall(within)
             status = ""
-        if "shared" in release and status in ("", "deployed") and _serves(api, release["shared"]):
+        if "shared" in release and status in ("", "deployed") and serves(api, release["shared"]):
             return "not installed: the cluster has one"
         if status:
             client.upgrade(chart, values, within, *how, wait=wait)
@@ -128,7 +127,7 @@ def _one(api: Api, release: Json, values: Json, within: int) -> str:
             client.install(chart, values, within, *how, "--create-namespace", wait=wait)
     except helm.HelmError as error:
         raise PlatformError(
-            f"{name} {release['version']} from {release['repository']}: {_line(error)}{_unready(api, release)} "
+            f"{name} {release['version']} from {release['repository']}: {error!s:.300}{_unready(api, release)} "
             "(--upstream needs the internet; without it the platform runs with stand-ins)"
         ) from None
     return "installed"
@@ -153,36 +152,17 @@ def _define(api: Api, address: str) -> None:
     try:
         text = httpx.get(address, follow_redirects=True, timeout=30).raise_for_status().text
     except httpx.HTTPError as error:
-        raise PlatformError(f"{address}: {_line(error)} (--upstream needs the internet)") from None
+        raise PlatformError(f"{address}: {one_line(error)} (--upstream needs the internet)") from None
     wanted = [each for each in yaml_files.load_all(text) if each]
-    Applier(api).apply([each for each in wanted if not _exists(api, each)])
+    Applier(api).apply([each for each in wanted if existing(api, each) is None])
     kinds = [each["spec"] for each in wanted if each["kind"] == DEFINITION]
-    try:
-        until(lambda: all(_defined(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5)
-    except Timeout as timeout:
-        raise PlatformError(str(timeout)) from None
-
-
-def _exists(api: Api, body: Json) -> bool:
-    try:
-        api.ask(f"look for {body['kind']} {body['metadata']['name']}", api.path_of(body))
-    except Missing:
-        return False
-    return True
+    require(lambda: all(_defined(api, each) for each in kinds), DEFINED_WITHIN_S, f"{address} is in use", every=0.5)
 
 
 def _defined(api: Api, definition: Json) -> bool:
     version = next(each["name"] for each in definition["versions"] if each["served"])
     found = api.ask("list kinds", f"/apis/{definition['group']}/{version}")["resources"]
     return any(each["kind"] == definition["names"]["kind"] for each in found)
-
-
-def _serves(api: Api, group: str) -> bool:
-    try:
-        api.ask(f"look for {group}", f"/apis/{group}")
-    except Missing:
-        return False
-    return True
 
 
 def _whole_values(api: Api, release: Json) -> Json:
@@ -233,7 +213,3 @@ def _pod_network(api: Api) -> IPv4Network:
     while not all(each.subnet_of(whole) for each in ranges):
         whole = whole.supernet()
     return whole
-
-
-def _line(error: Exception) -> str:
-    return " ".join(str(error).split())[:300]

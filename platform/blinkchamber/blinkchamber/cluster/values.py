@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import base64
-import copy
 import gzip
 import json
+from functools import reduce
 from typing import Any
 
-from blinkchamber.chart.chart_values import merged
+from blinkchamber.chart.chart_values import laid_over, merged
 from blinkchamber.cluster import chart_names
 from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Json
+from chaosblink.platforms.kubernetes.granting import existing
 from chaosblink.platforms.kubernetes.manifests import Applier
 
 
@@ -31,8 +32,7 @@ def of_release(api: Api) -> dict[str, Any]:
 
 def mounted() -> dict[str, Any]:
     """Return the release's values as they were when this pod was started."""
-    found: dict[str, Any] = yaml_files.read_yaml(names.mounted("values", "values.yaml"))
-    return found
+    return dict(yaml_files.read_yaml(names.mounted("values", "values.yaml")))
 
 
 def suite_image(values: dict[str, Any]) -> str:
@@ -60,14 +60,11 @@ def settle(applier: Applier, objects: list[Json]) -> None:
     """
     api = applier.api
     for each in objects:
-        what = f"take over {each['kind']} {each['metadata']['name']}"
-        try:
-            metadata = api.ask(what, api.path_of(each))["metadata"]
-        except Missing:
-            continue
+        metadata = (existing(api, each) or {}).get("metadata", {})
         before = metadata.get("managedFields", [])
         if (after := settled(before, helms_name())) != before:
             change = {"managedFields": after, "resourceVersion": metadata["resourceVersion"]}
+            what = f"take over {each['kind']} {each['metadata']['name']}"
             api.ask(what, api.path_of(each), "PATCH", {"metadata": change}, REPLACE)
 
 
@@ -78,13 +75,5 @@ def settled(entries: list[Json], name: str) -> list[Json]:
     others = [one for one in kept if one not in applied]
     if not applied:
         return others
-    whole = copy.deepcopy(applied[0])
-    for one in applied[1:]:
-        _add(whole["fieldsV1"], one["fieldsV1"])
-    whole["manager"] = name
-    return [whole, *others]
-
-
-def _add(fields: Json, more: Json) -> None:
-    for key, inner in more.items():
-        _add(fields.setdefault(key, {}), inner)
+    fields = reduce(laid_over, (one["fieldsV1"] for one in applied))
+    return [applied[0] | {"manager": name, "fieldsV1": fields}, *others]

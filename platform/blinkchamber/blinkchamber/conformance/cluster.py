@@ -10,13 +10,11 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any
 
 import httpx
 import pexpect
 
 from blinkchamber.cluster import chart_names
-from blinkchamber.cluster.chart_names import kept
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import Target
@@ -61,12 +59,9 @@ def listed(target: Target, path: str, namespaces: tuple[str, ...] = ()) -> list[
     """
     version, _, kind = path.partition(":")
     found: list[Json] = []
-    with asking(target) as client:
-        for namespace in namespaces or of(target).namespaces:
-            answer = client.get(f"/{version}/namespaces/{namespace}/{kind}")
-            if answer.status_code != 200:
-                raise PlatformError(f"listing {kind} in namespace {namespace} returned {answer.status_code}")
-            found += answer.json()["items"]
+    for namespace in namespaces or of(target).namespaces:
+        what = f"list {kind} in namespace {namespace}"
+        found += of(target).api.ask(what, f"/{version}/namespaces/{namespace}/{kind}")["items"]
     return found
 
 
@@ -94,14 +89,13 @@ def called(pod: Json) -> str:
 
 def containers(pod: Json) -> list[Json]:
     """Return all containers of a pod, init containers first."""
-    spec: dict[str, Any] = pod["spec"]
-    return [*spec.get("initContainers", []), *spec["containers"]]
+    return [*pod["spec"].get("initContainers", []), *pod["spec"]["containers"]]
 
 
 BUDGETS = "apis/policy/v1:poddisruptionbudgets"
 
 
-def budgets(target: Target, component: str) -> list[dict[str, Any]]:
+def budgets(target: Target, component: str) -> list[Json]:
     """Return a component's budgets: one, or for Redis one per set."""
     found = [
         one for one in listed(target, BUDGETS) if one["spec"]["selector"]["matchLabels"].get(COMPONENT) == component
@@ -110,7 +104,7 @@ def budgets(target: Target, component: str) -> list[dict[str, Any]]:
     return found
 
 
-def covered(target: Target, budget: dict[str, Any]) -> list[dict[str, Any]]:
+def covered(target: Target, budget: Json) -> list[Json]:
     """Return the pods that a budget selects."""
     wanted = budget["spec"]["selector"]["matchLabels"].items()
     inside = [pod for pod in serving(target) if wanted <= pod["metadata"]["labels"].items()]
@@ -124,7 +118,7 @@ Where = tuple[str, str]
 
 def program() -> str:
     """Return the path of kubectl, from PATH or from the local kind cluster; PlatformError if there is none."""
-    found = shutil.which("kubectl") or shutil.which("kubectl", path=str(kept() / "bin"))
+    found = shutil.which("kubectl") or shutil.which("kubectl", path=str(chart_names.kept() / "bin"))
     if not found:
         raise PlatformError("missing program: kubectl, on PATH")
     return found
@@ -142,27 +136,27 @@ class Done:
 
 @dataclass
 class Kubectl:
-    """Runs kubectl in one context. Pass secrets as `given` (standard input), never as arguments."""
+    """Runs kubectl in one context. Pass secrets as `stdin`, never as arguments."""
 
     context: str
     done: list[tuple[str, float]] = field(default_factory=list)
     """All commands so far, without the context, and their seconds."""
 
-    def tried(self, *arguments: str, given: str = "", within: float = KUBECTL_WITHIN_S) -> Done:
+    def tried(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> Done:
         """Run a command and return its result, also if it fails; PlatformError after `within` seconds."""
         began = time.monotonic()
         command = [program(), f"--context={self.context}", *arguments]
         try:
-            ended = subprocess.run(command, input=given, capture_output=True, text=True, check=False, timeout=within)
+            ended = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, timeout=within)
         except subprocess.TimeoutExpired:
             raise PlatformError(f"kubectl {shlex.join(arguments)} did not end within {within:g} s") from None
         seconds = time.monotonic() - began
         self.done.append((shlex.join(["kubectl", *arguments]), seconds))
         return Done(ended.returncode, ended.stdout, ended.stderr, seconds)
 
-    def __call__(self, *arguments: str, given: str = "", within: float = KUBECTL_WITHIN_S) -> str:
+    def __call__(self, *arguments: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> str:
         """Run a command and return its standard output; PlatformError if it fails."""
-        done = self.tried(*arguments, given=given, within=within)
+        done = self.tried(*arguments, stdin=stdin, within=within)
         if done.code:
             said = " ".join(done.stderr.split())[-300:]
             raise PlatformError(f"kubectl {shlex.join(arguments)} ended with {done.code}: {said}")
@@ -191,9 +185,9 @@ class Kubectl:
         if terminal.exitstatus:
             raise PlatformError(f"{told} ended with {terminal.exitstatus}: {said[-300:]}")
 
-    def inside(self, where: Where, *command: str, given: str = "", within: float = KUBECTL_WITHIN_S) -> str:
-        """Run a command in a pod with `kubectl exec`, and pass standard input if given."""
-        return self(*executing(where, command, bool(given)), given=given, within=within)
+    def inside(self, where: Where, *command: str, stdin: str = "", within: float = KUBECTL_WITHIN_S) -> str:
+        """Run a command in a pod with `kubectl exec`, and pass standard input if there is any."""
+        return self(*executing(where, command, bool(stdin)), stdin=stdin, within=within)
 
 
 def executing(where: Where, command: tuple[str, ...], stdin: bool = False) -> tuple[str, ...]:

@@ -7,7 +7,7 @@ import json
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, NamedTuple, cast
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -63,20 +63,15 @@ class Inspection(NamedTuple):
     token: bool
 
 
-def inspect(target: Target, instance: Instance) -> Inspection:
+@functools.cache
+def inspect(target: Any, instance: Instance) -> Inspection:
     """Inspect an instance once and cache the result, because starting a program there takes 0.3 s in a cluster.
 
     Short-lived processes may end before they are read. RuntimeError if no environment could be read.
     """
-    return _inspect(cast(Any, target), instance)
-
-
-@functools.cache
-def _inspect(target: Any, instance: Instance) -> Inspection:
     local = target.kind == "local"
-    handed, token, told = inside(target, instance, ["sh", "-c", HANDED + ("" if local else ENVIRONMENTS)]).split(
-        "\2", 2
-    )
+    script = HANDED if local else HANDED + ENVIRONMENTS
+    handed, token, told = inside(target, instance, ["sh", "-c", script]).split("\2", 2)
     if local:
         found = dict(filter(None, map(_environment, target.processes(instance))))
     else:

@@ -12,14 +12,12 @@ from typing import Any
 
 import httpx
 
-from blinkchamber import helm
+from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster import chart_names
+from blinkchamber.cluster.release import rendered
 from blinkchamber.cluster.target import ReleaseTarget
-from blinkchamber.cluster.values import merged
 from blinkchamber.components.vault import HOST
 from blinkchamber.conformance.cluster import Kubectl, Where
-from blinkchamber.locations import CHART
-from chaosblink import yaml_files
 from chaosblink.components import https
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
@@ -48,26 +46,19 @@ def vault_as(target: Target, role: str = "") -> Iterator[VaultAs]:
     """Yield a client with a token of the role (`chaos`, `zitadel`) or with none; PlatformError without credentials."""
     address, port = target.endpoint("vault")
     with https.client(target, address, port, host=HOST) as client:
-        yield VaultAs(client, _token(target, role) if role else "")
+        yield VaultAs(client, _token(target, client, role) if role else "")
 
 
 _TOKENS: dict[tuple[str, str], str] = {}
 """Tokens by platform and role, cached because Vault writes each new one to three disks."""
 
 
-def _token(target: Target, role: str) -> str:
-    known = (target.name, role)
-    if known not in _TOKENS:
-        _TOKENS[known] = _log_in(target, role)
-    return _TOKENS[known]
-
-
-def _log_in(target: Target, role: str) -> str:
-    address, port = target.endpoint("vault")
-    method, account = _credentials(target, role)
-    with https.client(target, address, port, host=HOST) as client:
+def _token(target: Target, client: httpx.Client, role: str) -> str:
+    if (target.name, role) not in _TOKENS:
+        method, account = _credentials(target, role)
         answer = client.post(f"/v1/auth/{method}/login", json=account).raise_for_status()
-    return str(answer.json()["auth"]["client_token"])
+        _TOKENS[target.name, role] = answer.json()["auth"]["client_token"]
+    return _TOKENS[target.name, role]
 
 
 def _credentials(target: Target, role: str) -> tuple[str, dict[str, str]]:
@@ -128,9 +119,7 @@ def _rendered(settings: dict[str, Any], unseals_itself: bool) -> tuple[Json, Jso
     """Return the chart's StatefulSet of one Vault without automatic setup, and its files."""
     alone = {"server": {"ha": {"replicas": 1}}, "setup": {"enabled": False}}
     chosen = merged(settings, {"vault": {**alone, "env": {AUTOMATIC: "true" if unseals_itself else "false"}}})
-    texts = helm.render(CHART, chosen, name=chart_names.RELEASE, namespace="blinkchamber")
-    found = [each for each in yaml_files.load_all(texts["blinkchamber/templates/vault.yaml"]) if each]
-    by_kind = {each["kind"]: each for each in found}
+    by_kind = {each["kind"]: each for each in rendered(chosen, "/templates/vault.yaml")}
     return by_kind["StatefulSet"], by_kind["ConfigMap"]
 
 
@@ -155,5 +144,4 @@ def _named(name: str, namespace: str) -> Json:
 
 def initialise(kubectl: Kubectl, where: Where) -> Json:
     """Run `vault operator init` on a fresh Vault and return its answer, which must not be logged."""
-    found: Json = json.loads(kubectl.inside(where, "vault", "operator", "init", "-format=json"))
-    return found
+    return dict(json.loads(kubectl.inside(where, "vault", "operator", "init", "-format=json")))

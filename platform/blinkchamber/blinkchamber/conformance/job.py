@@ -17,6 +17,7 @@ from blinkchamber.cluster import cluster_life
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import writings, writings_at_hand
 from blinkchamber.conformance.verdict_list import ONLY_AGAIN, VerdictList, by_pytest
+from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
 from blinkchamber.runs.platform_life import at_hand
 from blinkchamber.runs.suites import INTERRUPTED, try_files
@@ -37,8 +38,9 @@ TURN_S = 180.0
 @contextmanager
 def shared(target: Target) -> Iterator[None]:
     """Share the platform with other conformance runs; PlatformError at once while a chaos run holds it."""
-    with _flock(target.state / "lock", fcntl.LOCK_SH) as take:
-        if not take():
+    # a chaos run uses filelock, which takes the same kernel lock (flock) and never removes the file
+    with (target.state / "lock").open("a") as file:
+        if not try_lock(file, fcntl.LOCK_SH):
             raise PlatformError(f"a chaos run holds platform {target.name!r} alone; wait for it to end")
         yield
 
@@ -46,25 +48,10 @@ def shared(target: Target) -> Iterator[None]:
 @contextmanager
 def turn(target: Target, alone: bool) -> Iterator[None]:
     """Wait until a test may run: alone, or together with other tests that need not be alone. Timeout after `TURN_S`."""
-    with _flock(target.state / "conformance.lock", fcntl.LOCK_EX if alone else fcntl.LOCK_SH) as take:
-        until(take, TURN_S, "the test's turn on the platform", every=0.05)
+    kind = fcntl.LOCK_EX if alone else fcntl.LOCK_SH
+    with (target.state / "conformance.lock").open("a") as file:
+        until(lambda: try_lock(file, kind), TURN_S, "the test's turn on the platform", every=0.05)
         yield
-
-
-@contextmanager
-def _flock(path: Path, kind: int) -> Iterator[Callable[[], bool]]:
-    """Yield a function that tries to take the lock without waiting; release the lock at the end."""
-    # a chaos run uses filelock, which takes the same kernel lock (flock) and never removes the file
-    with path.open("a") as file:
-
-        def take() -> bool:
-            try:
-                fcntl.flock(file, kind | fcntl.LOCK_NB)
-            except BlockingIOError:
-                return False
-            return True
-
-        yield take
 
 
 Progress = Callable[[str], None]
@@ -95,7 +82,7 @@ def run_conformance(
     if cluster := cluster_life.of(name):
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
         code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
-        for found in [folder / CONFORMANCE for folder in folders if into]:
+        for found in (folder / CONFORMANCE for folder in folders):
             if into and found.exists():
                 (into / CONFORMANCE).write_bytes(found.read_bytes())
                 click.echo(f"report: {publish(into)}")

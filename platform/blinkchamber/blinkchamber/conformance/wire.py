@@ -8,11 +8,10 @@ import ssl
 import tempfile
 import threading
 import warnings
-from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
 from prometheus_client.parser import text_string_to_metric_families
+from prometheus_client.samples import Sample
 
 from blinkchamber.local.certificates import Authority
 
@@ -109,29 +108,14 @@ class Wire:
             sink.shutdown(socket.SHUT_WR)
 
 
-@contextlib.contextmanager
-def wire(address: str, port: int) -> Iterator[Wire]:
-    """Yield a relay to the server and close it at the end."""
-    relay = Wire(address, port)
-    try:
-        yield relay
-    finally:
-        relay.close()
-
-
-@dataclass(frozen=True, slots=True)
-class Sample:
-    """One series at one scrape."""
-
-    name: str
-    labels: dict[str, str]
-    value: float
+def wire(address: str, port: int) -> contextlib.closing[Wire]:
+    """Return a relay to the server, which a `with` block closes at its end."""
+    return contextlib.closing(Wire(address, port))
 
 
 def samples(text: str, name: str) -> list[Sample]:
     """Return the series of one name in the order of the page; ValueError if the page has another format."""
-    found = [sample for family in text_string_to_metric_families(text) for sample in family.samples]
-    return [Sample(one.name, dict(one.labels), float(one.value)) for one in found if one.name == name]
+    return [one for family in text_string_to_metric_families(text) for one in family.samples if one.name == name]
 
 
 def fires(text: str, name: str) -> list[Sample]:

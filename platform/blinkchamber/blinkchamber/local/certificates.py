@@ -48,8 +48,8 @@ class Authority:
         """Return it with its key, for the next signer."""
         return self.certificate() + private_pem(self._key)
 
-    def issue(self, directory: Path, addresses: list[str], names: list[str]) -> None:
-        """Write `ca.crt`, `tls.crt`, `tls.key` and `tls.pem` (certificate and key together, as HAProxy wants them)."""
+    def files(self, addresses: list[str], names: list[str]) -> dict[str, bytes]:
+        """Return `ca.crt`, `tls.crt` and `tls.key` of a new certificate."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, names[0])])
         alternatives = [x509.DNSName(n) for n in names] + [x509.IPAddress(ipaddress.ip_address(a)) for a in addresses]
@@ -61,13 +61,17 @@ class Authority:
             .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()), critical=False)
             .sign(self._key, hashes.SHA256())
         )
-        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         pem = certificate.public_bytes(serialization.Encoding.PEM)
-        secret = private_pem(key)
-        (directory / "ca.crt").write_bytes(self.certificate())
-        (directory / "tls.crt").write_bytes(pem)
-        write_private(directory / "tls.key", secret)
-        write_private(directory / "tls.pem", pem + secret)
+        return {"ca.crt": self.certificate(), "tls.crt": pem, "tls.key": private_pem(key)}
+
+    def issue(self, directory: Path, addresses: list[str], names: list[str]) -> None:
+        """Write these files, and `tls.pem` with certificate and key together, as HAProxy wants them."""
+        files = self.files(addresses, names)
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (directory / "ca.crt").write_bytes(files["ca.crt"])
+        (directory / "tls.crt").write_bytes(files["tls.crt"])
+        write_private(directory / "tls.key", files["tls.key"])
+        write_private(directory / "tls.pem", files["tls.crt"] + files["tls.key"])
 
 
 def _usage(*uses: str) -> x509.KeyUsage:

@@ -14,16 +14,19 @@ FOR_IDENTITY = ("login-client-token", "user-password", "api-secret")
 
 
 def create(directory: Path, names: Iterable[str], generated_ids: bool = True) -> None:
-    """Create a password for each name, and the secrets of Vault and identity.
-
-    `seal-key` is the KMS stand-in: 32 raw bytes that let a Vault node unseal itself.
-    """
+    """Write the files of `fresh`."""
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    for name in {*FOR_IDENTITY, *names}:
-        write_private(directory / name, secrets.token_urlsafe(24).encode())
-    write_private(directory / "seal-key", secrets.token_bytes(32))
-    write_private(directory / "masterkey", secrets.token_hex(16).encode())  # ZITADEL's is 32 characters
-    write_private(directory / "client-ids", json.dumps(_client_ids() if generated_ids else {}).encode())
+    for name, content in fresh(names, generated_ids).items():
+        write_private(directory / name, content)
+
+
+def fresh(names: Iterable[str], generated_ids: bool) -> dict[str, bytes]:
+    """Return a new password for each name, and the secrets of Vault and identity."""
+    return {name: secrets.token_urlsafe(24).encode() for name in (*FOR_IDENTITY, *names)} | {
+        "seal-key": secrets.token_bytes(32),  # the KMS stand-in, which lets a Vault node unseal itself
+        "masterkey": secrets.token_hex(16).encode(),  # ZITADEL's is 32 characters
+        "client-ids": json.dumps(_client_ids() if generated_ids else {}).encode(),
+    }
 
 
 def _client_ids() -> dict[str, str]:

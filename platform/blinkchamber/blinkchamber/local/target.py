@@ -10,7 +10,7 @@ import shutil
 from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import psutil
 
@@ -91,30 +91,34 @@ def coming_up(state: Path) -> Iterator[None]:
         yield
 
 
+def try_lock(file: IO[str], kind: int) -> bool:
+    """Lock an open file until it is closed, without waiting; return False if another lock is in the way."""
+    try:
+        fcntl.flock(file, kind | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
 def refuse_while_coming_up(state: Path) -> None:
     """Raise PlatformError while another process brings the platform up."""
     with contextlib.suppress(FileNotFoundError), (state / "coming-up").open() as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except BlockingIOError:
-            if (pid := file.read().strip()) != str(os.getpid()):
-                raise PlatformError(
-                    f"platform {state.name!r} is being brought up by process {pid}: wait until it is up, "
-                    "or end that process, which removes the platform"
-                ) from None
+        if not try_lock(file, fcntl.LOCK_SH) and (pid := file.read().strip()) != str(os.getpid()):
+            raise PlatformError(
+                f"platform {state.name!r} is being brought up by process {pid}: wait until it is up, "
+                "or end that process, which removes the platform"
+            )
 
 
 def refuse_while_held(state: Path) -> None:
     """Raise PlatformError while a run holds the local platform in this directory; write nothing there."""
     with contextlib.suppress(FileNotFoundError), (state / "lock").open() as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
+        if not try_lock(file, fcntl.LOCK_EX):
             pid = holder_of(state).partition(" ")[0]
             process = f" (process {pid})" if pid else ""
             raise PlatformError(
                 f"another run{process} holds platform {state.name!r}; wait for it to end, or end it first"
-            ) from None
+            )
 
 
 class LocalTarget(ChartTarget):

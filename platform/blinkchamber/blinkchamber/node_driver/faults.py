@@ -176,6 +176,6 @@ class UpgradeRelease:
         status, lines = self._release.helm_status(), []
         if status != "deployed":
             lines.append(f"{victim.instance} is {status or 'not there'}")
-        if self._release.given() != self._release.given(victim.pid):
+        if self._release.chosen_values() != self._release.chosen_values(victim.pid):
             lines.append(f"{victim.instance} has other values than in revision {victim.pid}")
         return lines
