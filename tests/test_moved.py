@@ -44,7 +44,7 @@ def test_every_released_module_still_has_its_names():
 
 def test_released_members_and_arguments_still_work():
     for module in _retired.CHANGED:
-        importlib.import_module(f"chaosblink.{module}")
+        importlib.import_module(module if module.startswith("blinkchamber") else f"chaosblink.{module}")
     part = Part("vault", "space", "app=vault", 8200, "vault:8200", "account", "", "mymaster", "kv", host="bao")
     assert (part.mount, part.host, part.dbname, part.back_within) == ("kv", "bao", "", "30s")
     assert replace(part, port=1).mount == "kv"

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import psycopg
 import pytest
 
-from blinkchamber.faults.failover_logs import Failover
+from blinkchamber.faults.staged import Failover
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.workload import LAST_ANSWER
 from chaosblink.history import DIRECT, PROMOTING, Operation, Outcome, read_events, write_lines

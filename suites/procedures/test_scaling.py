@@ -46,13 +46,11 @@ def test_the_documents_upgrade_would_forget_every_other_value(target: Target) ->
     context = cluster.of(target).api.cluster
     change = {"postgresql-ha": {"postgresql": {"replicaCount": 5}}}
     helm = Helm(context, NAMESPACE, chart_names.RELEASE)
-    images = helm.values().get("images", {})
+    own = helm.values().get("images", {})
     forgetful = images(helm.planned(CHART, change))
     careful = images(helm.planned(CHART, change, "--reuse-values"))
     wanted = {
-        f"{images[name]['repository']}:{images[name]['tag']}"
-        for name in ("identity", "edge", "postgresql")
-        if name in images
+        f"{own[name]['repository']}:{own[name]['tag']}" for name in ("identity", "edge", "postgresql") if name in own
     }
     assert wanted, "the release was installed without images of its own, so there is nothing to forget"
     assert wanted <= careful

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from blinkchamber.faults.failover_logs import Failover, logged_at
+from blinkchamber.faults.staged import Failover, logged_at
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.target import LocalTarget
 from chaosblink.injection.staged import Staging

@@ -10,9 +10,8 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.cluster import cluster_life, release_job, values
-from blinkchamber.cluster.release_job import ReleaseJob
-from blinkchamber.cluster.release_manifests import render
+from blinkchamber.cluster import cluster_life, release_suite, values
+from blinkchamber.cluster.release_suite import ReleaseJob, render
 from chaosblink.platforms import PlatformError
 from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api, connect
@@ -44,7 +43,7 @@ def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
         monkeypatch.setenv("CHAOSBLINK_TARGET", "kubernetes")
         monkeypatch.setenv("CHAOSBLINK_CONTEXT", "somewhere")
         applied = Applied()
-        for module in (job, release_job):
+        for module in (job, release_suite):
             monkeypatch.setattr(module, "Applier", lambda _: applied)
         monkeypatch.setattr(values, "of_release", lambda _: {"images": {"suite": "suite:1"}})
         yield made

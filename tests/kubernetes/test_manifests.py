@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from blinkchamber.cluster import chart_names
-from blinkchamber.cluster.release_manifests import config_map, render
+from blinkchamber.cluster.release_suite import config_map, render
 from blinkchamber.cluster.values import settle
 from chaosblink import yaml_files
 from chaosblink.platforms import PlatformError

@@ -104,7 +104,7 @@ LEFT: dict[str, dict[str, str]] = {
     },
     "injection.journal": {"blinkchamber.cluster.move_to_worker": "unmarked"},
     "injection.stages": {
-        "blinkchamber.faults.failover_logs": "Failover logged_at POLL_S LONGEST_LINE CLOCK OLDEST_S",
+        "blinkchamber.faults.staged": "Failover logged_at POLL_S LONGEST_LINE CLOCK OLDEST_S",
         "blinkchamber.faults.switching": "leader_of switch_over",
         "blinkchamber.actions": "consumer_mid_batch",
         "blinkchamber.clients.mid_batch": "WITHIN_S HOLD WAITS IN_HAND EVENTS_DATABASE",
@@ -132,10 +132,11 @@ LEFT: dict[str, dict[str, str]] = {
         "blinkchamber.chart.description": "entrance",
         "blinkchamber.cluster.chart_names": "WHOLE_NODE FROM_HOST",
     },
-    "platforms.kubernetes.agent_placement": {"blinkchamber.cluster.release_rights": "drop_refused_priority"},
-    "platforms.kubernetes.allowing": {"blinkchamber.cluster.release_rights": "allow guard command_options"},
+    "platforms.kubernetes.agent_placement": {"blinkchamber.cluster.release_suite": "drop_refused_priority"},
+    "platforms.kubernetes.allowing": {"blinkchamber.cluster.release_suite": "allow guard command_options"},
     "platforms.kubernetes.changes": {
-        "blinkchamber.cluster.release_changes": "scale account made_again delete_account apply_account"
+        "blinkchamber.faults.scale": "scale",
+        "blinkchamber.faults.token_revoke": "account made_again delete_account apply_account",
     },
     "platforms.kubernetes.described": {
         "products.identity.entry": "ZITADEL",
@@ -148,7 +149,7 @@ LEFT: dict[str, dict[str, str]] = {
     "platforms.kubernetes.listing": {
         "blinkchamber.cluster.release_listing": "WORKLOADS_FRESH_S PORTS NOWHERE PART_OF workloads pods unready"
     },
-    "platforms.kubernetes.manifests": {"blinkchamber.cluster.release_manifests": "config_map"},
+    "platforms.kubernetes.manifests": {"blinkchamber.cluster.release_suite": "config_map"},
     "platforms.kubernetes.names": {
         "blinkchamber.cluster.chart_names": (
             "PLATFORM_NAMESPACES LATER STARTS_AS_ROOT RELEASE PART_OF IDENTITY INJECTOR APP_ROLE "

@@ -291,7 +291,7 @@ def _cluster_target(kind: Any, *_: object, **__: object) -> Any:
 def _job(kind: Any, *_: object, **__: object) -> Any:
     """Likewise, make the Job of the chart's release."""
     is_base = kind is _now("platforms.kubernetes.job:Job")
-    return object.__new__(_now("blinkchamber.cluster.release_job:ReleaseJob") if is_base else kind)
+    return object.__new__(_now("blinkchamber.cluster.release_suite:ReleaseJob") if is_base else kind)
 
 
 def _setting(key: str, default: str, part: Any) -> Any:

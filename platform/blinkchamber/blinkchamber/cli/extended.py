@@ -118,7 +118,7 @@ def check(**options: Any) -> None:
 @_image_option
 @click.option("--nightly", default="", metavar="SCHEDULE", help='Also run the suites from a CronJob ("0 2 * * *").')
 def allow(name: str, image: str, nightly: str, **options: Any) -> None:
-    from blinkchamber.cluster import release_rights, values
+    from blinkchamber.cluster import release_suite, values
     from chaosblink.platforms.kubernetes.api import connect
 
     if options["file"] and nightly:
@@ -130,19 +130,19 @@ def allow(name: str, image: str, nightly: str, **options: Any) -> None:
         raise PlatformError(f"{'--also' if options['also'] else '--pull-secret'} needs --platform")
     api = connect(name)
     image = image or values.suite_image(values.of_release(api))
-    release_rights.allow(api, image, release_rights.command_options(name), nightly, progress())
+    release_suite.allow(api, image, release_suite.command_options(name), nightly, progress())
 
 
 @_extends(cluster_commands.disallow)
 @name_option
 def disallow(name: str) -> None:
-    from blinkchamber.cluster import release_rights
+    from blinkchamber.cluster import release_suite
     from chaosblink.platforms.kubernetes import described_rights
     from chaosblink.platforms.kubernetes.api import connect
 
     api = connect(name)
     described_rights.revoke(api)
-    release_rights.disallow(api, progress())
+    release_suite.disallow(api, progress())
 
 
 @_extends(cluster_commands.fetch)

@@ -15,8 +15,7 @@ from pathlib import Path
 import click
 
 from blinkchamber.cluster import values
-from blinkchamber.cluster.release_job import ReleaseJob
-from blinkchamber.cluster.release_rights import allow, command_options, guard
+from blinkchamber.cluster.release_suite import ReleaseJob, allow, command_options, guard
 from blinkchamber.cluster.target import state_of
 from blinkchamber.locations import SCRIPTS
 from blinkchamber.node_driver.launch import driver as node_driver

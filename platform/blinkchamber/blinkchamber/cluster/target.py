@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from blinkchamber.chart import capacity
-from blinkchamber.chart.target import ChartTarget
+from blinkchamber.chart.description import ChartTarget
 from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.chart_names import FROM_HOST
 from blinkchamber.cluster.release_listing import ReleaseListing, namespaces
-from blinkchamber.cluster.release_rights import command_options, guard
+from blinkchamber.cluster.release_suite import command_options, guard
 from chaosblink import text_files
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, PlatformError

@@ -9,7 +9,7 @@ from typing import Any
 
 from blinkchamber.chart import zitadel_clients
 from blinkchamber.cluster import chart_names, generated
-from blinkchamber.cluster.release_manifests import render
+from blinkchamber.cluster.release_suite import render
 from blinkchamber.cluster.values import suite_image
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import changes, listing

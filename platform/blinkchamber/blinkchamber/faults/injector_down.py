@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from blinkchamber.cluster import chart_names, release_changes
+from blinkchamber.cluster import chart_names
 from blinkchamber.faults import scale
 from chaosblink.faults.effect import Effect, FaultError, Victim
 from chaosblink.faults.pods import Departures, delete, workloads
@@ -57,7 +57,7 @@ class InjectorDown(scale.Rescaling):
 
     def _take_away(self, recorded: scale.Recorded) -> None:
         api = self._target.api
-        release_changes.scale(api, recorded.namespace, recorded.name, 0)
+        scale.scale(api, recorded.namespace, recorded.name, 0)
 
         def away() -> bool:
             found = changes.workload(api, "Deployment", recorded.namespace, recorded.name)

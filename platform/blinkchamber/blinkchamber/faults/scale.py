@@ -8,12 +8,11 @@ from __future__ import annotations
 import time
 from dataclasses import asdict, dataclass, replace
 
-from blinkchamber.cluster import release_changes
 from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.pods import PodFault, workloads
-from chaosblink.platforms.kubernetes import changes
-from chaosblink.platforms.kubernetes.api import Api, Json
+from chaosblink.platforms.kubernetes import changes, names
+from chaosblink.platforms.kubernetes.api import APPS, Api, Json
 from chaosblink.platforms.kubernetes.listing import ready, workload
 from chaosblink.waiting import until
 
@@ -41,7 +40,7 @@ class Rescaling(PodFault):
     def revert(self, effect: Effect) -> None:
         """Restore the Deployment's number and return once exactly that many pods exist, all ready."""
         recorded = recorded_of(effect.victims)
-        release_changes.scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas)
+        scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas)
         what = f"{recorded.name} has its {recorded.replicas} pods again"
         until(lambda: not left(self._target.api, recorded), SCALED_S, what, every=0.2)
 
@@ -68,7 +67,7 @@ class Scale(Rescaling):
         """Scale out and return once the new pod is ready and all old ones still exist."""
         recorded = recorded_of(victims)
         asked = time.monotonic_ns()
-        release_changes.scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
+        scale(self._target.api, recorded.namespace, recorded.name, recorded.replicas + 1)
         answered = time.monotonic_ns()
         now = until(lambda: self._grown(recorded), SCALED_S, f"{recorded.name} has one more ready pod", every=0.2)
         (new,) = [pod["metadata"]["uid"] for pod in now if pod["metadata"]["uid"] not in recorded.pods.values()]
@@ -136,3 +135,13 @@ def left(api: Api, recorded: Recorded) -> list[str]:
     if (serve := len(serving(pods))) != recorded.replicas:
         lines.append(f"{recorded.name} has {serve} pods ready, not {recorded.replicas}")
     return lines
+
+
+def scale(api: Api, namespace: str, name: str, replicas: int) -> None:
+    """Set a Deployment's number of pods.
+
+    Uses the subresource like `kubectl scale`: an upgrade resets such a number (`values.settle`), but fails with a
+    conflict if the number was written into the Deployment.
+    """
+    path, body = f"{APPS}/namespaces/{namespace}/deployments/{name}/scale", {"spec": {"replicas": replicas}}
+    api.ask(f"scale Deployment {namespace}/{name}", path, "PATCH", body, fieldManager=names.RUN_ACCOUNT)

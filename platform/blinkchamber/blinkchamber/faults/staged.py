@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 
-from blinkchamber.faults.failover_logs import Failover
 from blinkchamber.local.target import LocalTarget
+from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, snapshot
 from chaosblink.faults.pause import Pause
-from chaosblink.history import ELAPSED
+from chaosblink.history import DETECTED, ELAPSED, PROMOTING, REJOINING
 from chaosblink.injection import driver, guardian, journal
 from chaosblink.injection.injection import carry_out, inject
 from chaosblink.injection.staged import (
@@ -25,7 +27,84 @@ from chaosblink.injection.staged import (
     wait_until_due,
 )
 from chaosblink.injection.stages import Sighting, electors_of, peers_of
-from chaosblink.instances import Instance
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.waiting import Timeout, until
+
+POLL_S = 0.002
+LONGEST_LINE = 100
+"""Characters of a line that are kept as evidence; the round's folder has the whole log."""
+CLOCK = re.compile(r"\d\d:\d\d:(\d\d\.\d{3})")
+"""A time of day with milliseconds. Only its seconds are used, so the server's time zone does not matter."""
+OLDEST_S = 10.0
+"""A line that seems older than this has a time from another clock."""
+
+
+class Failover:
+    """The logs from now on of a leader and of the servers that would replace it; use it as a context manager."""
+
+    def __init__(self, target: LocalTarget, old: Instance) -> None:
+        self._target, self._old = target, old
+        names = {"old": re.escape(old.name), "set": old.ordinal + 1}
+        signs = components.classes(target)[old.component].stages
+        self._signs = {stage: [re.compile(sign.format(**names)) for sign in lines] for stage, lines in signs.items()}
+        self._matched: Counter[tuple[str, str]] = Counter()
+        self._unfinished: dict[str, bytes] = {}
+        self.seen: dict[str, Sighting] = {}
+
+    def __enter__(self) -> Failover:
+        watched = [*electors_of(self._target, self._old), *peers_of(self._target, self._old), self._old]
+        with contextlib.ExitStack() as opened:
+            self._logs = [(each, opened.enter_context(self._target.log_file(each).open("rb"))) for each in watched]
+            self._opened = opened.pop_all()
+        for _, log in self._logs:
+            log.seek(0, 2)
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self._opened.close()
+
+    def until(self, stage: str, within: float) -> Sighting:
+        """Wait for a stage; PlatformError, with the stages that were seen, if it does not come `within` seconds."""
+
+        def reached() -> Sighting | None:
+            for instance, line in self._new_lines():
+                self._read(instance, line)
+            return self.seen.get(stage)
+
+        try:
+            until(reached, within, stage, every=POLL_S)
+        except Timeout:
+            seen = ", ".join(self.seen) or "none"
+            why = f"the failover did not reach the stage {stage} within {within:g} s (stages seen: {seen})"
+            raise PlatformError(why) from None
+        return self.seen[stage]
+
+    def _new_lines(self) -> Iterator[tuple[Instance, str]]:
+        for instance, log in self._logs:
+            unread = self._unfinished.get(instance.name, b"") + log.read()
+            *lines, self._unfinished[instance.name] = unread.split(b"\n")
+            yield from ((instance, line.decode(errors="replace")) for line in lines)
+
+    def _read(self, instance: Instance, line: str) -> None:
+        for stage, signs in self._signs.items():
+            key = stage, instance.name
+            if stage not in self.seen and self._may_log(stage, instance) and signs[self._matched[key]].search(line):
+                self._matched[key] += 1
+                if self._matched[key] == len(signs):
+                    self.seen[stage] = Sighting(stage, instance, line.strip()[:LONGEST_LINE], logged_at(line))
+
+    def _may_log(self, stage: str, instance: Instance) -> bool:
+        """Return whether a line of this server can mean this stage now: servers log similar lines when they start."""
+        if stage in (DETECTED, PROMOTING):
+            return instance != self._old
+        return PROMOTING in self.seen and (stage == REJOINING or instance == self.seen[PROMOTING].instance)
+
+
+def logged_at(line: str) -> int:
+    """Return when a line that was just read was logged (`time.monotonic_ns()`); now, if it has no precise time."""
+    now, clock = time.monotonic_ns(), CLOCK.search(line)
+    age = (time.time() - float(clock[1])) % 60 if clock else 0.0
+    return now - int(age * 1e9) if age < OLDEST_S else now
 
 
 def by_logs(target: LocalTarget, staging: Staging, old: Instance, ttl: float) -> Effect:

@@ -7,14 +7,15 @@ from dataclasses import replace
 
 import hvac
 
-from blinkchamber.cluster import chart_names, release_changes
+from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.faults import scale
 from chaosblink import components
 from chaosblink.faults.effect import Effect, FaultError, Victim, bracket
 from chaosblink.faults.pods import state, workloads
 from chaosblink.platforms import PlatformError
-from chaosblink.platforms.kubernetes import changes
+from chaosblink.platforms.kubernetes import changes, names
+from chaosblink.platforms.kubernetes.api import APPLY, CORE, Api, Json, Missing
 from chaosblink.waiting import until
 
 NAMESPACE, PLACE = "identity", "account"
@@ -40,23 +41,23 @@ class TokenRevoke(scale.Rescaling):
         noted = scale.record(api, NAMESPACE, chart_names.IDENTITY, victims)
         if len(victims) != scale.recorded_of(noted).replicas:
             raise FaultError("token-revoke: all pods share the account, so all are victims: identity/*")
-        found = release_changes.account(api, NAMESPACE, chart_names.IDENTITY)
+        found = account(api, NAMESPACE, chart_names.IDENTITY)
         if found is None:
             raise FaultError(f"token-revoke: there is no service account {NAMESPACE}/{chart_names.IDENTITY}")
-        account = {"uid": found["metadata"]["uid"], "body": release_changes.made_again(found)}
-        return [replace(victim, place={**victim.place, PLACE: account}) for victim in noted]
+        before = {"uid": found["metadata"]["uid"], "body": made_again(found)}
+        return [replace(victim, place={**victim.place, PLACE: before}) for victim in noted]
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Revoke and return once Vault refuses the token of every victim, none of which was restarted meanwhile."""
-        api, account = self._target.api, victims[0].place[PLACE]
+        api, before = self._target.api, victims[0].place[PLACE]
         tokens = {victim.instance: self._token(victim) for victim in victims}
         if shut := [name for name, token in tokens.items() if not admits(self._target, token)]:
             raise FaultError(f"token-revoke: Vault already refuses {', '.join(shut)}: there is nothing to revoke")
-        release_changes.apply_account(api, NAMESPACE, account["body"], rehearse=True)
+        apply_account(api, NAMESPACE, before["body"], rehearse=True)
         asked = time.monotonic_ns()
-        release_changes.delete_account(api, NAMESPACE, chart_names.IDENTITY, account["uid"])
+        delete_account(api, NAMESPACE, chart_names.IDENTITY, before["uid"])
         answered = time.monotonic_ns()
-        release_changes.apply_account(api, NAMESPACE, account["body"])
+        apply_account(api, NAMESPACE, before["body"])
         left = dict(tokens)
 
         def refused() -> bool:
@@ -74,16 +75,16 @@ class TokenRevoke(scale.Rescaling):
                 for one in victims
             ],
             "bracket": bracket(asked, answered),
-            "account": {"revoked": account["uid"], "now": self._account_uid()},
+            "account": {"revoked": before["uid"], "now": self._account_uid()},
         }
         return Effect("token-revoke", victims, asked, proof)
 
     def revert(self, effect: Effect) -> None:
         """Recreate the account if it is missing, and replace every pod that holds a revoked token."""
         api, victims = self._target.api, effect.victims
-        account = victims[0].place[PLACE]
+        before = victims[0].place[PLACE]
         if not self._account_uid():
-            release_changes.apply_account(api, NAMESPACE, account["body"])
+            apply_account(api, NAMESPACE, before["body"])
         if self._stale(victims):
             changes.restart(api, *workloads(victims)[0])
         until(lambda: not self.residue(victims), RESTARTED_S, "every pod has a valid token", every=0.2)
@@ -102,7 +103,7 @@ class TokenRevoke(scale.Rescaling):
         return [name for name, pod in found.items() if pod and pod["metadata"]["uid"] == recorded.pods[name]]
 
     def _account_uid(self) -> str:
-        found = release_changes.account(self._target.api, NAMESPACE, chart_names.IDENTITY)
+        found = account(self._target.api, NAMESPACE, chart_names.IDENTITY)
         return str(found["metadata"]["uid"]) if found else ""
 
     def _token(self, victim: Victim) -> str:
@@ -120,3 +121,42 @@ def admits(target: ReleaseTarget, token: str) -> bool:
     except (hvac.exceptions.VaultError, OSError) as error:  # the message may quote the token
         raise PlatformError(f"Vault neither accepted nor refused a token: {type(error).__name__}") from None
     return True
+
+
+def account(api: Api, namespace: str, name: str) -> Json | None:
+    """Return a service account; None if there is none with this name."""
+    try:
+        return api.ask(f"get service account {namespace}/{name}", _account(namespace, name))
+    except Missing:
+        return None
+
+
+def _account(namespace: str, name: str) -> str:
+    return f"{CORE}/namespaces/{namespace}/serviceaccounts/{name}"
+
+
+def made_again(account: Json) -> Json:
+    """Return the manifest that restores a deleted account; its UID will differ."""
+    metadata = {
+        key: account["metadata"][key] for key in ("name", "labels", "annotations") if key in account["metadata"]
+    }
+    kept: Json = {key: account[key] for key in ("automountServiceAccountToken", "imagePullSecrets") if key in account}
+    return {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata, **kept}
+
+
+def delete_account(api: Api, namespace: str, name: str, uid: str) -> None:
+    """Delete exactly this account, which revokes all its tokens. Missing if it is gone."""
+    body = {"preconditions": {"uid": uid}}
+    api.ask(f"delete service account {namespace}/{name}", _account(namespace, name), "DELETE", body)
+
+
+def apply_account(api: Api, namespace: str, body: Json, rehearse: bool = False) -> None:
+    """Apply an account; with `rehearse`, only check whether that would be allowed.
+
+    Uses server-side apply: an upgrade takes over applied objects (`values.settle`), but fails with a conflict if they
+    were created differently.
+    """
+    name = body["metadata"]["name"]
+    query = {"fieldManager": names.RUN_ACCOUNT, "force": "true"} | ({"dryRun": "All"} if rehearse else {})
+    what = f"apply service account {namespace}/{name}"
+    api.ask(what, _account(namespace, name), "PATCH", body, APPLY, **query)

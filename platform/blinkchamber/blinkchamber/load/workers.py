@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.cluster.release_job import ReleaseJob
+from blinkchamber.cluster.release_suite import ReleaseJob
 from blinkchamber.load.steps import LOGIN, SETUP
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed

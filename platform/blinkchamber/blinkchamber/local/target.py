@@ -14,7 +14,7 @@ from typing import IO, Any
 
 import psutil
 
-from blinkchamber.chart.target import ChartTarget
+from blinkchamber.chart.description import ChartTarget
 from blinkchamber.cluster.chart_names import WHOLE_NODE
 from blinkchamber.local import network
 from blinkchamber.local.layout import Layout, enter, environment

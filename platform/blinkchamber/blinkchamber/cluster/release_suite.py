@@ -1,22 +1,55 @@
-"""`chaosblink allow` and `disallow` for the release, and the guard that refuses chaos where it is not allowed."""
+"""The suite beside the release: its objects, the rights of `chaosblink allow`, and the Job of a command."""
 
 from __future__ import annotations
 
 import os
 import re
+import secrets
+import time
+from pathlib import Path
+from typing import Any
 
+import yaml
+
+from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.release_listing import namespaces
-from blinkchamber.cluster.release_manifests import render
 from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
-from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, names
+from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, manifests, names
 from chaosblink.platforms.kubernetes.allowing import Progress
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
 from chaosblink.platforms.kubernetes.granting import all_or_nothing, label
-from chaosblink.platforms.kubernetes.job import pod_variables
+from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.manifests import Applier, in_suite
+
+NAMES = {
+    "platform_namespaces": list(chart_names.PLATFORM_NAMESPACES),
+    "secrets": chart_names.SECRETS,
+    "ca": chart_names.CA,
+    "conformance": chart_names.CONFORMANCE_ACCOUNT,
+    "stranger": chart_names.STRANGER,
+    "identity": chart_names.IDENTITY,
+    "injector": chart_names.INJECTOR,
+    "variables": {chart_names.HOST: ""},
+    "volumes": {
+        "secrets": {"secret": {"secretName": chart_names.SECRETS, "defaultMode": 0o400}},
+        "ca": {"configMap": {"name": chart_names.CA}},
+        "values": {"configMap": {"name": chart_names.VALUES}},
+        "tmp": {"emptyDir": {}},
+    },
+}
+
+
+def render(template: str, **variables: Any) -> list[Json]:
+    """Return the objects of a file in `templates`, or of one of the engine's."""
+    return manifests.render(template, Path(__file__).with_name("templates"), **NAMES | variables)
+
+
+def config_map(name: str, content: dict[str, str]) -> dict[str, Any]:
+    """Return a ConfigMap in the suite's namespace."""
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": in_suite(name), "data": content}
 
 
 def guard(api: Api) -> None:
@@ -101,3 +134,20 @@ def drop_refused_priority(api: Api, agents: Json) -> None:
     except PlatformError as error:
         if re.search("(?i)priority ?class", str(error)):
             del spec["priorityClassName"]
+
+
+class ReleaseJob(Job):
+    """A Job with the release's image. A conformance run has its own account, which may run commands in pods."""
+
+    def __init__(self, api: Api, arguments: list[str], options: str, folder: str = "", host: str = "") -> None:
+        """`arguments` are those of `chaosblink`; `host` is the address of the driver of node faults."""
+        name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
+        found = values.of_release(api)
+        image = values.suite_image(found)
+        pod = pod_variables(api, image, arguments, options, folder) | {"variables": {chart_names.HOST: host}}
+        granted = []
+        if arguments[0] == "conformance":
+            pod["account"] = chart_names.CONFORMANCE_ACCOUNT
+            granted = render("conformance", image=image, platform_namespaces=namespaces(api))
+        Applier(api).apply([config_map(chart_names.VALUES, {"values.yaml": yaml.safe_dump(found)})])
+        super().__init__(api, name, image, [*granted, *render("job", name=name, **pod)])
