@@ -38,13 +38,14 @@ class Refused(Exception):
 
 
 class Path(Protocol):
-    """A client and its route, as the prober drives it."""
+    """A client and its route, as the prober drives it. A subclass may leave out `open` and `close`."""
 
     op: str
     """What an operation does, for the history: `insert`, `kv-write`, `rpush`, `login`."""
 
     async def open(self) -> None:
         """Prepare what operations need (table, token). Called once; retries until it succeeds or is cancelled."""
+        return
 
     async def operate(self, attempt: Attempt) -> None:
         """Do the operation once; returning is success, any exception is judged by `verdict`."""
@@ -54,6 +55,7 @@ class Path(Protocol):
 
     async def close(self) -> None:
         """Close every connection."""
+        return
 
 
 def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) -> tuple[Outcome, str]:

@@ -34,13 +34,6 @@ class Deployment(Protocol):
     It may also have `lacks(component)`, with a line for each server that is missing or not ready.
     """
 
-    kind: str
-    state: Path
-
-    @property
-    def settings(self) -> dict[str, Any]:
-        """Return the platform's current values, nested."""
-
     @property
     def ca_file(self) -> Path:
         """Return the PEM file of the CA that signed the servers' certificates."""
@@ -56,9 +49,6 @@ class Deployment(Protocol):
 
     def secret(self, name: str) -> str:
         """Return a secret by its file name; never log it."""
-
-    def log(self, instance: Instance) -> str:
-        """Return what the instance has logged."""
 
 
 class Redundancy(NamedTuple):

@@ -42,11 +42,14 @@ class Watch:
     async def run(self) -> None:
         """Ask until cancelled. A question that takes longer than the interval delays only this instance's next one."""
         due = time.monotonic()
-        while True:
-            asked = time.monotonic_ns()
-            self._write(asked, *await self._ask())
-            due = max(due + self._interval_s, time.monotonic())
-            await asyncio.sleep(due - time.monotonic())
+        try:
+            while True:
+                asked = time.monotonic_ns()
+                self._write(asked, *await self._ask())
+                due = max(due + self._interval_s, time.monotonic())
+                await asyncio.sleep(due - time.monotonic())
+        finally:
+            await self.close()
 
     async def close(self) -> None:
         """Close the connection."""
@@ -99,7 +102,7 @@ class Watches:
 
     def start(self) -> None:
         """Start asking."""
-        self._tasks = {instance: asyncio.create_task(_ask(watch)) for instance, watch in self._first.items()}
+        self._tasks = {instance: asyncio.create_task(watch.run()) for instance, watch in self._first.items()}
 
     def turn(self, now: list[Instance]) -> None:
         """Ask the current instances and no old ones; an instance that moved is asked at its new address."""
@@ -108,7 +111,7 @@ class Watches:
             self._tasks.pop(gone).cancel()
         for instance in now:
             if instance not in self._tasks and _can_ask(self._spec, instance):
-                self._tasks[instance] = asyncio.create_task(_ask(self._watch(instance)))
+                self._tasks[instance] = asyncio.create_task(self._watch(instance).run())
 
     async def run(self) -> None:
         """Poll until cancelled, or until a watch raises an error, which is a bug and must be visible."""
@@ -127,13 +130,6 @@ class Watches:
         spec = self._spec
         hz = spec.focus_hz if instance.component in spec.focus else spec.others_hz
         return Watch(instance, KNOWN[instance.component], spec.known, self._recorder, hz, spec.patience_ms / 1e3)
-
-
-async def _ask(watch: Watch) -> None:
-    try:
-        await watch.run()
-    finally:
-        await watch.close()
 
 
 def _can_ask(spec: ObserverSpec, instance: Instance) -> bool:

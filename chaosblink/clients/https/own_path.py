@@ -9,7 +9,7 @@ from urllib.parse import parse_qsl, urlsplit
 import aiohttp
 
 from chaosblink.clients import quotes
-from chaosblink.clients.connections import Attempt, Refused
+from chaosblink.clients.connections import Attempt, Path, Refused
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import Outcome, store_of
@@ -18,7 +18,7 @@ LONGEST_ANSWER = 2**20
 """Bytes of an answer in which the expected text is searched."""
 
 
-class HttpPath:
+class HttpPath(Path):
     """`http-NAME/read`: each request has a new connection."""
 
     op = "read"
@@ -31,9 +31,6 @@ class HttpPath:
         self._trust = ssl.create_default_context()
         self.last_refusal = ""
         """What was wrong with the last unexpected answer, in the server's words."""
-
-    async def open(self) -> None:
-        """Nothing to prepare."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Send the request; Refused unless the answer has the expected status and text."""
@@ -69,9 +66,6 @@ class HttpPath:
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:  # noqa: ARG002
         """Every request without its expected answer has failed."""
         return "fail", str(error) if isinstance(error, Refused | TimeoutError) else type(error).__name__
-
-    async def close(self) -> None:
-        """Nothing is kept."""
 
 
 class OwnPaths(PathKind):

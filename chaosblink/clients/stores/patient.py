@@ -44,7 +44,7 @@ class Patiently:
         await self._writer.close()
 
 
-class AtTheLeader:
+class AtTheLeader(Path):
     """One such writer for each connection. Each knows only the leader, and stays with it until a write fails."""
 
     def __init__(self, store: Store, path: PathSpec) -> None:
@@ -52,9 +52,6 @@ class AtTheLeader:
         self._kept = Kept(self._connect, path.connections, RETRY_AFTER_S, full=True)
         self._judge = Patiently(store, path)
         self.op = self._judge.op
-
-    async def open(self) -> None:
-        """Do nothing: each writer is opened when its leader is known."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Write, and search for the leader again after any error."""

@@ -13,7 +13,7 @@ from redis.asyncio import Connection
 from redis.exceptions import ConnectionError as Lost
 from redis.exceptions import RedisError, ResponseError
 
-from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
+from chaosblink.clients.connections import Attempt, Kept, Path, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance, reached_at
@@ -167,7 +167,7 @@ def key(run: str, path: str) -> str:
     return f"chaos:{run}:{path}"
 
 
-class RedisPath:
+class RedisPath(Path):
     """`redis-<set>/persistent`, `redis-<set>/fresh` (both through the Sentinels), `redis-master/...` (the edge)."""
 
     op = "rpush"
@@ -184,9 +184,6 @@ class RedisPath:
         self._edges = None if self._master else turns(self._route.edge_address)
         self._kept: Kept[Connection] = Kept(self._connect, path.connections)
         self._idle_since: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
-
-    async def open(self) -> None:
-        """Do nothing: a list is created with its first element."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Append the attempt's id and record the server's address."""
@@ -248,10 +245,8 @@ class RedisPath:
         assert self._edges is not None
         *earlier, last = next(self._edges)
         for address in earlier:
-            try:
+            with contextlib.suppress(RedisError, OSError):
                 return await self._dial(address, self._route.edge_port)
-            except (RedisError, OSError):
-                continue
         return await self._dial(last, self._route.edge_port)
 
     async def _dial(self, address: str, port: int) -> Connection:
@@ -274,27 +269,26 @@ class RedisPath:
 
 
 def _master(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
-    store = path.split("/", maxsplit=1)[0]
+    store = path.partition("/")[0]
     if store == "redis-master" or route.managed:
         return None
     password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
-    return MasterOfSet(
-        route.master or store.replace("redis-", "set-"), lambda: spec.of("sentinel"), password, route.sentinel_username
-    )
+    name = route.master or store.replace("redis-", "set-")
+    return MasterOfSet(name, lambda: spec.of("sentinel"), password, route.sentinel_username)
 
 
 MEMBER_WITHIN_S = 0.3
 """Time to wait for a dead, frozen, isolated or busy server before querying the other one too."""
 
 
-class RedisReadPath:
+class RedisReadPath(Path):
     """`redis-<set>/read`: read the length of the writer's list from one server or, if necessary, from both."""
 
     op = "read"
 
     def __init__(self, spec: Spec, path: PathSpec) -> None:
         """ValueError when the spec has no route to Redis, or no member of the set."""
-        store = path.path.split("/")[0]
+        store = path.path.partition("/")[0]
         self._spec, self._ordinal = spec, int(store.removeprefix("redis-")) - 1
         self._answered = ""
         if not self._members():
@@ -310,9 +304,6 @@ class RedisReadPath:
         """Return the set's servers where they are now, first the one that answered last."""
         members = [member for member in self._spec.of("redis") if member.ordinal == self._ordinal]
         return sorted(members, key=lambda member: member.name != self._answered)
-
-    async def open(self) -> None:
-        """Nothing to prepare."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Query the server that answered last, and the other too if it fails or is slow; the first answer counts.

@@ -14,7 +14,7 @@ import aiohttp
 import psycopg
 
 from blinkchamber.clients.routes import EventsRoute, events_route
-from chaosblink.clients.connections import Attempt
+from chaosblink.clients.connections import Attempt, Path
 from chaosblink.clients.https import session
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
@@ -34,7 +34,7 @@ WAITING = "delivery"
 """The step after which the event is certainly written. Reasons that begin with it concern the relay or consumer."""
 
 
-class EventrelayPath:
+class EventrelayPath(Path):
     """`eventrelay/persistent`: a session is opened and ended, which writes `session.terminated`, an `auth.logout`."""
 
     op = "deliver"
@@ -49,9 +49,6 @@ class EventrelayPath:
         self._client: aiohttp.ClientSession | None = None
         self._awaited: dict[str, asyncio.Future[None]] = {}
         self._looking: asyncio.Task[None] | None = None
-
-    async def open(self) -> None:
-        """Do nothing: the first operation starts the lookup."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Cause one event and return once it was delivered."""

@@ -17,12 +17,12 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from email.message import EmailMessage
 from email.policy import SMTP
-from pathlib import Path
+from pathlib import Path as File
 from typing import Any
 
 from blinkchamber.clients.routes import MailRoute
 from blinkchamber.components.mail import HOST
-from chaosblink.clients.connections import Attempt, Refused, turns
+from chaosblink.clients.connections import Attempt, Path, Refused, turns
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.clients.stores.store import Reader
@@ -89,7 +89,7 @@ def recognise(received: bytes) -> str:
     return name(received) + ("" if hashlib.sha256(sent).hexdigest() == digest else " (changed)")
 
 
-class MailPath:
+class MailPath(Path):
     """`dovecot/fresh` sends a mail, `dovecot/read` opens a mailbox, `dovecot/webmail` the webmail's first page.
 
     Each operation opens its own connection to any front, as most mail clients do. The libraries block, so each
@@ -111,9 +111,6 @@ class MailPath:
         self._context, self._turns = trust(self._route.ca_file), turns(self._route.address)
         self._password, self._people = secret(self._route.password_file), itertools.cycle(people(self._route))
         self._sending, self._threads = threading.Lock(), ThreadPoolExecutor(OPEN, initializer=take_precedence)
-
-    async def open(self) -> None:
-        """Nothing to prepare."""
 
     async def operate(self, attempt: Attempt) -> None:
         """Run the operation in a thread, which ends by itself if the operation is abandoned."""
@@ -231,7 +228,7 @@ class Mailboxes(Reader):
 
         Mails wait in Postfix's queue while Dovecot is down, and Dovecot removes duplicates every five seconds.
         """
-        history = read_operations(Path(self._spec.folder, "history.jsonl"))
+        history = read_operations(File(self._spec.folder, "history.jsonl"))
         acknowledged = {each.id for each in history if each.op == SEND and each.outcome == "ok"}
 
         def arrived() -> bool:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, ClassVar, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from chaosblink.components.entry import CA
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, Service, Services
+
+if TYPE_CHECKING:
+    from chaosblink.platforms import Target
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +84,7 @@ class _Account(Service):
 class Deployed(Server):
     """A component of the chart. Without `settings` or `secrets`, its question names the secret that it needs."""
 
+    _target: Target
     name = ""
     groups: tuple[Group, ...] = ()
     """By default one group, defined by the component's entry in `servers` of the chart's values."""

@@ -6,13 +6,14 @@ import re
 from typing import TYPE_CHECKING
 
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink.components.server import Deployment, Http, Library
+from chaosblink.components.server import Http, Library
 from chaosblink.instances import Instance, PlatformError
 
 if TYPE_CHECKING:
     import httpx
 
     from chaosblink.components import https
+    from chaosblink.platforms import Target
 else:
     httpx, https = Library("httpx"), Library("chaosblink.components.https")
 
@@ -59,13 +60,13 @@ NEVER_MS = 3_600_000.0
 """Means "never follows" if active checks are off. One hour is above every promise, and valid JSON."""
 
 
-def follow_ms(target: Deployment) -> float:
+def follow_ms(target: Target) -> float:
     """Return the time until a server that became ready gets traffic: `downinter` x `rise` of the edge's checks."""
     checks = _checks(target)
     return checks["downinter"] * checks["rise"] if checks else NEVER_MS
 
 
-def leave_ms(target: Deployment) -> float:
+def leave_ms(target: Target) -> float:
     """Return how long a dead server gets traffic: `inter`, then `fastinter` until `fall` checks have failed.
 
     Source: HAProxy configuration manual, section 5.2, "inter"; a killed server refuses the check at once.
@@ -74,7 +75,7 @@ def leave_ms(target: Deployment) -> float:
     return checks["inter"] + (checks["fall"] - 1) * checks["fastinter"] if checks else NEVER_MS
 
 
-def _checks(target: Deployment) -> dict[str, float]:
+def _checks(target: Target) -> dict[str, float]:
     """Return the edge's `default-server` settings from its files, times in ms; empty without active checks.
 
     HAProxy does not report the intervals at run time, in either its statistics or its exporter.

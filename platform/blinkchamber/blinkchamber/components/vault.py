@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
-from chaosblink.components.server import CA, PATIENCE_S, Bound, Deployment, Library
+from chaosblink.components.server import CA, PATIENCE_S, Bound, Library
 from chaosblink.instances import Instance, PlatformError, authority
 from chaosblink.products.vault import server
 
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     import hvac
 
     from chaosblink.components import https
+    from chaosblink.platforms import Target
 else:
     hvac, https = Library("hvac"), Library("chaosblink.components.https")
 
@@ -81,7 +82,7 @@ class Vault(server.Vault, Deployed):
         ).plus("edge check", edge_ms=edge.follow_ms(self._target))
 
 
-def _raft_timeout(target: Deployment, name: str) -> float:
+def _raft_timeout(target: Target, name: str) -> float:
     """Return the slowest live setting in ms, from what each server logged (in ns) when it last set up Raft.
 
     Heartbeat and election timeout are twice the leader lease (raft's DefaultConfig, all scaled by one multiplier), but

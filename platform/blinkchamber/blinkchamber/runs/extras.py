@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from contextlib import AbstractContextManager
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -51,15 +52,15 @@ class PlatformExtras(Extras):
     The Chaos Toolkit's probes need only the users, so the other modules are imported on demand.
     """
 
-    @property
+    @cached_property
     def servers_move(self) -> bool:
         return self.target.kind != "local"
 
-    @property
+    @cached_property
     def secrets(self) -> str:
         return str(self.target.secret_file("user-password").parent)
 
-    @property
+    @cached_property
     def ca_file(self) -> str:
         return str(self.target.ca_file)
 

@@ -14,7 +14,7 @@ import signal
 import ssl
 import threading
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -180,11 +180,8 @@ class Renewal:
 
     def metrics(self) -> str:
         """Return when each server's certificate expires, in Prometheus' format."""
-        return "".join(self._ends())
-
-    def _ends(self) -> Iterator[str]:
-        for name, one in self._seen.items():
-            yield f'certificate_ends_seconds{{server="{name}"}} {one.not_valid_after_utc.timestamp():.0f}\n'
+        ends = {name: one.not_valid_after_utc.timestamp() for name, one in self._seen.items()}
+        return "".join(f'certificate_ends_seconds{{server="{name}"}} {at:.0f}\n' for name, at in ends.items())
 
     def _renew(self, old: dict[str, x509.Certificate], trusted: list[x509.Certificate]) -> None:
         for name, certificate in old.items():
