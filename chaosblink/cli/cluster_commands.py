@@ -111,7 +111,7 @@ def disallow(name: str) -> None:
 def fetch(name: str, image: str) -> None:
     """Download all run folders left in a cluster: of nightly runs, and of runs whose command was interrupted."""
     from chaosblink.platforms.kubernetes.api import connect
-    from chaosblink.platforms.kubernetes.described_job import agents_image
+    from chaosblink.platforms.kubernetes.job import agents_image
     from chaosblink.runs import jobs
 
     api = connect(name)

@@ -14,7 +14,7 @@ def open_file(name: str) -> Target:
     """Return the platform in the cluster of this pod, or the servers that this machine's command has put in use."""
     file = Path(os.environ[DESCRIPTION])
     if file.name != SUMMARY:
-        from chaosblink.platforms.kubernetes.allowing import open_cluster
+        from chaosblink.platforms.kubernetes.described import open_cluster
 
         return open_cluster(name)
     from chaosblink.platforms.hosts.target import HostsTarget

@@ -13,8 +13,8 @@ from chaosblink import text_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import described, described_rights
 from chaosblink.platforms.kubernetes.api import Api, connect
-from chaosblink.platforms.kubernetes.described_job import FILES, DescribedJob
-from chaosblink.platforms.kubernetes.described_target import RIGHTS, refusal
+from chaosblink.platforms.kubernetes.described import RIGHTS, refusal
+from chaosblink.platforms.kubernetes.job import FILES, DescribedJob
 from chaosblink.platforms.kubernetes.names import GRANTED
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.report.earlier import Earlier

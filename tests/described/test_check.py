@@ -28,9 +28,9 @@ from chaosblink.components.server import Known, Page
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import PATIENT, read_operations
 from chaosblink.platforms import platform_file
-from chaosblink.platforms.kubernetes import allowing, lease, names
+from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.postgresql import store as postgresql_store
 from chaosblink.products.redis.store import Redis
 from chaosblink.products.redis.writer import RedisPath
@@ -57,8 +57,8 @@ def check(shop, monkeypatch, tmp_path):
     """Return a function that runs the command on some entries as the suite's pod would."""
     for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
         monkeypatch.setenv(variable, "")
-    monkeypatch.setattr(allowing, "connect", lambda _: of_context(CONTEXT))
-    monkeypatch.setattr(allowing, "_opened", {})
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", lambda _: of_context(CONTEXT))
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {})
     monkeypatch.setattr(names, "KEPT", tmp_path)
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setenv(DESCRIPTION, str(shop.file))

@@ -3,7 +3,7 @@
 
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.runs import costs
 from tests.described.test_check import cache, check, orders, postgresql, redis_ha
 from tests.kubernetes.fake_api import CONTEXT

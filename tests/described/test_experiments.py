@@ -10,8 +10,8 @@ from chaosblink import plugins
 from chaosblink.judgement import promises
 from chaosblink.methods import Description
 from chaosblink.platforms import platform_file
-from chaosblink.platforms.kubernetes import described_job
-from chaosblink.platforms.kubernetes.described_target import refusal
+from chaosblink.platforms.kubernetes import job
+from chaosblink.platforms.kubernetes.described import refusal
 from chaosblink.runs import file_choice, for_platform, from_file, storm_plan
 from chaosblink.runs.options import Options
 from tests.described.guide import ROOT, blocks
@@ -119,7 +119,7 @@ def test_another_packages_store_gets_experiments_and_promises_and_travels_with_t
     found = promised(tmp_path, etcd, "etcd-leader-kill", "etcd-leader-freeze")
     assert found.keys() > {"etcd-writes-within", "etcd-writes-within-after-leader-freeze", "one-failover-while-held"}
     assert "one-leader-acknowledges" not in found
-    assert "chaosblink_etcd.py" in described_job._stores(platform_file.read(tmp_path / "shop.yaml"))
+    assert "chaosblink_etcd.py" in job._stores(platform_file.read(tmp_path / "shop.yaml"))
 
 
 def test_a_store_that_cannot_be_loaded_is_named(etcd, tmp_path):

@@ -14,7 +14,7 @@ from chaosblink.injection.in_cluster import AgentFault
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.waiting import until
 from tests.described import cluster
 from tests.described.cluster import kubectl

@@ -18,7 +18,7 @@ from chaosblink.history import read_operations
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
+from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.redis.writer import RedisPath, key
 from chaosblink.runs import from_file, ledger, scratch
 from chaosblink.waiting import until

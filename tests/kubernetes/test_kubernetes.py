@@ -21,8 +21,8 @@ from chaosblink.cli import main
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.platforms import CONTEXT as CONTEXT_VARIABLE
 from chaosblink.platforms import TARGET, Instance, PlatformError, open_target
-from chaosblink.platforms.kubernetes import allowing, listing, names
 from chaosblink.platforms.kubernetes import api as api_calls
+from chaosblink.platforms.kubernetes import listing, names
 from chaosblink.platforms.kubernetes.api import Api, Away, connect
 from chaosblink.waiting import until
 from tests.kubernetes import fake_api
@@ -85,8 +85,8 @@ def test_a_run_keeps_its_open_target_while_the_api_is_down(
     def away(*_: Any, **__: Any) -> Any:
         raise Away("nobody answers")
 
-    monkeypatch.setattr(allowing, "_opened", {target.name: target})
-    monkeypatch.setattr(allowing, "connect", away)
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {target.name: target})
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", away)
     monkeypatch.setattr(target.api, "pods", away)
     with pytest.raises(Away):
         open_target()  # a user gets the error immediately
@@ -94,7 +94,7 @@ def test_a_run_keeps_its_open_target_while_the_api_is_down(
     assert open_target() is target
     until(lambda: time.monotonic() - target._listing._members[0] > listing.FRESH_S, 5, "the list is old", every=0.05)
     assert [instance.name for instance in target.instances()] == seen
-    monkeypatch.setattr(allowing, "_opened", {})
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {})
     with pytest.raises(Away):
         open_target()
 

@@ -1,45 +1,20 @@
-"""Opens a platform in a cluster, waits for the agents of `chaosblink allow`, and removes them again."""
+"""What `chaosblink allow` and `disallow` do for any platform. A failed `allow` leaves earlier grants as they were."""
 
 from __future__ import annotations
 
-import os
-from collections.abc import Callable, Iterable
-from pathlib import Path
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 
-from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_placement, names
-from chaosblink.platforms.kubernetes.api import APPS, Api, Away, Json, connect
-from chaosblink.platforms.kubernetes.described_target import DescribedTarget
-from chaosblink.platforms.kubernetes.granting import KEPT, label
+from chaosblink.platforms.kubernetes.api import APPS, CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
 from chaosblink.waiting import Timeout, require, until
-
-_opened: dict[str, KubernetesTarget] = {}
-
-
-def open_cluster(name: str) -> KubernetesTarget:
-    """Return the platform of the file that came with this pod; the user's own command has checked the rights."""
-    return opened(name, lambda api: DescribedTarget.of(api, name, Path(os.environ[DESCRIPTION])))
-
-
-def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarget:
-    """Return the platform that `make` finds in the named cluster.
-
-    While the API is unavailable, a run can still use a platform that it opened before, because it must undo faults on
-    the control plane.
-    """
-    try:
-        _opened[name] = make(connect(name))
-    except Away:
-        if not names.in_pod() or name not in _opened:
-            raise
-    return _opened[name]
-
 
 Progress = Callable[[str], None]
 AGENTS_WITHIN_S = 180.0
+KEPT = ("Namespace", "PersistentVolumeClaim")
+"""Kinds that grant nothing and may hold run folders."""
 
 
 def disallow(api: Api, progress: Progress, further: Iterable[Json] = (), labelled: Iterable[str] = ()) -> None:
@@ -74,3 +49,72 @@ def until_agents_are_ready(api: Api) -> None:
         until(ready, AGENTS_WITHIN_S, "every node's agent is ready", every=1.0)
     except Timeout as timeout:
         raise PlatformError(f"{timeout}; {agent_placement.why_missing(api)}") from None
+
+
+@contextmanager
+def all_or_nothing(api: Api, objects: list[Json], namespaces: Iterable[str]) -> Iterator[None]:
+    """If the block fails or is interrupted, restore these objects and the label of these namespaces."""
+    before = [(each, existing(api, each)) for each in objects if each["kind"] not in KEPT]
+    unlabelled = [name for name in namespaces if not _allows(api, name)]
+    try:
+        yield
+    except (PlatformError, KeyboardInterrupt) as error:
+        restored = _restore(api, before, unlabelled)
+        if isinstance(error, KeyboardInterrupt) and restored:
+            raise
+        left = f"some rights may remain: chaosblink disallow --context {api.cluster}"
+        outcome = "the new rights were taken back" if restored else left
+        raise PlatformError(f"{str(error) or 'interrupted'}; {outcome}") from None
+
+
+def existing(api: Api, manifest: Json) -> Json | None:
+    """Return an object as the cluster has it, or None."""
+    try:
+        return api.ask(f"get {manifest['kind']} {manifest['metadata']['name']}", api.path_of(manifest))
+    except Missing:
+        return None
+
+
+def label(api: Api, namespace: str, value: str | None) -> None:
+    """Set the label that allows chaos, or remove it with None. Missing if it cannot be set for lack of a namespace."""
+    body = {"metadata": {"labels": {names.LABEL: value}}}
+    try:
+        api.ask(f"label namespace {namespace}", f"{CORE}/namespaces/{namespace}", "PATCH", body)
+    except Missing:
+        if value is not None:
+            raise
+
+
+def _allows(api: Api, namespace: str) -> bool:
+    try:
+        return bool((api.namespace(namespace)["metadata"].get("labels") or {}).get(names.LABEL) == names.ALLOWED)
+    except Missing:
+        return False
+
+
+def _restore(api: Api, before: list[tuple[Json, Json | None]], unlabelled: list[str]) -> bool:
+    """Try every step, and return whether all succeeded."""
+    applier, restored = Applier(api), True
+    for name in unlabelled:
+        try:
+            label(api, name, None)
+        except PlatformError:
+            restored &= not _still(api, name)
+    for manifest, earlier in reversed(before):
+        try:
+            if earlier is not None:
+                fields = {key: earlier[key] for key in manifest.keys() & earlier.keys() - {"metadata"}}
+                applier.apply([{key: manifest[key] for key in ("apiVersion", "kind", "metadata")} | fields])
+            elif existing(api, manifest):
+                applier.remove([manifest])
+        except PlatformError:
+            restored = False
+    return restored
+
+
+def _still(api: Api, namespace: str) -> bool:
+    """Return whether a namespace may have the label; a user who cannot remove it usually could not set it."""
+    try:
+        return _allows(api, namespace)
+    except PlatformError:
+        return True

@@ -115,9 +115,9 @@ class Api:
         self, what: str, path: str, method: str = "GET", body: Json | None = None, patch: str = MERGE, **query: Any
     ) -> Json:
         """Return the JSON answer; `what` completes "no permission to ...", `query` is for the URL (labelSelector)."""
+        content = "" if body is None else json.dumps(body)
         kind = patch if method == "PATCH" else "application/json"
-        content = None if body is None else json.dumps(body)
-        answer = self._opened(what, method, _address(path, query), content, kind)
+        answer = self.patiently(lambda: self._answer(what, path, query, PATIENCE[1], method, kind, content))
         with connection(f"cluster {self.cluster} sent an incomplete answer when trying to {what}"):
             return dict(json.loads(answer.data))
 
@@ -125,7 +125,7 @@ class Api:
         """Watch a list of this resource version; False as soon as it changes, True if it did not for WATCH_S."""
         query = {"watch": "true", "resourceVersion": version, "timeoutSeconds": WATCH_S}
         began = time.monotonic()
-        answer = self._opened(what, "GET", _address(path, query), patience=(PATIENCE[0], WATCH_S + 2))
+        answer = self.patiently(lambda: self._answer(what, path, query, WATCH_S + 2))
         with connection(f"cluster {self.cluster} broke off a watch"):
             changed = any(answer.stream(1))
         if changed:
@@ -146,18 +146,6 @@ class Api:
         place = f"/namespaces/{metadata.get('namespace', 'default')}" if found["namespaced"] else ""
         return f"{root}{place}/{found['name']}/{metadata['name']}"
 
-    def _opened(
-        self,
-        what: str,
-        method: str,
-        address: str,
-        content: str | None = None,
-        kind: str = "",
-        patience: tuple[float, float] = PATIENCE,
-    ) -> urllib3.BaseHTTPResponse:
-        """Return the answer before its body is read (by `.data`, or `.stream()` for a followed log)."""
-        return self.patiently(lambda: self._answer(what, method, address, content, kind, patience))
-
     def patiently(self, request: Callable[[], T]) -> T:
         """Repeat a request when the API says, as long as it is throttled; the API has not acted on such a request."""
         return tenacity.Retrying(
@@ -168,15 +156,16 @@ class Api:
         )(request)
 
     def _answer(
-        self, what: str, method: str, address: str, content: str | None, kind: str, patience: tuple[float, float]
+        self, what: str, path: str, query: Json, within: float, method: str = "GET", kind: str = "", body: str = ""
     ) -> urllib3.BaseHTTPResponse:
+        """Return the answer before its body is read."""
         with connection(f"cluster {self.cluster} cannot be reached"):
             answer: urllib3.BaseHTTPResponse = self.client.rest_client.pool_manager.request(
                 method,
-                f"{self.configuration.host}{address}",
-                body=content,
+                self.configuration.host + (f"{path}?{urlencode(query)}" if query else path),
+                body=body or None,
                 headers={"Accept": "application/json, */*", "Content-Type": kind, **self.credentials()},
-                timeout=urllib3.Timeout(connect=patience[0], read=patience[1]),
+                timeout=urllib3.Timeout(connect=PATIENCE[0], read=within),
                 preload_content=False,
             )
             if answer.status == 429 and (after_s := retry_after(answer.headers.get("Retry-After"))):
@@ -229,18 +218,11 @@ class Api:
 
     def lines(self, namespace: str, pod: str, container: str, **query: Any) -> Iterator[str]:
         """Yield the lines of a container's log; with follow="true" until the container ends."""
-        address = _address(f"{CORE}/namespaces/{namespace}/pods/{pod}/log", {"container": container, **query})
-        answer = self._opened(f"read the log of {namespace}/{pod}", "GET", address, patience=(PATIENCE[0], SILENT_S))
-        rest, chunks = b"", answer.stream(2**14)
-        while True:
-            with connection(f"the log of {pod} broke off"):
-                chunk = next(chunks, None)
-            if chunk is None:
-                break
-            *whole, rest = (rest + chunk).split(b"\n")
-            yield from (line.decode(errors="replace") for line in whole)
-        if rest:
-            yield rest.decode(errors="replace")
+        what, path = f"read the log of {namespace}/{pod}", f"{CORE}/namespaces/{namespace}/pods/{pod}/log"
+        answer = self.patiently(lambda: self._answer(what, path, {"container": container, **query}, SILENT_S))
+        with connection(f"the log of {pod} broke off"):
+            for line in answer:
+                yield line.removesuffix(b"\n").decode(errors="replace")
 
     def _refusal(self, what: str, status: int, said: str) -> PlatformError:
         if status == 404:
@@ -281,10 +263,6 @@ def _accept_old_cas(pool: dict[str, Any]) -> None:
         if pool.get("cert_file"):
             context.load_cert_chain(pool.pop("cert_file"), pool.pop("key_file"))
         pool["ssl_context"] = context
-
-
-def _address(path: str, query: Json) -> str:
-    return f"{path}?{urlencode(query)}" if query else path
 
 
 def _said(answer: urllib3.BaseHTTPResponse) -> str:

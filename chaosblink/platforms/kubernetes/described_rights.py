@@ -6,11 +6,10 @@ from collections.abc import Iterator
 
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, described, names
-from chaosblink.platforms.kubernetes.allowing import until_agents_are_ready
+from chaosblink.platforms.kubernetes.allowing import all_or_nothing, existing, label, until_agents_are_ready
 from chaosblink.platforms.kubernetes.api import Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
-from chaosblink.platforms.kubernetes.described_target import RIGHTS
-from chaosblink.platforms.kubernetes.granting import all_or_nothing, existing, label
+from chaosblink.platforms.kubernetes.described import RIGHTS
 from chaosblink.platforms.kubernetes.manifests import Applier, render
 from chaosblink.platforms.platform_file import Parts
 

@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import IO, Any
 from urllib.parse import urlencode
@@ -22,7 +22,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import CORE, Api, Away, Throttled, connection, retry_after
 from chaosblink.platforms.kubernetes.manifests import Applier, render
-from chaosblink.waiting import Timeout, until
+from chaosblink.waiting import require
 
 ENDS_WITHIN_S = 1800.0
 """Timeout of a command in seconds; copying a run folder takes longest."""
@@ -41,14 +41,24 @@ def execute(
     `typed` is written to its standard input, which is never closed, so the command must know how much to read.
     `within` is in seconds.
     """
-    _, pod, _ = place
-    complaint, outcome = b"", b""
-    for printed, complained, ended in _exchange(api, place, command, typed, within):
-        output.write(printed)
-        complaint += complained
-        outcome += ended
+    namespace, pod, _ = place
+    socket, deadline = api.patiently(lambda: _opened(api, place, command, bool(typed))), time.monotonic() + within
+    broken = f"the connection to {pod} broke off"
+    with closing(socket):
+        if typed:
+            with connection(broken):
+                socket.write_stdin(typed)
+        while socket.is_open():
+            if time.monotonic() > deadline:
+                raise PlatformError(f"{command[0]} in {namespace}/{pod} did not end within {within:g} s")
+            with connection(broken):
+                socket.update(timeout=1)
+                printed = socket.read_stdout(timeout=0)
+            output.write(printed or b"")
+        output.write(socket.read_stdout() or b"")
+        complaint, outcome = socket.read_stderr() or b"", socket.read_channel(ERROR_CHANNEL)
     if not outcome:
-        raise Away(f"the connection to {pod} broke off before {command[0]} had ended")
+        raise Away(f"{broken} before {command[0]} had ended")
     if why := _failure(outcome):
         said = " ".join(complaint.decode(errors="replace").split())[-300:]
         raise PlatformError(f"{command[0]} in {pod} {why}: {said}".rstrip(": "))
@@ -61,28 +71,6 @@ def output_of(
     output = io.BytesIO()
     execute(api, place, command, output, typed, within)
     return output.getvalue().decode(errors="replace")
-
-
-def _exchange(
-    api: Api, place: tuple[str, str, str], command: list[str], typed: bytes, within: float
-) -> Iterator[tuple[bytes, bytes, bytes]]:
-    """Yield parts of standard output and standard error, and finally the command's status as JSON."""
-    namespace, pod, _ = place
-    socket, deadline = api.patiently(lambda: _opened(api, place, command, bool(typed))), time.monotonic() + within
-    try:
-        with connection(f"the connection to {pod} broke off"):
-            if typed:
-                socket.write_stdin(typed)
-        while socket.is_open():
-            if time.monotonic() > deadline:
-                raise PlatformError(f"{command[0]} in {namespace}/{pod} did not end within {within:g} s")
-            with connection(f"the connection to {pod} broke off"):
-                socket.update(timeout=1)
-                parts = socket.read_stdout(timeout=0) or b"", socket.read_stderr(timeout=0) or b""
-            yield *parts, b""
-        yield socket.read_stdout() or b"", socket.read_stderr() or b"", socket.read_channel(ERROR_CHANNEL) or b""
-    finally:
-        socket.close()
 
 
 def _failure(outcome: bytes) -> str:
@@ -159,17 +147,8 @@ def reader(api: Api, image: str) -> Iterator[Reader]:
     objects, applier = render("reader", name=name, image=image), Applier(api)
     applier.apply(objects)
     try:
-        _until_ready(api, name)
+        what = f"run folders cannot be copied: {name} runs"
+        require(lambda: api.pod(names.NAMESPACE, name)["status"].get("phase") == "Running", READY_WITHIN_S, what, 0.3)
         yield Reader(api, name)
     finally:
         applier.remove(objects)
-
-
-def _until_ready(api: Api, name: str) -> None:
-    def ready() -> bool:
-        return bool(api.pod(names.NAMESPACE, name)["status"].get("phase") == "Running")
-
-    try:
-        until(ready, READY_WITHIN_S, f"{name} runs", every=0.3)
-    except Timeout as timeout:
-        raise PlatformError(f"run folders cannot be copied: {timeout}") from None

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+import json
+import secrets
+import sys
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
+from chaosblink import plugins
+from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.platforms.kubernetes import names
-from chaosblink.platforms.kubernetes.api import Api, Away, Json, Missing
+from chaosblink.platforms.kubernetes.api import APPS, Api, Away, Json, Missing
 from chaosblink.platforms.kubernetes.listing import why_not_ready
-from chaosblink.platforms.kubernetes.manifests import Applier
+from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
+from chaosblink.platforms.platform_file import Parts
 from chaosblink.version import commit
 from chaosblink.waiting import Timeout, require, until
 
@@ -18,6 +25,9 @@ STARTED_WITHIN_S = 300.0
 """Seconds until the pod's container must run; pulling the image takes most of it."""
 ENDED_WITHIN_S = 120.0
 Say = Callable[[str], None]
+FILES = names.MOUNTED / "values"
+LARGEST = 900_000
+"""Bytes of all files together; a Secret holds 1 MiB."""
 
 
 def pod_variables(api: Api, image: str, arguments: list[str], options: str, folder: str) -> dict[str, Any]:
@@ -63,7 +73,7 @@ class Job:
 
     def stop(self) -> None:
         """Ask the command to clean up and end, and wait until its pod is gone."""
-        self._applier.remove(self._objects)
+        self.remove()
         require(lambda: self._pod() is None, ENDED_WITHIN_S, f"{self.name} has ended", every=0.5)
 
     def remove(self) -> None:
@@ -110,13 +120,10 @@ class Job:
                 return
             except Away as error:
                 say(f"(the log stream broke and is resumed: {error})")
-            if "running" not in self._state_patiently():
+            # the run may have stopped the control plane
+            [state] = require(lambda: [self._state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0)
+            if "running" not in state:
                 return
-
-    def _state_patiently(self) -> dict[str, Any]:
-        """Wait until the API answers and return the container's state: the run may have stopped the control plane."""
-        [state] = require(lambda: [self._state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0)
-        return state
 
     def _exit_code(self) -> int:
         try:
@@ -131,3 +138,53 @@ def _nanoseconds(stamp: str) -> str:
     """Return a log line's time with nine fractional digits, so that times can be compared as text."""
     seconds, _, fraction = stamp.rstrip("Z").partition(".")
     return f"{seconds}.{fraction:0<9}"
+
+
+class DescribedJob(Job):
+    """A Job that gets the platform file and the agents' image."""
+
+    def __init__(
+        self,
+        api: Api,
+        parts: Parts,
+        arguments: list[str],
+        options: str,
+        folder: str,
+        command: str = "run",
+        files: dict[str, bytes] | None = None,
+    ) -> None:
+        """`files` appear in the pod's folder `FILES`, by their relative paths."""
+        name, image = f"chaosblink-{command}-{secrets.token_hex(4)}", agents_image(api)
+        files = {"platform": json.dumps(parts.given).encode(), **_stores(parts), **(files or {})}
+        if sum(map(len, files.values())) > LARGEST:
+            raise PlatformError(f"a run takes at most {LARGEST // 1000} kB of your files along: name smaller ones")
+        words = [command, "--platform", str(FILES / "platform"), *arguments]
+        items = [{"key": str(number), "path": path} for number, path in enumerate(files)]
+        pod = pod_variables(api, image, words, options, folder)
+        pod["variables"] = {DESCRIPTION: str(FILES / "platform")}
+        pod["volumes"] = {
+            "secrets": {"emptyDir": {}},
+            "ca": {"emptyDir": {}},
+            "values": {"secret": {"secretName": name, "items": items}},
+            "tmp": {"emptyDir": {"medium": "Memory"}},
+        }
+        contents = secret(name, {str(number): content for number, content in enumerate(files.values())})
+        super().__init__(api, name, image, [contents, *render("job", name=name, **pod)])
+
+
+def agents_image(api: Api) -> str:
+    """Return the image that `chaosblink allow` gave the agents."""
+    agents = api.ask("get the agents", f"{APPS}/namespaces/{names.NAMESPACE}/daemonsets/chaosblink-agent")
+    return str(agents["spec"]["template"]["spec"]["containers"][0]["image"])
+
+
+def _stores(parts: Parts) -> dict[str, bytes]:
+    """Return each store of another package that is a single module, with its entry point."""
+    files, lines = {}, [f"[{plugins.PREFIX}stores]"]
+    for point in (plugins.installed("stores")[kind] for kind in parts if kind not in plugins.installed("components")):
+        source = Path(sys.modules[point.module].__file__ or "")
+        if source.name == f"{point.module}.py":
+            files[source.name] = source.read_bytes()
+            lines.append(f"{point.name} = {point.value}")
+    about = {"entry_points.txt": "\n".join(lines), "METADATA": "Name: brought\nVersion: 0\n"}
+    return files | {f"brought-0.dist-info/{name}": text.encode() for name, text in about.items()}

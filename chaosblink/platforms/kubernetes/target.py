@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime
 import platform
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -13,7 +13,7 @@ from chaosblink.platforms.holding import handed_on
 from chaosblink.platforms.interface import Target
 from chaosblink.platforms.kubernetes import lease, names
 from chaosblink.platforms.kubernetes.agent_client import Agent, Credentials
-from chaosblink.platforms.kubernetes.api import Api
+from chaosblink.platforms.kubernetes.api import Api, Away, connect
 from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import Listing, Member, ready
 from chaosblink.state import write_private
@@ -112,3 +112,20 @@ class KubernetesTarget(Target):
     @property
     def _token(self) -> Path:
         return self.state / "agent-token"
+
+
+_opened: dict[str, KubernetesTarget] = {}
+
+
+def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarget:
+    """Return the platform that `make` finds in the named cluster.
+
+    While the API is unavailable, a run can still use a platform that it opened before, because it must undo faults on
+    the control plane.
+    """
+    try:
+        _opened[name] = make(connect(name))
+    except Away:
+        if not names.in_pod() or name not in _opened:
+            raise
+    return _opened[name]

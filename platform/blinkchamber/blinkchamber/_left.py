@@ -133,17 +133,19 @@ LEFT: dict[str, dict[str, str]] = {
         "blinkchamber.cluster.chart_names": "WHOLE_NODE FROM_HOST",
     },
     "platforms.kubernetes.agent_placement": {"blinkchamber.cluster.release_suite": "drop_refused_priority"},
-    "platforms.kubernetes.allowing": {"blinkchamber.cluster.release_suite": "allow guard command_options"},
+    "platforms.kubernetes.allowing": {
+        "blinkchamber.cluster.release_suite": "allow guard command_options",
+        "platforms.kubernetes.described": "open_cluster",
+    },
     "platforms.kubernetes.changes": {
         "blinkchamber.faults.scale": "scale",
         "blinkchamber.faults.token_revoke": "account made_again delete_account apply_account",
     },
     "platforms.kubernetes.described": {
         "products.identity.entry": "ZITADEL",
-        "platforms.kubernetes.described_target": "DescribedTarget",
-        "platforms.kubernetes.described_job": "DescribedJob",
+        "products.postgresql.description": "TABLES",
+        "platforms.kubernetes.job": "DescribedJob",
     },
-    "platforms.kubernetes.described_target": {"products.postgresql.description": "TABLES"},
     "platforms.kubernetes.inventory": {RETIRED: "PORTS"},
     "platforms.kubernetes.job": {"report.junit": "CONFORMANCE"},
     "platforms.kubernetes.listing": {

@@ -17,10 +17,9 @@ from blinkchamber.locations import SCRIPTS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, manifests, names
-from chaosblink.platforms.kubernetes.allowing import Progress
+from chaosblink.platforms.kubernetes.allowing import Progress, all_or_nothing, label
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
 from chaosblink.platforms.kubernetes.changes import nodes_by_use
-from chaosblink.platforms.kubernetes.granting import all_or_nothing, label
 from chaosblink.platforms.kubernetes.job import Job, pod_variables
 from chaosblink.platforms.kubernetes.manifests import Applier, in_suite
 

@@ -19,11 +19,11 @@ from blinkchamber.cluster.release_suite import command_options, guard
 from chaosblink import text_files
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.kubernetes import allowing, names
+from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api
 from chaosblink.platforms.kubernetes.listing import Member
-from chaosblink.platforms.kubernetes.target import KubernetesTarget
+from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
 from chaosblink.state import state_root, write_private
 
 ENDPOINTS = {"identity": 443, "vault": 443, "postgresql": 5432, "redis-master": 6379}
@@ -41,7 +41,7 @@ def open_release(name: str) -> KubernetesTarget:
         guard(api)
         return ReleaseTarget(api, name, command_options(name))
 
-    return allowing.opened(name, guarded)
+    return opened(name, guarded)
 
 
 _writing = threading.Lock()

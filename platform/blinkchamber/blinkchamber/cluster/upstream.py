@@ -20,8 +20,8 @@ from blinkchamber.locations import SCRIPTS
 from chaosblink import text_files, yaml_files
 from chaosblink.instances import PlatformError, one_line
 from chaosblink.locations import PLATFORM
+from chaosblink.platforms.kubernetes.allowing import existing
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, of_context
-from chaosblink.platforms.kubernetes.granting import existing
 from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
 from chaosblink.platforms.kubernetes.names import COMPONENT

@@ -13,8 +13,8 @@ from blinkchamber.cluster import chart_names
 from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.kubernetes import names
+from chaosblink.platforms.kubernetes.allowing import existing
 from chaosblink.platforms.kubernetes.api import CORE, REPLACE, Api, Json
-from chaosblink.platforms.kubernetes.granting import existing
 from chaosblink.platforms.kubernetes.manifests import Applier
 
 
