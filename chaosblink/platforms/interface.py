@@ -60,8 +60,6 @@ class Target:
     """The entries of run.json that a check has found, if the platform was checked before the run."""
     promised: list[Promise] | None = None
     """What its description promises for the run's experiments; None for the promises that are installed."""
-    ours = False
-    """Only for code that was written for an earlier release; the engine never reads it."""
 
     def instances(self, component: str | None = None) -> list[Instance]:
         """Return all instances, or those of one component, in order of name."""

@@ -9,6 +9,7 @@ from typing import Any
 
 from chaosblink import components, scalars
 from chaosblink.instances import ENDPOINT
+from chaosblink.platforms.place_keys import mapping
 from chaosblink.schemas import Schema, did_you_mean
 from chaosblink.text_files import FileError
 
@@ -67,29 +68,20 @@ READERS: dict[str, Callable[[Any], Any]] = {
     "configuration": dict,
 }
 TEXT: Schema = {"type": "string", "description": "a text"}
-PROBE: Schema = {
-    "type": "object",
-    "additionalProperties": False,
-    "required": ["name", "module", "func"],
-    "properties": {"name": TEXT, "module": TEXT, "func": TEXT, "arguments": {"type": "object"}},
-    "description": "a Python probe with `name`, `module`, `func` and `arguments`",
-}
+PROBE = mapping(
+    {"name": TEXT, "module": TEXT, "func": TEXT, "arguments": {"type": "object"}},
+    "a Python probe with `name`, `module`, `func` and `arguments`",
+    required=("name", "module", "func"),
+)
 VALUE: Schema = {"type": ["string", "number", "boolean"], "description": "a single value"}
-SETTINGS_SCHEMA: Schema = {
-    "type": "object",
-    "additionalProperties": {
-        "type": "object",
-        "additionalProperties": False,
-        "properties": {
-            **dict.fromkeys((*TIMES, *SWITCHES), VALUE),
-            "victim": TEXT,
-            "redundant_with": {"type": "array", "items": TEXT, "description": "a list, as in [pooler]"},
-            "cluster_probes": {"type": "array", "items": PROBE, "description": "a list of probes"},
-            "configuration": {"type": "object", "additionalProperties": VALUE, "description": "a mapping"},
-        },
-        "description": "settings, as in {hold_for: 20s}",
-    },
+KEYS: dict[str, Schema] = {
+    **dict.fromkeys((*TIMES, *SWITCHES), VALUE),
+    "victim": TEXT,
+    "redundant_with": {"type": "array", "items": TEXT, "description": "a list, as in [pooler]"},
+    "cluster_probes": {"type": "array", "items": PROBE, "description": "a list of probes"},
+    "configuration": {"type": "object", "additionalProperties": VALUE, "description": "a mapping"},
 }
+SETTINGS_SCHEMA: Schema = {"type": "object", "additionalProperties": mapping(KEYS, "settings, as in {hold_for: 20s}")}
 
 
 def settings_in(entry: Mapping[str, Any], place: str) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from chaosblink.instances import ENDPOINT
@@ -16,6 +17,12 @@ FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
 def text(pattern: str, description: str) -> Schema:
     """Return the schema of a text that matches a pattern as a whole."""
     return {"type": "string", "pattern": rf"(?a)\A({pattern})\Z", "maxLength": 1000, "description": description}
+
+
+def mapping(properties: dict[str, Schema], description: str = "", required: Iterable[str] = ()) -> Schema:
+    """Return the schema of a mapping that has no other keys than these."""
+    closed = {"type": "object", "additionalProperties": False, "required": [*required], "properties": properties}
+    return closed | {"description": description}
 
 
 NAME = "[a-z0-9][a-z0-9.-]*"
@@ -51,9 +58,11 @@ class Place(NamedTuple):
     keys: dict[str, Schema]
 
 
-_OUTSIDE = {"service": text(ADDRESS, "the address and port that applications use, as in 127.0.0.1:5432")}
-_SSH = {"ssh_config": FILE}
-_SUDO: dict[str, Schema] = {"sudo": {"type": "boolean", "description": "true or false"}}
+_OUTSIDE: dict[str, Schema] = {
+    "service": text(ADDRESS, "the address and port that applications use, as in 127.0.0.1:5432"),
+    "sudo": {"type": "boolean", "description": "true or false"},
+}
+_BY_SSH = _OUTSIDE | {"ssh_config": FILE}
 _PID_FILE = text(r"/[^\x00-\x1f]+", "the absolute path of the file with the server's pid, or a list of such paths")
 _BY_COMMANDS = {
     "unit": text(r"[\w{][\w@:.{}\\-]*", "a systemd unit, as in patroni"),
@@ -70,24 +79,17 @@ PLACES = {
             "ssh": text(DESTINATION, "the machine that runs the containers, as for ssh"),
             "tools_image": text(r"\w[\w./:@-]*", "an image with sh and nft or iptables"),
         }
-        | _OUTSIDE
-        | _SSH
-        | _SUDO,
+        | _BY_SSH,
     ),
     MACHINES: Place(
         (MACHINES,),
-        {MACHINES: _servers(DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")}
-        | _BY_COMMANDS
-        | _OUTSIDE
-        | _SSH
-        | _SUDO,
+        {MACHINES: _servers(DESTINATION, "hosts as for ssh, as in [db1, admin@db2]")} | _BY_COMMANDS | _BY_SSH,
     ),
     PROCESSES: Place(
         (PROCESSES,),
         {PROCESSES: _servers(SERVER, "names with addresses, as in {a: 127.0.0.1:5433}") | {"type": "object"}}
         | _BY_COMMANDS
-        | _OUTSIDE
-        | _SUDO,
+        | _OUTSIDE,
     ),
     ENDPOINT: Place(
         (ENDPOINT,),

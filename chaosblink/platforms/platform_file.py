@@ -25,9 +25,10 @@ from chaosblink.platforms.place_keys import (
     PLACES,
     PROCESSES,
     SOURCE,
+    mapping,
     place_of,
+    text,
 )
-from chaosblink.platforms.place_keys import text as _text
 from chaosblink.schemas import Schema
 from chaosblink.state import write_private
 from chaosblink.text_files import FileError
@@ -44,29 +45,18 @@ NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS)
 ACCOUNT = "account"
 """Outside a cluster, the key that says where each secret value comes from."""
 KEYS: dict[str, Schema] = {
-    **dict.fromkeys((*BOUNDS, LOSS), _text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
-    **dict.fromkeys(FACTS, _text("yes|no", "true or false")),
+    **dict.fromkeys((*BOUNDS, LOSS), text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
     "hand_over": COMMAND,
-    "url": _text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
+    **dict.fromkeys(FACTS, text("yes|no", "true or false")),
+    "url": text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
     "status": {"type": "integer", "minimum": 100, "maximum": 599, "description": "an HTTP status, as in 200"},
-    "method": _text("[A-Z]+", "an HTTP method, as in POST"),
-    **dict.fromkeys(("contains", "body"), _text(r"[^\x00]+", "a text")),
-    "limit": _text(r"([1-9]\d{0,3}|10000)ms", "1 ms to 10 s, as in 500ms"),
+    "method": text("[A-Z]+", "an HTTP method, as in POST"),
+    **dict.fromkeys(("contains", "body"), text(r"[^\x00]+", "a text")),
+    "limit": text(r"([1-9]\d{0,3}|10000)ms", "1 ms to 10 s, as in 500ms"),
 }
-PATH: Schema = {
-    "type": "object",
-    "additionalProperties": False,
-    "required": ["url"],
-    "properties": {key: KEYS[key] for key in ("url", "method", "body", "status", "contains", "back_within", "limit")},
-    "description": "a mapping, as in {url: http://web.shop/cart}",
-}
-
-
-def _sources(entry: type[Entry], source: Schema, hint: str) -> Schema:
-    """Return the schema of `keys` or `account`, which say where each secret value is."""
-    properties = dict.fromkeys((*entry.account, *entry.optional_account), source)
-    return {"type": "object", "additionalProperties": False, "properties": properties, "description": hint}
+PATH_KEYS = {key: KEYS[key] for key in ("url", "method", "body", "status", "contains", "back_within", "limit")}
+PATH = mapping(PATH_KEYS, "a mapping, as in {url: http://web.shop/cart}", required=["url"])
 
 
 def _entry(name: str, place: str = CLUSTER) -> Schema:
@@ -81,15 +71,16 @@ def _entry(name: str, place: str = CLUSTER) -> Schema:
     if place == ENDPOINT:
         takes |= dict.fromkeys(("port", "hand_over", "redundant_within"), False)
     usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", *FACTS)}
-    properties = {key: _text(setting.pattern, setting.description) for key, setting in entry.settings.items()}
+    properties = {key: text(setting.pattern, setting.description) for key, setting in entry.settings.items()}
     properties |= {key: schema for key, schema in (usual | own).items() if takes.get(key, True)}
+    secrets = (*entry.account, *entry.optional_account)
     if place == CLUSTER:
-        key = _text(rf"({NAME}/)?[\w.-]+", "a key of the Secret, or OTHER-SECRET/KEY")
-        properties["keys"] = _sources(entry, key, "a mapping, as in {password: redis-password}")
+        key = text(rf"({NAME}/)?[\w.-]+", "a key of the Secret, or OTHER-SECRET/KEY")
+        properties["keys"] = mapping(dict.fromkeys(secrets, key), "a mapping, as in {password: redis-password}")
     else:
-        properties[ACCOUNT] = _sources(entry, SOURCE, "a mapping, as in {password: env:PGPASSWORD}")
+        properties[ACCOUNT] = mapping(dict.fromkeys(secrets, SOURCE), "a mapping, as in {password: env:PGPASSWORD}")
     required = [key for key in (*PLACES[place].required, *entry.required()) if key in properties]
-    return {"type": "object", "additionalProperties": False, "required": required, "properties": properties}
+    return mapping(properties, required=required)
 
 
 _PER_SECOND: Schema = {
@@ -99,26 +90,21 @@ _PER_SECOND: Schema = {
     "maximum": 99,
     "description": "0.1 to 99 a second, as in 0.5",
 }
-RATES_SCHEMA: Schema = {
-    "type": "object",
-    "additionalProperties": False,
-    "properties": {
-        **dict.fromkeys(("logins", "connections", "requests"), _PER_SECOND),
-        "users": {
-            "type": ["string", "integer"],
-            "pattern": "^[1-9][0-9]?$",
-            "minimum": 1,
-            "maximum": 99,
-            "description": "a whole number from 1 to 99",
-        },
-        "pace": {"enum": [1, 2, "1", "2"], "description": "1 (the usual intervals) or 2 (twice as long)"},
+RATE_KEYS: dict[str, Schema] = {
+    **dict.fromkeys(("logins", "connections", "requests"), _PER_SECOND),
+    "users": {
+        "type": ["string", "integer"],
+        "pattern": "^[1-9][0-9]?$",
+        "minimum": 1,
+        "maximum": 99,
+        "description": "a whole number from 1 to 99",
     },
-    "description": "a mapping, as in {logins: 0.5}",
+    "pace": {"enum": [1, 2, "1", "2"], "description": "1 (the usual intervals) or 2 (twice as long)"},
 }
 BESIDES_SERVERS: dict[str, Schema] = {
     PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
-    LOCUSTFILE: _text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
-    RATES: RATES_SCHEMA,
+    LOCUSTFILE: text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
+    RATES: mapping(RATE_KEYS, "a mapping, as in {logins: 0.5}"),
     EXPERIMENTS: SETTINGS_SCHEMA,
 }
 
@@ -238,20 +224,20 @@ def seconds(bound: str) -> int:
     return int(bound.removesuffix("s"))
 
 
-def _typed(key: str, text: Any) -> Any:
+def _typed(key: str, value: Any) -> Any:
     """Return a value in the form that its key takes; one that has no such form is left for the schema to refuse."""
     with suppress(ValueError):
         if key in (*BOUNDS, LOSS, FAILOVER_WITHIN):
-            return f"{scalars.whole_duration(text)}s"
+            return f"{scalars.whole_duration(value)}s"
         if key == "limit":
-            return f"{round(1000 * scalars.duration(text))}ms"
+            return f"{round(1000 * scalars.duration(value))}ms"
         if key in FACTS:
-            return "yes" if scalars.switch(text) else "no"
+            return "yes" if scalars.switch(value) else "no"
         if key == "sudo":
-            return scalars.switch(text)
-        if read := {"integer": scalars.whole, "boolean": scalars.switch}.get(str(KEYS.get(key, {}).get("type"))):
-            return read(text)
-    return text
+            return scalars.switch(value)
+        if key in ("port", "status"):
+            return scalars.whole(value)
+    return value
 
 
 def read(path: Path) -> Parts:

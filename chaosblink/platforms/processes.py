@@ -7,7 +7,7 @@ import select
 import signal
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 
@@ -60,10 +60,8 @@ def held(ticks: dict[int, int]) -> Iterator[dict[int, int]]:
 def send(handles: dict[int, int], number: signal.Signals) -> None:
     """Signal every held process, in order and without a pause; ignore those that are gone."""
     for handle in handles.values():
-        try:
+        with suppress(ProcessLookupError):
             signal.pidfd_send_signal(handle, number)
-        except ProcessLookupError:
-            continue
 
 
 def send_to(ticks: dict[int, int], number: signal.Signals) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 from chaosblink.environment import CALLERS
 from chaosblink.instances import PlatformError, Service, authority
 from chaosblink.platforms.hosts import engine
-from chaosblink.platforms.hosts.container import Container
+from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.server import HostedServer, resolved, split_address
 from chaosblink.platforms.hosts.shell import Failed
 from chaosblink.platforms.platform_file import ACCOUNT, Part

@@ -5,7 +5,6 @@ from __future__ import annotations
 from chaosblink.components import Server
 from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, one_line
 from chaosblink.platforms.hosts.server import HostedServer, Location, resolved, split_address
-from chaosblink.platforms.hosts.shell import Host
 from chaosblink.platforms.place_keys import FAILOVER
 
 ONLY_FAILOVER = "a managed service allows only its failover, because its servers are out of reach"
@@ -16,10 +15,6 @@ CONNECTIONS = 10
 
 class Endpoint(HostedServer):
     """The address at which a provider offers the service's present leader."""
-
-    @property
-    def host(self) -> Host:
-        return Host()
 
     def locate(self) -> Location:
         """Keep the host's name, because providers fail over by giving it another address."""

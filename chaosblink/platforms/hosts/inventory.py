@@ -7,7 +7,6 @@ import re
 import shlex
 from collections import defaultdict
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from chaosblink import components
 from chaosblink.components import signs
@@ -25,33 +24,18 @@ PLAIN = re.compile(r"[A-Za-z][\w./-]*|[\d.]+:\d+|\d+s")
 WORDS_OF_YAML = ("null", "true", "false", "yes", "no", "on", "off")
 
 
-@dataclass(frozen=True, slots=True)
 class Found:
     """A running container."""
 
-    told: engine.Inspected
-
-    @property
-    def name(self) -> str:
-        return str(self.told["Name"]).lstrip("/")
-
-    @property
-    def image(self) -> str:
-        return str(self.told["Config"]["Image"])
-
-    @property
-    def command(self) -> str:
-        return " ".join([self.told["Path"], *(self.told.get("Args") or ())])
-
-    @property
-    def own_command(self) -> str:
+    def __init__(self, told: engine.Inspected) -> None:
+        self.told = told
+        self.name: str = told["Name"].lstrip("/")
+        self.image: str = told["Config"]["Image"]
+        self.command = " ".join([told["Path"], *(told.get("Args") or ())])
+        self.own_command = " ".join(told["Config"].get("Cmd") or ())
         """The command without the image's entry point."""
-        return " ".join(self.told["Config"].get("Cmd") or ())
-
-    @property
-    def ports(self) -> list[int]:
-        named = {**(self.told["Config"].get("ExposedPorts") or {}), **(self.told["NetworkSettings"].get("Ports") or {})}
-        return sorted(int(port.partition("/")[0]) for port in named if port.endswith("/tcp"))
+        named = {**(told["Config"].get("ExposedPorts") or {}), **(told["NetworkSettings"].get("Ports") or {})}
+        self.ports = sorted(int(port.partition("/")[0]) for port in named if port.endswith("/tcp"))
 
     @property
     def is_in_front(self) -> bool:

@@ -21,10 +21,6 @@ class Process(HostedServer):
     """A server on this machine. `{name}` in its unit, pid files and commands stands for its name."""
 
     @property
-    def host(self) -> Host:
-        return Host(sudo=self.entry.get("sudo", False))
-
-    @property
     def short_name(self) -> str:
         """The name without the user of an ssh destination."""
         return self.name.rpartition("@")[2]
@@ -93,7 +89,7 @@ class Machine(Process):
 
     @property
     def host(self) -> Host:
-        return Host(self.name, self.entry.get("ssh_config", ""), self.entry.get("sudo", False))
+        return Host.of(self.entry | {"ssh": self.name})
 
     def locate(self) -> Location:
         _, *names = self.shell.run("identity").split()

@@ -44,7 +44,7 @@ class HostedServer:
     @property
     def host(self) -> Host:
         """The host on which commands act on the server."""
-        raise NotImplementedError
+        return Host.of(self.entry)
 
     def functions(self) -> str:
         """Return the shell text that defines the server's variables and functions."""

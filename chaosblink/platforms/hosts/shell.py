@@ -16,6 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
+from typing import Any
 
 from chaosblink.environment import CALLERS, LANGUAGE
 from chaosblink.instances import PlatformError
@@ -43,6 +44,11 @@ class Host:
     destination: str = ""
     ssh_config: str = ""
     sudo: bool = False
+
+    @classmethod
+    def of(cls, entry: dict[str, Any]) -> Host:
+        """Return the host that an entry of a platform file names with `ssh`; without one, this machine."""
+        return cls(entry.get("ssh", ""), entry.get("ssh_config", ""), entry.get("sudo", False))
 
     def __str__(self) -> str:
         return self.destination or "this machine"

@@ -10,7 +10,7 @@ import shutil
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
 from functools import cached_property
 from pathlib import Path
@@ -20,8 +20,8 @@ from chaosblink.environment import DESCRIPTION, forget_network
 from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Services
 from chaosblink.platforms.file_target import SUMMARY, FileTarget
 from chaosblink.platforms.hosts import accounts, engine
-from chaosblink.platforms.hosts.container import Container
 from chaosblink.platforms.hosts.endpoint import Endpoint
+from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
@@ -97,26 +97,21 @@ class HostsTarget(FileTarget):
                 (self._shared / name).parent.mkdir(parents=True, exist_ok=True)
                 write_private(self._shared / name, content)
             forget_network()
-            self._in_use, os.environ[DESCRIPTION] = True, str(self._shared / SUMMARY)
+            self._in_use = self._holds = True
+            os.environ[DESCRIPTION] = str(self._shared / SUMMARY)
             try:
                 yield self
             finally:
+                self._holds = False
                 del os.environ[DESCRIPTION]
                 shutil.rmtree(self._private, ignore_errors=True)
                 disconnect()
 
     @contextmanager
     def hold(self) -> Iterator[None]:
-        """Keep other runs off the platform; a command that holds it already may ask again."""
-        if self._holds:
+        """Keep other runs off the platform; the command that has put it `in_use` holds it already."""
+        with nullcontext() if self._holds else super().hold():
             yield
-            return
-        with super().hold():
-            self._holds = True
-            try:
-                yield
-            finally:
-                self._holds = False
 
     @property
     def copies(self) -> dict[str, int]:

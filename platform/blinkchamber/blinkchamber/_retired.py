@@ -333,6 +333,7 @@ CHANGED: dict[str, dict[str, Any]] = {
         "ObserverSpec.redis_password_file": property(lambda self: self.files.get("redis-password", "")),
         "ObserverSpec.postgresql_password_file": property(lambda self: self.files.get("chaos-password", "")),
     },
+    "platforms.interface": {"Target.ours": False},
     "platforms.kubernetes.api": {
         "Api.namespaces": property(lambda self: _now("blinkchamber.cluster.release_listing:namespaces")(self))
     },
