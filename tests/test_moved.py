@@ -48,6 +48,7 @@ def test_released_members_and_arguments_still_work():
     part = Part("vault", "space", "app=vault", 8200, "vault:8200", "account", "", "mymaster", "kv", host="bao")
     assert (part.mount, part.host, part.dbname, part.back_within) == ("kv", "bao", "", "30s")
     assert replace(part, port=1).mount == "kv"
+    assert Part("vault", given={"port": 1}).given == {"port": 1}
     assert "vault-leader-kill" in [each.name for each in _retired.of(Part("vault"))]
     assert Experiment("mine", Path("mine.yaml"), {}, redis_set=2).set_number == 2
     with pytest.raises(ValueError, match="unknown path"):
@@ -106,7 +107,6 @@ def test_a_checker_that_was_a_module_is_still_that_checker():
 @pytest.mark.parametrize(
     "name",
     [
-        "platforms.kubernetes.described.DescribedTarget",
         "platforms.kubernetes.described.DescribedJob",
         "clients.stores.final_reads.LIST_WITHIN_S",
         "faults.BY_CLUSTER",

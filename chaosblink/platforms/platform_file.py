@@ -119,7 +119,7 @@ def schema(content: dict[str, Any]) -> Schema:
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """One entry of the file, with defaults; `given` is the entry as it was written."""
+    """One entry of the file, with defaults; `written` has only the keys that the file has."""
 
     kind: str
     namespace: str = ""
@@ -130,7 +130,7 @@ class Part:
     container: str = ""
     back_within: str = "30s"
     redundant_within: str = "120s"
-    given: dict[str, Any] = field(default_factory=dict)
+    written: dict[str, Any] = field(default_factory=dict)
     keys: dict[str, str] = field(default_factory=dict)
     may_lose: str = ""
     hand_over: str = ""
@@ -144,12 +144,12 @@ class Part:
     def endpoints(self) -> dict[str, str]:
         """The product's own settings that name a host and a port."""
         named = [key for key, setting in self.entry.settings.items() if setting.is_endpoint]
-        return {key: self.given[key] for key in named if key in self.given}
+        return {key: self.written[key] for key in named if key in self.written}
 
     def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
         """Return the service with these `Entry.values`, and write its secrets to files in a private folder."""
         settings, secrets = self.entry.for_clients(values, host)
-        settings |= {key: self.given[key] for key in ("hand_over", ENDPOINT, *FACTS) if key in self.given}
+        settings |= {key: self.written[key] for key in ("hand_over", ENDPOINT, *FACTS) if key in self.written}
         files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
         for name, file in files.items():
             write_private(file, secrets[name].encode())
@@ -158,14 +158,14 @@ class Part:
     @property
     def place(self) -> str:
         """Where the servers run; the keys of a place outside a cluster are read from the entry as it was written."""
-        return place_of(self.given)
+        return place_of(self.written)
 
     @property
     def servers(self) -> dict[str, str]:
         """Outside a cluster, each server's name with the address that the file gives for it, or with none."""
         if self.place == ENDPOINT:
             return {f"{self.kind}-{ENDPOINT}": self.service}
-        named = self.given.get(self.place, {})
+        named = self.written.get(self.place, {})
         return dict(named) if isinstance(named, dict) else dict.fromkeys(named, "")
 
     @property
@@ -188,13 +188,13 @@ class Parts(dict[str, Part]):
     """A file's servers by kind, and what it says about the user's own application."""
 
     def __init__(self, content: dict[str, Any]) -> None:
-        self.given = content
+        self.content = content
         self.paths: dict[str, dict[str, Any]] = content.get(PATHS, {})
         self.locustfile: str = content.get(LOCUSTFILE, "")
         for kind in (name for name in content if name not in NOT_SERVERS):
             known = {key: value for key, value in content[kind].items() if key in Part.__dataclass_fields__}
             usual = {"port": components.KNOWN[kind].port, "service": content[kind].get(ENDPOINT, "")}
-            self[kind] = Part(kind, **usual | known, given=content[kind])
+            self[kind] = Part(kind, **usual | known, written=content[kind])
 
     @property
     def in_cluster(self) -> bool:
@@ -278,7 +278,7 @@ def _all_sources(account: Any) -> bool:
 
 def _contradictions(parts: Parts) -> Iterator[str]:
     try:
-        Description(parts.given)
+        Description(parts.content)
     except FileError as error:
         yield str(error)
     if not parts.in_cluster and any(part.place == CLUSTER for part in parts.values()):
@@ -295,17 +295,17 @@ def _contradictions(parts: Parts) -> Iterator[str]:
                 yield f"{kind}: {address}: a port is at most 65535"
         if part.hand_over == "SIGUSR1" and part.place != CLUSTER:
             yield f"{kind}.hand_over: outside a cluster it takes a command, not a signal"
-        from_container = any(each.startswith("container:") for each in part.given.get(ACCOUNT, {}).values())
+        from_container = any(each.startswith("container:") for each in part.written.get(ACCOUNT, {}).values())
         if from_container and part.place != CONTAINERS:
             yield f"{kind}.{ACCOUNT}: only containers have a container:VARIABLE; write env:VARIABLE or file:PATH"
         if not all(secret for secret, _ in part.sources.values()):
             yield f"{kind}.keys: name the Secret in {kind}.secret, or write SECRET/KEY"
         for key in ("hand_over", "start", "stop", FAILOVER):
             try:
-                shlex.split(part.given.get(key, ""))
+                shlex.split(part.written.get(key, ""))
             except ValueError:
                 yield f"{kind}.{key}: close its quotes"
-        yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.given))
+        yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.written))
         if (owner := part.entry.account_of) and owner not in parts:
             yield f"{kind}: it uses the account of {owner}, so describe that too"
     for name in parts.paths:
@@ -315,11 +315,11 @@ def _contradictions(parts: Parts) -> Iterator[str]:
 
 def _unmanaged(part: Part) -> Iterator[str]:
     """Yield what an entry lacks to find and to start its servers."""
-    commands = [key for key in ("pid_file", "start", "stop") if key in part.given]
-    if "unit" in part.given and commands:
+    commands = [key for key in ("pid_file", "start", "stop") if key in part.written]
+    if "unit" in part.written and commands:
         yield f"{part.kind}.{commands[0]} is not used with a unit; remove one of them"
-    if "unit" not in part.given and not {"pid_file", "start"} <= {*commands}:
+    if "unit" not in part.written and not {"pid_file", "start"} <= {*commands}:
         yield f"{part.kind}: add the servers' systemd `unit`, or their `pid_file` and a `start` command"
-    told_apart = "{name}" in str(part.given.get("unit", part.given.get("pid_file")))
+    told_apart = "{name}" in str(part.written.get("unit", part.written.get("pid_file")))
     if part.place == PROCESSES and len(part.servers) > 1 and not told_apart:
         yield f"{part.kind}: write {{name}} in its unit or pid_file, where the servers differ"

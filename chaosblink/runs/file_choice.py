@@ -22,7 +22,7 @@ from chaosblink.runs.options import Options
 def catalogue(parts: Parts, storm_s: int = 0) -> dict[str, Experiment]:
     """Return the experiments for the file's servers, and for the kinds that it lacks."""
     shipped = [kind for kind in components.describable() if kind in installed("components")]
-    return for_platform.experiments(Description(usable(parts).given), dict.fromkeys([*shipped, *parts]), storm_s)
+    return for_platform.experiments(Description(usable(parts).content), dict.fromkeys([*shipped, *parts]), storm_s)
 
 
 def experiments(parts: Parts, options: Options) -> list[Experiment]:
@@ -36,7 +36,7 @@ def experiments(parts: Parts, options: Options) -> list[Experiment]:
         if not Path(said).is_file():
             why = f"{said} cannot be run with --platform: {why_not_shared(experiment.find(said))}"
             raise PlatformError(f"{why}; `chaosblink run --list --platform FILE` shows what can")
-        own = experiment.find(said, description=Description(parts.given))
+        own = experiment.find(said, description=Description(parts.content))
         return replace(own, set_number=1, called=own.file.name)
 
     if options.experiments:
@@ -55,7 +55,7 @@ def usable(parts: Parts, progress: Callable[[str], None] = lambda _: None) -> Pa
     alone = {kind: why for kind in parts if (why := _missing(kind, parts))}
     for kind, why in alone.items():
         progress(f"{components.KNOWN[kind].title} is not tried: {why}")
-    return Parts({kind: entry for kind, entry in parts.given.items() if kind not in alone})
+    return Parts({kind: entry for kind, entry in parts.content.items() if kind not in alone})
 
 
 def lacking(chosen: Experiment, parts: Parts) -> str:

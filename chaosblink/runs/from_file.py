@@ -169,7 +169,7 @@ def _tried_and_run(
     with scratch.renewed(target):
         with target.hold():
             checked = preflight.tried(target, progress, _length_s(possible, parts, options.rounds))
-        target.promised = for_platform.promised(possible, Description(parts.given), target.copies)
+        target.promised = for_platform.promised(possible, Description(parts.content), target.copies)
         target.checked = {
             "target": f"{place}/{target.name}",  # runs are compared only if their targets are equal
             "versions": {kind: each.version for kind, each in checked.items()} | versions,

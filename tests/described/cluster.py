@@ -25,16 +25,16 @@ ENTRYPOINT = '#!/bin/sh\ncd /tmp\nSECRETS=/kms exec python3 /kms/kms.py "$@"\n'
 """The chart calls this script of HashiCorp's image. Ours adds the KMS stand-in, so that a killed server unseals."""
 
 
-def call(*command: str | Path, given: str = "", **variables: str) -> str:
+def call(*command: str | Path, stdin: str = "", **variables: str) -> str:
     done = subprocess.run(
-        command, input=given, capture_output=True, text=True, env=os.environ | variables, timeout=3600
+        command, input=stdin, capture_output=True, text=True, env=os.environ | variables, timeout=3600
     )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
-def kubectl(namespace: str, *words: str, given: str = "") -> str:
-    return call("kubectl", "--context", "mine", "--namespace", namespace, *words, given=given).strip()
+def kubectl(namespace: str, *words: str, stdin: str = "") -> str:
+    return call("kubectl", "--context", "mine", "--namespace", namespace, *words, stdin=stdin).strip()
 
 
 def images() -> dict[str, str]:
@@ -61,7 +61,7 @@ def create(one_node: bool = True) -> None:
 def put(namespace: str, name: str, content: dict[str, str], kind: str = "Secret") -> None:
     body = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}}
     kubectl(
-        namespace, "create", "-f-", given=json.dumps(body | {"stringData" if kind == "Secret" else "data": content})
+        namespace, "create", "-f-", stdin=json.dumps(body | {"stringData" if kind == "Secret" else "data": content})
     )
 
 
@@ -74,7 +74,7 @@ def apply(namespace: str, manifest: Path, **values: str) -> None:
     text = manifest.read_text()
     for name, value in (images() | values).items():
         text = text.replace(f"@{name}@", value)
-    kubectl(namespace, "apply", "-f-", given=text)
+    kubectl(namespace, "apply", "-f-", stdin=text)
 
 
 def install_shop() -> None:
@@ -94,11 +94,11 @@ def sql(pod: str, query: str) -> str:
     return kubectl("shop", "exec", pod, "-c", "db", "--", "psql", "-At", "orders", "-c", query)
 
 
-def vault(command: str, given: str = "") -> str:
+def vault(command: str, stdin: str = "") -> str:
     """Run Vault's command line with the root token."""
     script = f"read -r VAULT_TOKEN; export VAULT_TOKEN; vault {command}"
-    given = f"{secret(VAULT, 'root', 'token')}\n{given}"
-    return kubectl(VAULT, "exec", "-i", "vault-0", "-c", "vault", "--", "sh", "-c", script, given=given)
+    stdin = f"{secret(VAULT, 'root', 'token')}\n{stdin}"
+    return kubectl(VAULT, "exec", "-i", "vault-0", "-c", "vault", "--", "sh", "-c", script, stdin=stdin)
 
 
 def install_vault(folder: Path) -> None:

@@ -41,7 +41,7 @@ def installed(name: str, settings: dict) -> str:
     for earlier in kubectl(name, "get", "clusters", "-A", "-ojsonpath={.items[*].metadata.namespace}").split():
         kubectl(earlier, "delete", "cluster/orders", "--cascade=foreground")
     kubectl(name, "create", "namespace", name)
-    until(lambda: kubectl(name, "apply", "-f-", given=json.dumps(body)), 60, "the operator's webhook answers", every=2)
+    until(lambda: kubectl(name, "apply", "-f-", stdin=json.dumps(body)), 60, "the operator's webhook answers", every=2)
     kubectl(name, "wait", "--for=jsonpath={.status.readyInstances}=3", "cluster/orders", "--timeout=600s")
     entry = yaml.safe_load(typed("chaosblink describe --context mine"))["postgresql"]
     assert entry["namespace"] == name

@@ -164,7 +164,7 @@ def test_locust_goes_the_same_way(zitadel, tmp_path, forms):
 
 def test_the_platform_file_chooses_the_way(shop):
     def account(secret, **keys):
-        return described.credentials(of_context(CONTEXT), Part("identity", "shop", "", 80, secret=secret, given=keys))
+        return described.credentials(of_context(CONTEXT), Part("identity", "shop", "", 80, secret=secret, written=keys))
 
     shop.secret("plain", **ACCOUNT)
     shop.secret("token", **ACCOUNT, **TOKEN)

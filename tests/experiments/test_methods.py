@@ -17,7 +17,7 @@ SERVERS = {"postgresql": {"namespace": "shop", "selector": "app=db", "service": 
 
 def described(folder, settings):
     (file := folder / "shop.yaml").write_text(yaml.safe_dump(SERVERS | {"experiments": settings}, sort_keys=False))
-    return Description(platform_file.read(file).given)
+    return Description(platform_file.read(file).content)
 
 
 def made(description, *names):

@@ -83,7 +83,7 @@ def test_given_rates_win_over_the_measurement(tmp_path: Path) -> None:
         chart_values.given((), ("rates.logins=0.5,rates.connections=20,rates.users=3,rates.pace=1",), ())
     )
     assert not parts
-    for settings in (parts.given, values):
+    for settings in (parts.content, values):
         chosen = rates.chosen(USUAL | {"postgresql/fresh": Cost(100, 900)}, None, settings)
         assert [rate.interval_ms for rate in chosen.paths.values()] == [2000, 50, 50]
         assert (chosen.users, chosen.pace) == (3, 1)

@@ -15,9 +15,9 @@ from chaosblink.platforms.platform_file import ACCOUNT, Part
 
 def service_of(part: Part, server: HostedServer, private: Path) -> Service:
     """Return how clients reach an entry's servers, and write its secrets to files in a private folder."""
-    sources = part.given.get(ACCOUNT, {})
+    sources = part.written.get(ACCOUNT, {})
     read = {name: _value(f"{part.kind}.{ACCOUNT}.{name}", source, server) for name, source in sources.items()}
-    values = part.entry.values(part.given, {}, read)
+    values = part.entry.values(part.written, {}, read)
     values |= {key: authority(*_located(written)) for key, written in part.endpoints.items()}
     needed = part.entry.needed(values) if sources or part.entry.needs_account else ()
     for name in (each for each in needed if each not in values):

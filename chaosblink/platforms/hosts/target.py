@@ -68,12 +68,12 @@ class HostsTarget(FileTarget):
         """Return the platform of a file. Its state belongs to the file's path, so that it outlasts changes."""
         path, entries = file.resolve(), {}
         for kind, part in parts.items():
-            entry = part.given | {"port": part.port, "directory": str(path.parent)}
+            entry = part.written | {"port": part.port, "directory": str(path.parent)}
             if "ssh_config" in entry:
                 entry["ssh_config"] = str(path.parent / Path(str(entry["ssh_config"])).expanduser())
             entries[kind] = entry | engine.find(entry) if part.place == CONTAINERS else entry
         state = state_root() / "servers" / hashlib.sha256(os.fsencode(path)).hexdigest()[:16]
-        return cls(file.stem, state, shlex.join(["--platform", str(file)]), parts.given, entries)
+        return cls(file.stem, state, shlex.join(["--platform", str(file)]), parts.content, entries)
 
     @classmethod
     def reopened(cls, summary: Path) -> HostsTarget:

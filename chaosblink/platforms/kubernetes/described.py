@@ -81,7 +81,7 @@ def credentials(api: Api, part: Part) -> dict[str, str]:
             keys = ", ".join(read[secret]) or "none"
             raise PlatformError(f"{part.kind}.keys.{name}: the Secret {secret} has no such key; its keys are {keys}")
         named[name] = read[secret][key]
-    held = part.entry.values(part.given, read.get(part.secret, {}), named)
+    held = part.entry.values(part.written, read.get(part.secret, {}), named)
     needed = part.entry.needed(held) if part.secret else ()
     if lacking := [name for name in needed if name not in held]:
         has = list(read[part.secret])
@@ -181,7 +181,7 @@ class DescribedTarget(KubernetesTarget, FileTarget):
     def __init__(self, api: Api, name: str, parts: Parts, state: Path, private: Path | None = None) -> None:
         """`state` gets the journal of faults. `private` gets the accounts, for all processes of a run."""
         self.api, self.name, self.parts, self.state, self._private = api, name, parts, state, private or state
-        self.options, self.settings = os.environ.get("CHAOSBLINK_OPTIONS", ""), parts.given
+        self.options, self.settings = os.environ.get("CHAOSBLINK_OPTIONS", ""), parts.content
         self.granted: list[str] = []
         self._listing, self._agents = Selected(api, parts), {}
 

@@ -155,7 +155,7 @@ class DescribedJob(Job):
     ) -> None:
         """`files` appear in the pod's folder `FILES`, by their relative paths."""
         name, image = f"chaosblink-{command}-{secrets.token_hex(4)}", agents_image(api)
-        files = {"platform": json.dumps(parts.given).encode(), **_stores(parts), **(files or {})}
+        files = {"platform": json.dumps(parts.content).encode(), **_stores(parts), **(files or {})}
         if sum(map(len, files.values())) > LARGEST:
             raise PlatformError(f"a run takes at most {LARGEST // 1000} kB of your files along: name smaller ones")
         words = [command, "--platform", str(FILES / "platform"), *arguments]

@@ -186,12 +186,12 @@ def _experiments(entries: dict[str, Any], components: list[str], storm_s: int = 
 
 def of(part: Any) -> Iterator[Any]:
     """Yield every experiment for one entry of a platform file, as `runs.catalogue` did."""
-    return (each for name, each in _experiments({part.kind: part.given}, [part.kind]).items() if name != "storm")
+    return (each for name, each in _experiments({part.kind: part.written}, [part.kind]).items() if name != "storm")
 
 
 def storm(parts: Any, length_s: int) -> Any:
     """Return a storm through all described stores, as `runs.catalogue` did; None if there is none."""
-    return _experiments({name: part.given for name, part in parts.items()}, [], length_s).get("storm")
+    return _experiments({name: part.written for name, part in parts.items()}, [], length_s).get("storm")
 
 
 def _signs() -> Any:
@@ -273,8 +273,9 @@ def _part(initialise: Callable[..., None], *values: Any, **named: Any) -> None:
     """Take the products' keys as fields, and put them into the entry."""
     later = ("master", "mount", "host", "issuer", *STORE[:2], "given", *IN_THE_FILE, "keys", "may_lose", "hand_over")
     named |= dict(zip(later, values[8:], strict=False))
-    if keys := {key: named.pop(key) for key in OF_PRODUCTS if key in named}:
-        named["given"] = named.get("given", {}) | keys
+    keys = {key: named.pop(key) for key in OF_PRODUCTS if key in named}
+    written = named.pop("given", named.get("written", {}))
+    named["written"] = written | keys if keys else written
     initialise(*values[:8], **named)
 
 
@@ -295,7 +296,7 @@ def _job(kind: Any, *_: object, **__: object) -> Any:
 
 
 def _setting(key: str, default: str, part: Any) -> Any:
-    return part.given.get(key, default)
+    return part.written.get(key, default)
 
 
 def _ending(isolate: Any, effect: Any) -> Any:
@@ -308,10 +309,10 @@ _WRITER = _with_last("sweeper", 2, _use_sweeper)
 CHANGED: dict[str, dict[str, Any]] = {
     "blinkchamber.chart.chart_values": {"given": _alias("blinkchamber.chart.chart_values:of_options")},
     "blinkchamber.cluster.release": {"Release.given": _alias("blinkchamber.cluster.release:Release.chosen_values")},
+    "arguments": {"converted": _renamed("given", "values")},
     "blinkchamber.conformance.cluster": {
         f"Kubectl.{name}": _renamed("given", "stdin") for name in ("tried", "__call__", "inside")
     },
-    "arguments": {"converted": _renamed("given", "values")},
     "clients.__main__": {"run": _with_last("sweeper", 1, _use_sweeper)},
     "clients.paths": {"path_of": _WRITER},
     "clients.spec": {
@@ -345,6 +346,8 @@ CHANGED: dict[str, dict[str, Any]] = {
     },
     "platforms.platform_file": {
         "Part.__init__": Also(_part),
+        "Part.given": property(lambda self: self.written),
+        "Parts.given": property(lambda self: self.content),
         **{f"Part.{key}": property(partial(_setting, key, default)) for key, default in OF_PRODUCTS.items()},
     },
     "products.postgresql.store": {"Postgresql.writer": _WRITER},
