@@ -83,10 +83,16 @@ def test_a_machine_logs_in_by_the_key_file_the_issuer_wrote(issuer: Issuer, mach
     shown = own.users.get_user_by_id(sdk.UserServiceGetUserByIDRequest(user_id=machine.user_id)).user
     assert shown.username == machine.login_name
     issuer.sdk.users.remove_key(sdk.UserServiceRemoveKeyRequest(user_id=machine.user_id, key_id=added.key_id))
-    with pytest.raises(sdk.ZitadelError, match="invalid_grant"):
-        sdk.Zitadel.with_private_key(issuer.url, str(file), transport_options=issuer.transport).users.list_users(
-            sdk.UserServiceListUsersRequest()
-        )
+
+    def is_refused() -> bool:
+        again = sdk.Zitadel.with_private_key(issuer.url, str(file), transport_options=issuer.transport)
+        try:
+            again.users.list_users(sdk.UserServiceListUsersRequest())
+        except sdk.ZitadelError as error:
+            return "invalid_grant" in str(error)
+        return False
+
+    eventually(is_refused, expected=True)  # ZITADEL's list of keys lags behind the removal
 
 
 def test_authlib_logs_a_machine_in_by_an_assertion_and_by_private_key_jwt(issuer: Issuer, machine: Person) -> None:

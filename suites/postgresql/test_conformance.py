@@ -169,12 +169,18 @@ def test_chaos_may_not(target: Target, what: str) -> None:
         client.execute(FORBIDDEN_TO_CHAOS[what].encode())
 
 
+EVERY_TABLE = b"""SELECT format('%I.%I', schemaname, tablename) FROM pg_tables
+    WHERE schemaname NOT IN ('pg_catalog', 'information_schema')"""
+
+
 @pytest.mark.parametrize("user", ["chaos", "pgpool"])
 def test_zitadels_data_is_closed_to(target: Target, user: str) -> None:
     with logged_in(target, primary_of(target), user, "zitadel") as client:
-        for question in ("SELECT * FROM eventstore.events2 LIMIT 1", "SELECT * FROM identity.users LIMIT 1"):
+        tables = [name for (name,) in client.execute(EVERY_TABLE)]
+        assert "eventstore.events2" in tables
+        for table in tables:
             with pytest.raises(errors.InsufficientPrivilege):
-                client.execute(question.encode())
+                client.execute(f"SELECT * FROM {table} LIMIT 1".encode())
         with pytest.raises(errors.InsufficientPrivilege):
             client.execute("CREATE TABLE conformance_intruder (id int)")
 

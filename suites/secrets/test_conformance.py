@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.components.identity import runs_program
 from blinkchamber.conformance import exposure
 from blinkchamber.conformance.exposure import deployed, each, inside, inspect
 from blinkchamber.conformance.fresh_vault import vault_as
@@ -104,17 +105,18 @@ def test_identitys_nodes_have_each_secret_in_a_private_file(target: Target) -> N
 
 
 def test_identitys_files_hold_what_vault_holds(target: Target) -> None:
-    held = {}
+    """ZITADEL does not read the login client's token. It generates one, which reaches Vault after the nodes' start."""
+    held, unread = {}, ["login-client-token"] if runs_program(target.settings) else []
+    files = [file for file in FROM_VAULT if file not in unread]
     with vault_as(target, "zitadel") as vault:
-        for file, (path, key) in FROM_VAULT.items():
+        for file in files:
+            path, key = FROM_VAULT[file]
             answer = vault.ask("GET", f"secret/data/{path}").raise_for_status()
             held[file] = digest(answer.json()["data"]["data"][key])
-    script = (
-        f'cd "${{VAULT_SECRETS_DIR:-$DATA/secrets}}"; for f in {" ".join(FROM_VAULT)}; do cat "$f"; printf "\\0"; done'
-    )
+    script = f'cd "${{VAULT_SECRETS_DIR:-$DATA/secrets}}"; for f in {" ".join(files)}; do cat "$f"; printf "\\0"; done'
     for instance in deployed(target, "identity"):
-        given = inside(target, instance, ["sh", "-c", script]).split("\0")
-        assert dict(zip(FROM_VAULT, map(digest, given), strict=False)) == held, instance.name
+        found = inside(target, instance, ["sh", "-c", script]).split("\0")
+        assert dict(zip(files, map(digest, found), strict=False)) == held, instance.name
 
 
 @pytest.mark.only_on("local", "in a cluster Secrets are mounted by the kubelet")

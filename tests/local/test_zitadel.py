@@ -88,9 +88,20 @@ def test_the_values_of_zitadels_own_chart_turn_them_off_too() -> None:
     assert [switch["Enabled"] for switch in switches] == [False] * len(switches)
 
 
-def test_secrets_arrive_unchanged_and_other_settings_can_be_replaced(tmp_path: Path) -> None:
+def test_secrets_arrive_unchanged_in_private_files_and_not_in_the_environment(tmp_path: Path) -> None:
+    found = zitadels_variables(tmp_path) | {"DATA": str(tmp_path)}
+    runpy.run_path(str(CHART / "files/identity/zitadel.py"))["write_secrets"](found)
+    files = [tmp_path / "secret-settings.yaml", tmp_path / "masterkey"]
+    settings = yaml.safe_load(files[0].read_text())
+    assert settings["Database"]["postgres"]["User"]["Password"] == 'DATABASE_PASSWORD: "$x'
+    assert settings["Caches"]["Connectors"]["Redis"]["Password"] == 'REDIS_PASSWORD: "$x'
+    assert files[1].read_text() == 'MASTERKEY: "$x'
+    assert [file.stat().st_mode & 0o777 for file in files] == [0o600, 0o600]
+    assert [name for name, text in found.items() if '"$x' in text or name.endswith("_PASSWORD")] == []
+
+
+def test_zitadels_own_variables_replace_our_settings(tmp_path: Path) -> None:
     found = zitadels_variables(tmp_path, "zitadel.env.ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME=5m")
-    assert found["ZITADEL_DATABASE_POSTGRES_USER_PASSWORD"] == 'DATABASE_PASSWORD: "$x'
     assert found["ZITADEL_DATABASE_POSTGRES_MAXCONNLIFETIME"] == "5m"
     assert found["POD_IP"] == "198.18.0.20"
 
@@ -113,13 +124,15 @@ def test_the_installer_takes_only_a_release_with_its_checksum(tmp_path: Path) ->
     assert zitadel_program.find(str(installed)) == installed
 
 
-def test_the_start_gives_up_on_a_database_that_never_answers() -> None:
+def test_the_start_gives_up_on_a_database_that_never_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("DATA", str(tmp_path))
     main = runpy.run_path(str(CHART / "files/identity/zitadel.py"))["main"]
 
     def refuse(*_: object) -> None:
         raise psycopg.OperationalError("refused")
 
-    main.__globals__.update(variables=dict, set_up=refuse, WITHIN_S=0.05, EVERY_S=0.01)
+    main.__globals__.update(variables=dict, write_secrets=len, set_up=refuse, WITHIN_S=0.05, EVERY_S=0.01)
     with pytest.raises(SystemExit, match="the database is still unavailable after"):
         main()
 

@@ -6,6 +6,7 @@ of the administrator in $DATA/admin-token, with which the installer creates user
 
 from __future__ import annotations
 
+import json
 import os
 import secrets
 import subprocess
@@ -20,8 +21,10 @@ import psycopg
 from psycopg import sql
 
 PROGRAM = "zitadel"
-CONFIG = ["--config", str(Path(__file__).with_name("zitadel.yaml"))]
-SERVING = [*CONFIG, "--masterkeyFromEnv", "--tlsMode", "external"]
+SECRET_SETTINGS, MASTERKEY = "secret-settings.yaml", "masterkey"
+"""Private files in $DATA, where ZITADEL runs. They keep the secrets out of its environment."""
+CONFIG = ["--config", str(Path(__file__).with_name("zitadel.yaml")), "--config", SECRET_SETTINGS]
+SERVING = [*CONFIG, "--masterkeyFile", MASTERKEY, "--tlsMode", "external"]
 ALWAYS = {
     "ZITADEL_MACHINE_IDENTIFICATION_WEBHOOK_ENABLED": "false",
     "ZITADEL_SERVICEPING_ENABLED": "false",
@@ -39,28 +42,19 @@ WITHIN_S = 600.0
 
 def variables(passed: Mapping[str, str]) -> dict[str, str]:
     """Return ZITADEL's environment. Its own variables in `passed` replace ours, except for those in `ALWAYS`."""
-
-    def secret(name: str) -> str:
-        return Path(passed[f"{name}_FILE"]).read_text().strip()
-
     external = urlsplit(passed["EXTERNAL_URL"])
     derived = {
         "PORT": passed.get("PORT", "8080"),
         "EXTERNALDOMAIN": str(external.hostname),
         "EXTERNALPORT": str(external.port or 443),
-        "MASTERKEY": secret("MASTERKEY"),
         "DATABASE_POSTGRES_HOST": passed["DATABASE_HOST"],
         "DATABASE_POSTGRES_PORT": passed.get("DATABASE_PORT", "5432"),
-        "DATABASE_POSTGRES_USER_PASSWORD": secret("DATABASE_PASSWORD"),
         # The pool keeps ZITADEL's size of 10. With the stand-in's 5, a node would update one projection at a time.
         # The lifetime is ZITADEL's too. With the stand-in's 60 s, most logins would prepare their statements again.
         "DATABASE_POSTGRES_MAXCONNLIFETIME": f"{passed.get('DATABASE_MAX_CONN_LIFETIME_S', '1800')}s",
         "CACHES_CONNECTORS_REDIS_ADDR": f"{passed['REDIS_HOST']}:{passed.get('REDIS_PORT', '6379')}",
-        "CACHES_CONNECTORS_REDIS_PASSWORD": secret("REDIS_PASSWORD"),
         "CACHES_CONNECTORS_REDIS_CLIENTNAME": f"zitadel:{passed['INSTANCE']}",
         "SYSTEMDEFAULTS_PASSWORDHASHER_HASHER_COST": passed.get("BCRYPT_COST", "10"),
-        # The default is a known password. This one has every kind of character that ZITADEL wants, and is not kept.
-        "FIRSTINSTANCE_ORG_HUMAN_PASSWORD": f"{secrets.token_urlsafe(24)}Aa1!",
         "FIRSTINSTANCE_ORG_MACHINE_MACHINE_USERNAME": "installer",
         "FIRSTINSTANCE_ORG_MACHINE_MACHINE_NAME": "BlinkChaos installer",
         "FIRSTINSTANCE_ORG_MACHINE_PAT_EXPIRATIONDATE": "9999-01-01T00:00:00Z",
@@ -75,14 +69,32 @@ def variables(passed: Mapping[str, str]) -> dict[str, str]:
     }
 
 
+def write_secrets(environment: Mapping[str, str]) -> None:
+    """Write the secrets into the files that ZITADEL reads."""
+    settings = {
+        "Database": {"postgres": {"User": {"Password": _secret(environment, "DATABASE_PASSWORD")}}},
+        "Caches": {"Connectors": {"Redis": {"Password": _secret(environment, "REDIS_PASSWORD")}}},
+    }
+    for name, text in {SECRET_SETTINGS: json.dumps(settings), MASTERKEY: _secret(environment, "MASTERKEY")}.items():
+        file = Path(environment["DATA"], name)
+        file.touch(mode=0o600)
+        file.write_text(text)
+
+
+def _secret(environment: Mapping[str, str], name: str) -> str:
+    return Path(environment[f"{name}_FILE"]).read_text().strip()
+
+
 def set_up(environment: dict[str, str], deadline: float) -> None:
     """Set up the database unless its comment says that this version has done so; psycopg.Error if it is unavailable.
 
     Exits if another node still holds the lock at `deadline`, a monotonic time.
     """
+    # The default is a known password. This one has every kind of character that ZITADEL wants, and is not kept.
+    administrator = {"ZITADEL_FIRSTINSTANCE_ORG_HUMAN_PASSWORD": f"{secrets.token_urlsafe(24)}Aa1!"}
 
     def run(*arguments: str) -> None:
-        subprocess.run([PROGRAM, *arguments], env=environment, check=True)
+        subprocess.run([PROGRAM, *arguments], env=administrator | environment, check=True)
 
     done = f"set up by {subprocess.check_output([PROGRAM, '--version'], env=environment, text=True).strip()}"
     with _connect(environment) as database:
@@ -109,9 +121,8 @@ def _pause(deadline: float, trouble: str) -> None:
 
 
 def _connect(environment: Mapping[str, str]) -> psycopg.Connection:
-    host, port, password = (
-        environment[f"ZITADEL_DATABASE_POSTGRES_{key}"] for key in ("HOST", "PORT", "USER_PASSWORD")
-    )
+    host, port = (environment[f"ZITADEL_DATABASE_POSTGRES_{key}"] for key in ("HOST", "PORT"))
+    password = _secret(environment, "DATABASE_PASSWORD")
     return psycopg.connect(
         host=host, port=port, user="zitadel", dbname="zitadel", password=password, connect_timeout=5, autocommit=True
     )
@@ -132,6 +143,8 @@ def _note(database: psycopg.Connection, text: str) -> None:
 def main() -> None:
     """Wait for the database, set it up if necessary, and become ZITADEL."""
     environment, deadline = variables(os.environ), time.monotonic() + WITHIN_S
+    write_secrets(environment)
+    os.chdir(environment["DATA"])
     while True:
         try:
             set_up(environment, deadline)
