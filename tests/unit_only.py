@@ -1,6 +1,6 @@
 """The pytest plugin of `make check`: a unit test starts no other program, so a test that does is skipped.
 
-Servers, browsers and everything else that Debian provides are programs, and so is the engine that draws the charts.
+Servers, browsers and everything else that Debian provides are programs.
 The rule therefore needs no list of tests.
 """
 
@@ -9,7 +9,6 @@ import sys
 from pathlib import Path
 
 import pytest
-import vl_convert
 
 STARTS = {"subprocess.Popen", "os.exec", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
 """Python's audit events for a new process."""
@@ -30,10 +29,6 @@ def spawn(path, *others, spawn=multiprocessing.util.spawnv_passfds):
     return spawn(path, *others)
 
 
-def draw(*_specification):
-    pytest.skip("draws a chart, which starts a JavaScript engine: `make test` runs it")
-
-
 def pytest_collection_finish():
     """Skip a report with rounds before they are read and judged, because that takes seconds."""
     from chaosblink.report import publish
@@ -46,7 +41,6 @@ def pytest_collection_finish():
     publish.read_run = read_run
 
 
-vl_convert.vegalite_to_svg = draw
 sys.addaudithook(skip_at_a_program)
 multiprocessing.util.spawnv_passfds = spawn
 

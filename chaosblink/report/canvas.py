@@ -10,6 +10,7 @@ import itertools
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from typing import TypeGuard
 
 from markupsafe import Markup
 
@@ -73,6 +74,11 @@ class Scale:
             return [10.0**power for power in range(round(math.log10(self.low)), round(math.log10(self.high)) + 1)]
         step = round_step(self.high - self.low, most)
         return [each * step for each in range(math.ceil(self.low / step), math.floor(self.high / step + 1e-9) + 1)]
+
+
+def is_number(value: object) -> TypeGuard[int | float]:
+    """Return whether a value can be drawn; a metric may be NaN after a division by zero."""
+    return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
 
 
 def round_step(span: float, most: int) -> float:

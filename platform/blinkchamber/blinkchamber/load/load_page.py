@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, NamedTuple, TypeGuard
+from typing import Any, NamedTuple
 
 from chaosblink import text_files
 from chaosblink.report import conditions
-from chaosblink.report.canvas import WIDE, Figure
+from chaosblink.report.canvas import WIDE, Canvas, Figure, Look, Scale, chart, is_number
 from chaosblink.report.publish import write_page
 
 Step = dict[str, Any]
 LOGINS_NEED, LATENCY_NEEDS = ("users", "logins_per_s"), ("users", "median_ms", "p95_ms")
+LOOKS = (Look("ok"), Look("line4", "5 3"))
 HEADROOM = 1.15
 """Leaves room for the knee's name above the lines."""
 
@@ -26,11 +26,6 @@ def lacking(steps: Sequence[Step], needs: Sequence[str]) -> list[str]:
         for name in needs
         if not is_number(step.get(name)) or (name == "users" and step[name] < 1)
     ]
-
-
-def is_number(value: Any) -> TypeGuard[int | float]:
-    """Return whether it can be drawn."""
-    return isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value)
 
 
 def logins(steps: Sequence[Step], knee_users: int | None) -> Figure | None:
@@ -63,40 +58,29 @@ def _lines(
     title: str, steps: Sequence[Step], series: dict[str, list[float]], knee_users: int | None, note: str
 ) -> Figure:
     """Draw two series over the users, and a line at the knee with its name on the side that has room."""
-    import altair as alt  # it takes a second, and `chaosblink report` imports this module for every run
+    users, looks = [step["users"] for step in steps], dict(zip(series, LOOKS, strict=True))
+    knee = "no knee is marked" if knee_users is None else f"knee: {knee_users} users"
 
-    from blinkchamber.load.svg import TOKENS, Drawing, figure, lines
+    def draw(canvas: Canvas) -> None:
+        canvas.legend(looks)
+        top, bottom = canvas.take(220 if canvas.width == WIDE else 180)
+        x = Scale(0, max(users) * 1.03, 44, canvas.right)
+        y = Scale(0, max(map(max, series.values())) * HEADROOM or 1.0, bottom, top)
+        canvas.x_axis(x, "users at once")
+        canvas.y_axis(y, x.start)
+        for name, look in looks.items():
+            points = [(x(at), y(value)) for at, value in zip(users, series[name], strict=True)]
+            canvas.line(points, look, 1.8)
+            canvas.marks(points, Look(look.colour, shape="diamond"))
+        if knee_users is not None:
+            canvas.line([(x(knee_users), top), (x(knee_users), bottom)], Look("fail", "5 3"), 1.4)
+            shift, anchor = (-5, "end") if knee_users > x.high / 2 else (5, "start")
+            canvas.text(x(knee_users) + shift, top + 11, knee, "fail", anchor)
 
-    users = [step["users"] for step in steps]
-    rows = [
-        {"users": at, "name": name, "value": round(value, 3)}
-        for name, values in series.items()
-        for at, value in zip(users, values, strict=True)
+    said = [
+        f"{at} users: {name} {value:,.1f}" for name in series for at, value in zip(users, series[name], strict=True)
     ]
-    looks = dict(zip(series, ((TOKENS["ok"], [1, 0]), (TOKENS["line4"], [5, 3])), strict=True))
-    top, most = max(row["value"] for row in rows) * HEADROOM or 1.0, max(users) * 1.03
-    mark = [] if knee_users is None else [{"users": knee_users, "value": top, "label": f"knee: {knee_users} users"}]
-    side: dict[str, Any] = {"align": "left", "dx": 5}
-    if knee_users and knee_users > most / 2:
-        side = {"align": "right", "dx": -5}
-
-    def draw(width: int) -> Drawing:
-        ticks = alt.Axis(values=users, format="d", grid=False, labelOverlap=True)
-        x = alt.X("users:Q", title="users at once", scale=alt.Scale(domain=[0, most], nice=False), axis=ticks)
-        scale = alt.Scale(domain=[0, top], nice=False)
-        y = alt.Y("value:Q", title=None, scale=scale, axis=alt.Axis(tickCount=5, format=",~f"))
-        colour, dash = lines(looks, alt.Legend(columns=2, symbolType="stroke", symbolSize=200))
-        points, knee = alt.Chart(alt.NamedData("steps")), alt.Chart(alt.NamedData("knee"))
-        chart = alt.layer(
-            knee.mark_rule(color=TOKENS["fail"], strokeWidth=1.4, strokeDash=[5, 3]).encode(x),
-            knee.mark_text(**side, dy=8, color=TOKENS["fail"]).encode(x, y, alt.Text("label:N")),
-            points.mark_line(strokeWidth=1.8).encode(x, y, colour, dash),
-            points.mark_point(filled=True, size=34, opacity=1).encode(x, y, colour.legend(None)),
-        )
-        return chart.properties(height=220 if width == WIDE else 180), {"steps": rows, "knee": mark}
-
-    said = "; ".join(f"{row['users']} users: {row['name']} {row['value']:,.1f}" for row in rows)
-    return figure(title, f"{said}; {mark[0]['label'] if mark else 'no knee is marked'}", draw, note)
+    return chart(title, "; ".join([*said, knee]), draw, note)
 
 
 KNEE = "knee.json"
@@ -150,7 +134,7 @@ def _view(said: Facts, folder: str) -> dict[str, Any]:
         "numbers": _numbers(said, steps, at),
         "facts": _facts(said),
         "missing": _missing(said, steps, knee, at),
-        "charts": [chart for chart in charts if chart],
+        "charts": list(filter(None, charts)),
         "columns": [(name, unit) for name, unit, _, _ in COLUMNS],
         "rows": [[_told(step, key, shape) for _, _, key, shape in COLUMNS] for step in steps],
         "operations": _operations(steps),

@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 import contextlib
 import errno
-import importlib.util
 import json
 import os
+import runpy
 import socket
 import subprocess
 import sys
@@ -30,13 +30,7 @@ from chaosblink.waiting import until
 
 def mixes() -> dict[str, Any]:
     """Return the mixes of loadtests/mix.py by name; that folder is for Locust and not a package."""
-    spec = importlib.util.spec_from_file_location("loadtests_mix", SCRIPT.with_name("mix.py"))
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[spec.name] = module
-    spec.loader.exec_module(module)
-    found: dict[str, Any] = module.MIXES
+    found: dict[str, Any] = runpy.run_path(str(SCRIPT.with_name("mix.py")))["MIXES"]
     return found
 
 

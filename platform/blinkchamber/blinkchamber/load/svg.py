@@ -1,4 +1,4 @@
-"""Altair charts as static inline SVG with the colours of `canvas`, for a page with so few that time does not matter."""
+"""Altair charts as static inline SVG with the colours of `canvas`, only for callers of earlier releases."""
 
 from __future__ import annotations
 
