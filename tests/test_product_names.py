@@ -15,8 +15,6 @@ RELEASED = {"redis_wait"}
 LEFT = {
     # the words of recorded runs, which are read without the products
     "history.py": {"EDGE_REDIS", "pgpool", "postgresql", "redis", "sentinel"},
-    "judgement/earlier_runs.py": {"PostgreSQL", "PgPool", "Redis", "Vault"},
-    "judgement/checkers/rounds.py": {"redis_set"},
     "report/recovery.py": {"Sentinel"},
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},

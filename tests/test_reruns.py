@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import ABOUT_DATA, ABOUT_LEADERS, ignored, not_ignored, only_late, to_repeat
+from chaosblink.judgement.reruns import ABOUT_LEADERS, about_data, ignored, not_ignored, only_late, to_repeat
 from chaosblink.judgement.verdicts import Verdict, Word
 
 
@@ -96,10 +96,10 @@ def test_a_slow_machine_excuses_nothing_else(
 
 
 def test_the_data_checkers_exist_and_judge_no_times() -> None:
-    assert [name for name in sorted(ABOUT_DATA) if checker(name).TIMING] == []
+    assert [each.id for each in promises.load() if about_data(each.checker) and checker(each.checker).TIMING] == []
 
 
 def test_a_new_checker_gets_no_second_chance_by_oversight() -> None:
     untimed = {promise.checker for promise in promises.load() if not checker(promise.checker).TIMING}
     repeated = {"alert", "configured", "metric", "proof", "recording", "normal_service", "residue", "restored_within"}
-    assert untimed - ABOUT_DATA - ABOUT_LEADERS == repeated
+    assert {name for name in untimed - ABOUT_LEADERS if not about_data(name)} == repeated

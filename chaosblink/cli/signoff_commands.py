@@ -82,10 +82,10 @@ def sign(
     Each promise that was broken, not judged or not timed needs a waiver. Later runs are compared with this one.
     """
     from chaosblink.report import signing, summary
-    from chaosblink.signoff import signature
+    from chaosblink.signoff import keys, signature
 
-    key = key or signature.usual_key()
-    fingerprint, comment = signature.describe(key)
+    key = key or keys.usual_key()
+    fingerprint, comment = keys.describe(key)
     waivers = [signature.Waiver(promise, until.date(), reason) for promise, until, reason in waive]
     now = datetime.now().astimezone().isoformat(timespec="seconds")
     decision = signature.Decision(comment if by is None else by, fingerprint, now, not reject, waivers, note)

@@ -8,13 +8,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, overload
 
-from chaosblink import text_files
+from chaosblink import plugins, text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import rounds
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.earlier_runs import completed
 
 RUN, PLAN = "run.json", "plan.json"
+WORDS = "words"
+"""In run.json: the report's words for the `platform`, for the `load` during a fault, and about some `stand_ins`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +137,9 @@ def _facts(folder: Path, problems: dict[str, str]) -> dict[str, Any]:
     """Return run.json; FileError if the folder has a newer format."""
     facts = read_object(folder / RUN, problems)
     text_files.check_format(facts, folder / RUN)
-    return completed(facts)
+    for platform in plugins.every("promises").values():  # it may add what its earlier releases did not record
+        facts = getattr(platform, "completed", dict)(facts)
+    return facts
 
 
 def _plan(folder: Path, problems: dict[str, str]) -> dict[str, Any]:

@@ -7,28 +7,11 @@ from textwrap import shorten
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.durability import LOSSES
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import is_strict
 from chaosblink.judgement.verdicts import Verdict, read_verdicts
 
-ABOUT_DATA = frozenset(
-    {
-        "bounded_loss",
-        "durability",
-        "events_delivered",
-        "events_in_order",
-        "events_once",
-        "no_majority",
-        "reads_in_order",
-        "refused",
-        "restored",
-        "sessions",
-        "single_leader",
-        "storm_leaders",
-        "transfers",
-    }
-)
-"""Checkers of lost or wrong data and of two leaders. No slow machine excuses these, so one failure is final."""
 ABOUT_LEADERS = frozenset({"failover", "leader_stays"})
 """Checkers of leader changes: a leader that answers too late because of a busy machine is replaced too."""
 AGAIN = "-again"
@@ -50,7 +33,7 @@ def to_repeat(run: Path, slow_machine: bool = False) -> tuple[str, ...]:
     final = [
         verdict
         for verdict in left
-        if verdict.promise not in checkers or (verdict.verdict == "fail" and checkers[verdict.promise] in ABOUT_DATA)
+        if verdict.promise not in checkers or (verdict.verdict == "fail" and about_data(checkers[verdict.promise]))
     ]
     compared = {promise.id: promise.arguments.get("crash") for promise in promises.of_run(run)}
     again = [name for verdict in left for name in (verdict.experiment, compared.get(verdict.promise)) if name]
@@ -74,6 +57,11 @@ def not_ignored(run: Path) -> str:
         return ""
     told = names([f"{verdict.promise} in {verdict.experiment}" for verdict in left])
     return f"--slow-machine does not ignore: {told} ({shorten(left[0].why, 400)})"
+
+
+def about_data(name: str) -> bool:
+    """Return whether a checker finds lost or wrong data or two leaders. Nothing excuses these: one failure is final."""
+    return name in LOSSES or checker(name).counts_losses or bool(checker(name).wrong_data)
 
 
 def _timing(name: str | None) -> bool:

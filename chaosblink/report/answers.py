@@ -9,8 +9,10 @@ from statistics import median
 from typing import Any
 
 from chaosblink.history import LOCUST, OWN_PATH
-from chaosblink.judgement.checkers import meaning
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.durability import LOSSES
+from chaosblink.report.canvas import is_number
 from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.served import SLOW
@@ -25,7 +27,6 @@ AFTER = {EACH: " at a time", AFTER_HEAL: " after the fault's end", "storm_logins
 STEADY = ("steady", "bystanders")
 """Checkers that count failures where users should notice nothing."""
 LOGINS = ("logins", "storm_logins")
-LOSSES = ("durability", "bounded_loss")
 NORMAL = "normal_service"
 KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 NOT_MEASURED, NOTHING, NO_FAILURE = "not measured", "nothing", "no write fails"
@@ -92,8 +93,8 @@ def _late(verdict: dict[str, Any]) -> bool:
     return word_of(verdict) == NOT_TIMED and (_figure(verdict, "max") or 0) > (verdict.get("bound") or 0)
 
 
-def _verdict_of(judged: Sequence[Judged], checker: str) -> str:
-    words = [word_of(verdict) for verdict, promise in judged if promise.checker == checker]
+def _verdict_of(judged: Sequence[Judged], name: str) -> str:
+    words = [word_of(verdict) for verdict, promise in judged if promise.checker == name]
     return min(words, key=ORDER.index, default=NOT_RUN)
 
 
@@ -216,12 +217,12 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     """Return how many acknowledged writes (or events) are gone over all rounds, also those that no promise covers."""
     broken = sorted((pair for pair in judged if word_of(pair[0]) == FAIL), key=_importance)
-    wrong = dict.fromkeys(meaning(promise.checker).wrong_data for _, promise in broken)
+    wrong = dict.fromkeys(checker(promise.checker).wrong_data for _, promise in broken)
     return _but(_data(judged, rounds), list(filter(None, wrong)), FAIL)
 
 
 def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    about = [pair for pair in judged if pair[1].checker in LOSSES or meaning(pair[1].checker).counts_losses]
+    about = [pair for pair in judged if pair[1].checker in LOSSES or checker(pair[1].checker).counts_losses]
     stores = [store for one in rounds for store in one.stores]
     numbers: Numbers = {
         word: sum(getattr(store, word) or 0 for store in stores) for word in ("lost", "phantom", "duplicate")
@@ -229,7 +230,7 @@ def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     if not about and not any(numbers.values()):
         return Answer(NOT_MEASURED, NOTHING, NOT_RUN)
     verdict, promise = min(about, key=_importance) if about else ({"verdict": NOT_RUN}, None)
-    if promise and meaning(promise.checker).counts_losses:
+    if promise and checker(promise.checker).counts_losses:
         numbers["lost"] = _figure(verdict, "max")
     named = zip(("lost", "refused but stored", "stored twice"), numbers.values(), strict=True)
     said = ", ".join(f"{count:,.0f} {what}" for what, count in named if count)
@@ -255,7 +256,7 @@ def _losses(rounds: Measured, kind: str) -> str:
 
 def seconds(ms: Any) -> str:
     """Write a time as `4.3 s` or `24 ms`, rounded up so that it never looks equal to a bound it exceeds."""
-    if isinstance(ms, bool) or not isinstance(ms, int | float):
+    if not is_number(ms):
         return "no limit"
     return f"{math.ceil(ms)} ms" if 0 < ms < 100 else f"{math.ceil(ms / 100 - 1e-6) / 10:g} s"
 
@@ -274,4 +275,4 @@ def _importance(judged: Judged) -> tuple[int, bool, float]:
 
 def _figure(verdict: dict[str, Any], name: str) -> float | None:
     value = (verdict.get("measured") or {}).get(name)
-    return value if isinstance(value, int | float) and not isinstance(value, bool) else None
+    return value if is_number(value) else None

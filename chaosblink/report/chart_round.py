@@ -13,8 +13,8 @@ from typing import Any, TypeVar
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step
-from chaosblink.report.component_classes import class_of
+from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
+from chaosblink.report.verdict_view import class_of
 
 ALL, SOME, NONE = "every operation succeeded", "some succeeded", "none succeeded"
 BIN_MS = 100.0
@@ -246,7 +246,7 @@ def lines(
     canvas: Canvas, view: Window, rows: list[Row], field: str, looks: dict[str, Look]
 ) -> tuple[Scale, float, float]:
     """Draw one line for each name over the time of the round, and return what `Window.frame` does."""
-    shown = [row for row in rows if view.start - 1 <= row["at"] <= view.end + 1 and _is_number(row[field])]
+    shown = [row for row in rows if view.start - 1 <= row["at"] <= view.end + 1 and is_number(row[field])]
     low, high = (extreme([0, *(row[field] for row in shown)]) for extreme in (min, max))
     step = round_step(high - low, 4)
     canvas.legend(looks)
@@ -256,11 +256,6 @@ def lines(
     for name, look in looks.items():
         canvas.line(sorted((x(row["at"]), y(row[field])) for row in shown if row["name"] == name), look, 1.5)
     return x, top, bottom
-
-
-def _is_number(value: Any) -> bool:
-    """Return whether a value can be drawn; a metric may be NaN after a division by zero."""
-    return isinstance(value, int | float) and math.isfinite(value)
 
 
 def looks_of(names: list[str]) -> dict[str, Look]:

@@ -8,8 +8,7 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.judgement import promises
-from chaosblink.judgement.earlier_runs import WORDS
-from chaosblink.judgement.recorded_run import Run
+from chaosblink.judgement.recorded_run import WORDS, Run
 
 Pairs = list[tuple[str, str]]
 _NOT_RECORDED = "not recorded"
@@ -58,6 +57,26 @@ def logins_through(run: Run) -> str:
     """Return the way in which the rounds logged in; empty if they did not record it."""
     ways = {one.settings.get("logins") for experiment in run.experiments for one in experiment.rounds}
     return " and ".join(sorted(way for way in ways if way and isinstance(way, str)))
+
+
+def rates(run: Run) -> str:
+    """Return the rates and their reasons in words, for a combined run those of all shards; empty if not recorded."""
+    return " ".join(dict.fromkeys(str(each["summary"]) for each in _recorded_rates(run) if each.get("summary")))
+
+
+def load(run: Run) -> dict[str, str]:
+    """Return what decides the load by name, without the measurements from which it was chosen."""
+    found: dict[str, set[str]] = {}
+    for each in _recorded_rates(run):
+        paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (each.get("paths") or {}).items()}
+        for name, value in (paths | {"Locust users": each.get("users"), "pace": each.get("pace")}).items():
+            found.setdefault(name, set()).add(str(value))
+    return {name: " or ".join(sorted(values)) for name, values in found.items()}
+
+
+def _recorded_rates(run: Run) -> list[dict[str, Any]]:
+    parts = [run.facts, *(run.facts.get("shards") or {}).values()]
+    return [part["rates"] for part in parts if isinstance(part.get("rates"), dict)]
 
 
 def tables(run: Run) -> dict[str, Pairs]:

@@ -17,8 +17,8 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import COMPARES, judge
-from chaosblink.report import comparison_view, rates
-from chaosblink.report.conditions import pairs, text
+from chaosblink.report import comparison_view
+from chaosblink.report.conditions import load, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
 from chaosblink.report.junit import add_failure
 from chaosblink.report.summary import Fault, Summary, summarise
@@ -56,7 +56,7 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         },
         verdict=summary.verdict,
         logins_through=summary.logins_through,
-        rates=rates.load(run),
+        rates=load(run),
     )
 
 

@@ -79,7 +79,7 @@ def _problems(one: RoundFigures) -> list[str]:
         "left behind by the fault: {}.": "; ".join(one.residue),
     }
     problems = [text.format(what) for text, what in told.items() if what]
-    problems += [f"{each.sentence}." for each in one.overlaps]
+    problems += [f"{each}." for each in one.overlaps]
     if one.recorded.events and one.recorded.t0 is None:
         problems.append("the timeline does not say when the fault hit, so nothing is timed.")
     return problems

@@ -13,19 +13,16 @@ from chaosblink.judgement.checkers.clients import gathered
 from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability
 from chaosblink.judgement.checkers.failover import only_restarted
-from chaosblink.judgement.checkers.leaders import two_leaders
+from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
-from chaosblink.report.component_classes import class_of
-from chaosblink.report.recovery import MEANINGS, NO_LEADER, STAGES, Blame, Stage, blame, has_leader, victims_of
+from chaosblink.report.recovery import Blame, blame, has_leader
 from chaosblink.report.served import Served, served
 from chaosblink.report.staged import Hit, hits
-from chaosblink.report.verdict_view import title
-
-__all__ = ["MEANINGS", "NO_LEADER", "STAGES", "Stage", "victims_of"]  # earlier releases had these here
+from chaosblink.report.verdict_view import class_of, title
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,15 +53,6 @@ class StoreFigures:
 
 
 @dataclass(frozen=True, slots=True)
-class Overlap:
-    """A time with two leaders at once; `only_claimed` if the old one merely said that it leads."""
-
-    ms: float
-    sentence: str
-    only_claimed: bool
-
-
-@dataclass(frozen=True, slots=True)
 class RoundFigures:
     """Everything the page shows of one round; `errors` are (path, outcome, reason, count), most frequent first.
 
@@ -90,7 +78,7 @@ class RoundFigures:
     only_confirmed: bool = False
     """Whether the promises cover only the writes that a replica confirmed."""
     served: Served = field(default_factory=Served)
-    overlaps: list[Overlap] = field(default_factory=list)
+    overlaps: list[TwoLeaders] = field(default_factory=list)
 
     @property
     def name(self) -> str:
@@ -207,7 +195,7 @@ def figures(recorded: Round) -> RoundFigures:
         hits(recorded),
         *class_of(recorded.led).kinds_of_writes(recorded),
         served(recorded),
-        [Overlap(each.ms, str(each), each.only_claimed) for each in two_leaders(recorded)],
+        two_leaders(recorded),
     )
 
 

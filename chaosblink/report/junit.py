@@ -14,7 +14,7 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.promises import of_run
-from chaosblink.judgement.recorded_run import is_strict
+from chaosblink.judgement.recorded_run import is_strict, read_object
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, amount, read_rows, sentence, word_of
 
 FILE = "junit.xml"
@@ -30,8 +30,11 @@ def junit(run: Path) -> Path:
     missing: list[str] = []
     verdicts = read_rows(run, missing)
     if all(word_of(verdict) in (NOT_RUN, NOT_TIMED) for verdict in verdicts):
-        verdicts.append(_nothing_judged(missing))
-    names = _names(run)
+        why = "; ".join(missing) or "no promise was kept or broken"
+        verdicts.append({"sentence": "The run was judged", "verdict": UNKNOWN, "why": why})
+    target = str(read_object(run / "run.json", {}).get("target", "local"))
+    # CI systems track a test by its name, so a reworded promise keeps the released one.
+    names = {promise.id: promise.on(target).case_name for promise in of_run(run)}
     failing = (FAIL, UNKNOWN, NOT_TIMED) if is_strict(run) else (FAIL, UNKNOWN)
     suites = ElementTree.Element("testsuites", name="chaosblink")
     by_experiment: dict[str, list[dict[str, Any]]] = {}
@@ -39,7 +42,9 @@ def junit(run: Path) -> Path:
         named = {"name": names.get(str(verdict.get("promise"))) or sentence(verdict)}
         by_experiment.setdefault(str(verdict.get("experiment") or RUN), []).append(verdict | named)
     for experiment, members in by_experiment.items():
-        suites.append(_suite(experiment, members, _seconds(run, experiment), failing))
+        share = _seconds(run, experiment) / max(1, sum(word_of(verdict) != NOT_RUN for verdict in members))
+        suite = ElementTree.SubElement(suites, "testsuite", name=_plain(experiment))
+        suite.extend([_case(experiment, verdict, share, failing) for verdict in members])
     return _write(suites, run)
 
 
@@ -72,32 +77,16 @@ def _write(suites: ElementTree.Element, run: Path) -> Path:
     for part in (*suites, suites):
         for count, tag in (("tests", "testcase"), ("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
             part.set(count, str(len(part.findall(f".//{tag}"))))
-        part.set("time", _sum_of_times(part))
+        part.set("time", f"{sum(float(each.get('time', 0)) for each in part):.3f}")
     del suites.attrib["skipped"]  # released files count these only for a suite
     ElementTree.indent(suites)
     text_files.write_text(run / FILE, ElementTree.tostring(suites, encoding="unicode", xml_declaration=True) + "\n")
     return run / FILE
 
 
-def _names(run: Path) -> dict[str, str | None]:
-    """Return the released name of each promise that has another sentence now: CI systems track a test by its name."""
-    target = str(_told(run / "run.json").get("target", "local"))
-    return {promise.id: promise.on(target).case_name for promise in of_run(run)}
-
-
-def _suite(
-    experiment: str, verdicts: list[dict[str, Any]], seconds: float, failing: tuple[str, ...]
-) -> ElementTree.Element:
-    """Return an experiment's cases; those without a time of their own share the rounds' time, which served them all."""
-    suite = ElementTree.Element("testsuite", name=_plain(experiment))
-    share = seconds / max(1, sum(word_of(verdict) != NOT_RUN for verdict in verdicts))
-    for verdict in verdicts:
-        own = verdict.get("seconds")
-        suite.append(_case(experiment, verdict, share if own is None else own, failing))
-    return suite
-
-
-def _case(experiment: str, verdict: dict[str, Any], seconds: float, failing: tuple[str, ...]) -> ElementTree.Element:
+def _case(experiment: str, verdict: dict[str, Any], share: float, failing: tuple[str, ...]) -> ElementTree.Element:
+    """Return a verdict's case; without a time of its own it has its `share` of the rounds, which served all cases."""
+    seconds = share if verdict.get("seconds") is None else verdict["seconds"]
     word, why = word_of(verdict), _plain(str(verdict.get("why") or "no reason given"))
     time = f"{0 if word == NOT_RUN else seconds:.3f}"
     case = ElementTree.Element("testcase", classname=_plain(experiment), name=_plain(verdict["name"]), time=time)
@@ -111,33 +100,21 @@ def _case(experiment: str, verdict: dict[str, Any], seconds: float, failing: tup
     return case
 
 
-def _sum_of_times(parts: ElementTree.Element) -> str:
-    return f"{sum(float(part.get('time', 0)) for part in parts):.3f}"
-
-
 def _seconds(run: Path, experiment: str) -> float:
     """Return how long an experiment's rounds, or the conformance suites, took; 0 if unknown."""
     if experiment == CONFORMANCE:
-        told = _told(run / "run.json").get("duration_s")
+        told = read_object(run / "run.json", {}).get("duration_s")
         return float(told) if isinstance(told, int | float) else 0
     return sum(map(_seconds_of_round, (run / experiment).glob("round-*")))
 
 
 def _seconds_of_round(folder: Path) -> float:
-    began = _told(folder / "round.json").get("monotonic_ns")
+    began = read_object(folder / "round.json", {}).get("monotonic_ns")
     try:
         events = read_events(folder / "timeline.jsonl")
     except (HistoryError, OSError):
         events = []
     return max(0, events[-1].at - began) / 1e9 if events and isinstance(began, int) else 0
-
-
-def _told(file: Path) -> dict[str, Any]:
-    try:
-        told = text_files.read_json(file)
-    except text_files.FileError:
-        return {}
-    return told if isinstance(told, dict) else {}
 
 
 def _details(verdict: dict[str, Any]) -> str:
@@ -152,11 +129,6 @@ def _details(verdict: dict[str, Any]) -> str:
         f"reproduce: {verdict.get('reproduce') or 'no command given'}",
     ]
     return "\n".join(lines)
-
-
-def _nothing_judged(missing: list[str]) -> dict[str, Any]:
-    why = "; ".join(missing) or "no promise was kept or broken"
-    return {"sentence": "The run was judged", "verdict": UNKNOWN, "why": why}
 
 
 def _plain(text: str) -> str:

@@ -30,7 +30,8 @@ from chaosblink.report.terminal import markdown, print_summary
 from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor, folds, read_rows, unbroken, whole
 from chaosblink.signoff import snapshot, trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
-from chaosblink.signoff.signature import SIGNATURE, STATEMENT, Decision, check_unsigned, is_signed
+from chaosblink.signoff.files import SIGNATURE, STATEMENT
+from chaosblink.signoff.signature import Decision, check_unsigned, is_signed
 
 TEMPLATES = Path(__file__).with_name("templates")
 STYLES = "report.css"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from statistics import median
 from typing import Any
 
@@ -11,7 +11,7 @@ from chaosblink.history import LOCUST, OWN_LOAD
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.service import Phases, abnormal, calm_since, fault_begun, phases
+from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases
 from chaosblink.report.verdict_view import amount
 
 USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your locustfile"}
@@ -40,7 +40,7 @@ Service = dict[str, dict[str, dict[str, float | None]]]
 class Served:
     """One round. `worse` has SLOW or FAILING for each client that did not return to normal service."""
 
-    users: dict[str, Phases] = field(default_factory=dict)
+    users: dict[str, dict[str, Phase]] = field(default_factory=dict)
     locust: Logins | None = None
     worse: dict[str, str] = field(default_factory=dict)
 
@@ -61,14 +61,14 @@ def served(recorded: Round) -> Served:
 
 def over_rounds(rounds: Sequence[Served]) -> Service:
     """Return the sum of the counts, the median round's rate and median, and the highest 99th percentile."""
-    found = {path: [asdict(one.users[path]) for one in rounds if path in one.users] for path in USERS}
+    found = {path: [one.users[path] for one in rounds if path in one.users] for path in USERS}
     return {
         path: {phase: _joined([one[phase] for one in each]) for phase in PHASES} for path, each in found.items() if each
     }
 
 
-def _joined(rounds: list[dict[str, float | None]]) -> dict[str, float | None]:
-    known = {name: [value for one in rounds if (value := one[name]) is not None] for name in _OVER_ROUNDS}
+def _joined(rounds: list[Phase]) -> dict[str, float | None]:
+    known = {name: [value for one in rounds if (value := getattr(one, name)) is not None] for name in _OVER_ROUNDS}
     return {name: round(join(known[name]), 1) if known[name] else None for name, join in _OVER_ROUNDS.items()}
 
 

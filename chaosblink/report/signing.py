@@ -17,7 +17,7 @@ from chaosblink.report.junit import junit
 from chaosblink.report.publish import mirror, render
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, Row, read_rows, word_of
 from chaosblink.signoff import signature
-from chaosblink.signoff.files import SIGNATURE, STATEMENT, digests_with_lf, is_litter
+from chaosblink.signoff.files import SIGNATURE, SPECIAL, STATEMENT, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Scope, Statement
 
 LONGEST = 300
@@ -31,11 +31,9 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
     _check_wording(decision)
     if not os.access(run, os.W_OK):
         raise PlatformError(f"{run} is not writable: sign a copy of it")
-    files = signature.digests(run)
-    if special := [name for name, kind in files.items() if kind == signature.SPECIAL]:
-        raise PlatformError(
-            f"{run / special[0]} is a {signature.SPECIAL}: remove it, or sign a copy made with `cp -rL`"
-        )
+    files = digests(run)
+    if special := [name for name, kind in files.items() if kind == SPECIAL]:
+        raise PlatformError(f"{run / special[0]} is a {SPECIAL}: remove it, or sign a copy made with `cp -rL`")
     with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
         draft = mirror(run, Path(scratch))
         shown = _words(read_rows(draft, []))
@@ -52,7 +50,7 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
             render(draft, decision=decision)
         except text_files.FileError as error:  # the user can only repair the original
             raise text_files.FileError(str(error).replace(str(draft), str(run))) from None
-        written = {file.name: signature.digest(file) for file in draft.iterdir() if file.is_file()}
+        written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
         signed = {name: kind for name, kind in (files | written).items() if not is_litter(name, kind)}
         with_lf = digests_with_lf(draft, signed)
         signature.sign(draft, Statement(decision, signed, with_lf), key)

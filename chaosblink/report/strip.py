@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from chaosblink.report.answers import seconds
-from chaosblink.report.downtime import AFTER_HEAL, EACH, Away, Downtime
+from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime
 
 BOUND_AT, END_AT = 84.0, 98.0
 """Percent of the width. Bounds line up at the first unless something later needs the room up to the second."""
@@ -45,54 +45,41 @@ def strip(downtime: Downtime) -> Strip | None:
     worst = downtime.worst
     if worst is None:
         return None
+    one, bound_ms, end_ms, led_ms = worst.round, downtime.bound, None, None
     if downtime.checker == EACH and worst.outage.interruptions:
-        longest = max(each.outage.longest_downtime_ms for each in downtime.rounds)
-        return _laid_out("longest", [(0, longest)], worst, downtime.bound, downtime.bound)
-    one, bound_ms, end_ms = worst.round, downtime.bound, None
-    if downtime.checker == AFTER_HEAL:
-        t0, reverted = one.recorded.t0, one.recorded.reverted
-        end_ms = None if t0 is None or reverted is None else (reverted - t0) / 1e6
-        bound_ms = None if end_ms is None or bound_ms is None else end_ms + bound_ms
-    first = worst.outage.ms or 0
-    later = [span for span in worst.outage.spans if span[1] > first]
-    spans = [(0.0, first), *later] if first else later
-    if bound_ms and spans and end_ms is None:  # time in which writes succeed does not count against the bound
-        bound_ms += max(spans[-1][1] - worst.ms, 0)
-    led = one.blame.stage("new leader").ms if one.blame else None
-    same = one.blame and one.blame.kind == "restarted in place"
-    leader = None if led is None else (led, "same leader" if same else "new leader")
-    stages = [hit.ms for hit in one.hits if hit.ms is not None]
-    return _laid_out("fault", spans, worst, downtime.bound, bound_ms, leader, stages, end_ms)
-
-
-def _laid_out(
-    start: str,
-    spans: list[tuple[float, float]],
-    worst: Away,
-    bound: float | None,
-    bound_ms: float | None,
-    leader: tuple[float, str] | None = None,
-    stages: list[float] | None = None,
-    end_ms: float | None = None,
-) -> Strip:
-    moments = [*(end for _, end in spans), *(stages or []), leader[0] if leader else 0, end_ms or 0]
-    per_percent = max((bound_ms or 0) / BOUND_AT, max(moments) / (END_AT if bound_ms else BOUND_AT)) or 1
+        start, stages = "longest", list[float]()
+        spans = [(0.0, max(each.outage.longest_downtime_ms for each in downtime.rounds))]
+    else:
+        start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
+        led_ms = one.blame.stage("new leader").ms if one.blame else None
+        first = worst.outage.ms or 0
+        later = [span for span in worst.outage.spans if span[1] > first]
+        spans = [(0.0, first), *later] if first else later
+        if downtime.checker == AFTER_HEAL:
+            t0, reverted = one.recorded.t0, one.recorded.reverted
+            end_ms = None if t0 is None or reverted is None else (reverted - t0) / 1e6
+            bound_ms = None if end_ms is None or bound_ms is None else end_ms + bound_ms
+        elif bound_ms and spans:  # time in which writes succeed does not count against the bound
+            bound_ms += max(spans[-1][1] - worst.ms, 0)
+    latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
+    per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1
 
     def place(ms: float) -> float:
         return round(max(ms, 0) / per_percent, 1)
 
-    limit = f"limit {seconds(bound)}" if end_ms is None else f"limit +{seconds(bound)}"
-    led = leader and f"{leader[1]} {seconds(leader[0])}"
-    told = [f"{seconds(worst.ms)} without writes", *([limit] if bound_ms else []), *([led] if led else [])]
+    limit = f"limit {seconds(downtime.bound)}" if end_ms is None else f"limit +{seconds(downtime.bound)}"
+    bound = _mark(place(bound_ms), limit) if bound_ms else None
+    who = "same leader" if one.blame and one.blame.kind == "restarted in place" else "new leader"
+    leader = None if led_ms is None else _mark(place(led_ms), f"{who} {seconds(led_ms)}")
     return Strip(
         start=start if end_ms is None else f"fault for {seconds(end_ms)}",
         outages=[(place(begin), max(place(end - begin), THINNEST)) for begin, end in spans],
         never_back=worst.outage.down_at_end,
-        bound=_mark(place(bound_ms), limit) if bound_ms else None,
-        leader=_mark(place(leader[0]), led) if leader and led else None,
-        stages=[place(ms) for ms in stages or []],
+        bound=bound,
+        leader=leader,
+        stages=[place(ms) for ms in stages],
         fault_end=None if end_ms is None else place(end_ms),
-        told=", ".join(told),
+        told=", ".join([f"{seconds(worst.ms)} without writes", *(mark.label for mark in (bound, leader) if mark)]),
     )
 
 

@@ -10,10 +10,12 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
+import msgspec
+
 from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import conditions, rates, served, staged
+from chaosblink.report import conditions, served, staged
 from chaosblink.report.answers import Answer, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
@@ -144,7 +146,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         not_run=_not_run(verdicts, left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
-        rates=rates.sentence(run),
+        rates=conditions.rates(run),
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},
@@ -184,12 +186,7 @@ def alike(more: int) -> str:
 
 def read(run: Path) -> Summary:
     """Read the summary that was written into the run folder."""
-    told = json.loads((run / FILE).read_text(encoding="utf-8"))
-    told["broken"] = [Broken(**one) for one in told["broken"]]
-    for fault in told["faults"]:
-        fault |= {question: Answer(**fault[question]) for question in ("writes", "logins", "data")}
-        fault["broken"] = [Broken(**one) for one in fault["broken"]]
-    return Summary(**told | {"faults": [Fault(**fault) for fault in told["faults"]]})
+    return msgspec.convert(text_files.read_json(run / FILE), Summary)
 
 
 def _fault(experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged]) -> Fault:
@@ -222,7 +219,7 @@ def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> 
     if longest is None:
         return ""
     which = ". The longest time:" if sum(map(len, found)) > 1 else ":"
-    return f"{what} {staged.in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest.sentence}."
+    return f"{what} {staged.in_rounds(sum(map(bool, found)), len(rounds))}{which} {longest}."
 
 
 def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime) -> str:

@@ -11,11 +11,13 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import yaml_files
+from chaosblink.components import KNOWN, Server
+from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.durability import WEAKER
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.locations import EXPERIMENTS
-from chaosblink.report.component_classes import class_of
+from chaosblink.report.canvas import is_number
 
 Row = dict[str, Any]
 
@@ -61,6 +63,14 @@ def title(experiment: str) -> str:
     """Return the title from an experiment's file or, without such a file, the experiment's name."""
     file = kinds.files_in(EXPERIMENTS).get(experiment)
     return str(yaml_files.read_yaml(file).get("title") or experiment) if file else experiment
+
+
+def class_of(component: str) -> type[Server]:
+    """Return a component's class; the base of all, with its defaults, if it is not installed where the run is read."""
+    try:
+        return KNOWN[component]
+    except (KeyError, PlatformError):
+        return Server
 
 
 def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left_out: Collection[str] = ()) -> Whole:
@@ -132,7 +142,7 @@ def scale(verdict: Row) -> Row | None:
     Only durations are drawn: a count against a bound of zero says more as a number.
     """
     bound, rounds = verdict.get("bound"), (verdict.get("measured") or {}).get("rounds") or []
-    known = [value for value in rounds if isinstance(value, int | float) and not isinstance(value, bool)]
+    known = [value for value in rounds if is_number(value)]
     if verdict.get("unit") not in ("ms", "s") or not isinstance(bound, int | float) or bound <= 0 or not known:
         return None
     whole_line = max([*known, bound]) * 1.04 / 100

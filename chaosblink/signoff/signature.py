@@ -12,38 +12,9 @@ from pathlib import Path
 
 from chaosblink.instances import PlatformError
 from chaosblink.signoff import files, keys, snapshot
-from chaosblink.signoff.files import FOLDER, SIGNATURE, SPECIAL, STATEMENT, digest, digests
-from chaosblink.signoff.keys import NAMESPACE, USUAL_KEYS, describe, usual_key
+from chaosblink.signoff.files import FOLDER, SIGNATURE, STATEMENT, digest
 from chaosblink.signoff.signers import Signed, Signers
 from chaosblink.signoff.snapshot import FIGURES, Snapshot, started
-
-__all__ = [
-    "FOLDER",
-    "NAMESPACE",
-    "SIGNATURE",
-    "SPECIAL",
-    "STATEMENT",
-    "USUAL_KEYS",
-    "Decision",
-    "NotVerified",
-    "Scope",
-    "Statement",
-    "Waiver",
-    "beyond_baseline",
-    "changes",
-    "check_unsigned",
-    "checked",
-    "describe",
-    "differences",
-    "digest",
-    "digests",
-    "has_signed_figures",
-    "is_signed",
-    "is_text",
-    "sign",
-    "usual_key",
-    "verified",
-]
 
 
 class NotVerified(PlatformError):
@@ -188,7 +159,7 @@ def _signed(run: Path) -> Signed:
     content, signature = (_read(run, name).replace(b"\r\n", b"\n") for name in (STATEMENT, SIGNATURE))
     with tempfile.NamedTemporaryFile(prefix="chaosblink-verify-") as copy:
         Path(copy.name).write_bytes(signature)
-        done = keys.ssh_keygen("-Y", "check-novalidate", "-n", NAMESPACE, "-s", copy.name, given=content)
+        done = keys.ssh_keygen("-Y", "check-novalidate", "-n", keys.NAMESPACE, "-s", copy.name, given=content)
     if not done.returncode:
         *_, kind, _, key = done.stdout.decode().split()
         return Signed(content, signature, key, kind.endswith("-CERT"))

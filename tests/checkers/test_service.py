@@ -147,9 +147,9 @@ def test_a_request_that_fails_now_and_then_is_unavailable_all_that_time():
 
 
 def test_the_phases_end_with_the_fault_and_with_full_redundancy():
-    found = phases(recorded(redundant_ms=6000), PATH)
-    assert (found.before.per_second, found.before.bad, found.before.median_ms) == (10, 0, 2)
-    assert (found.during.operations, found.during.bad, found.during.per_second) == (60, 30, 5)
-    assert (found.after.operations, found.after.p99_ms) == (240, 2)
-    assert phases(recorded(), LOCUST).after.bad == 0
+    before, during, after = phases(recorded(redundant_ms=6000), PATH).values()
+    assert (before.per_second, before.bad, before.median_ms) == (10, 0, 2)
+    assert (during.operations, during.bad, during.per_second) == (60, 30, 5)
+    assert (after.operations, after.p99_ms) == (240, 2)
+    assert phases(recorded(), LOCUST)["after"].bad == 0
     assert phases(recorded(), "absent") is None

@@ -20,7 +20,7 @@ from chaosblink.judgement.checkers import rounds
 from chaosblink.report import signing
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
-from chaosblink.signoff import signature, trend
+from chaosblink.signoff import files, signature, trend
 from tests.rendered_page import read
 from tests.synthetic_run import build
 
@@ -149,9 +149,9 @@ def test_no_command_changes_a_signed_run(runs, keys):
 def test_a_refused_signature_changes_nothing(runs, keys, monkeypatch, options, said):
     monkeypatch.chdir(runs)
     shutil.copy(keys / "own.pub", "lone.pub")
-    before = signature.digests(runs)
+    before = files.digests(runs)
     assert said in call(2, "sign", "broken", "--key", keys / "own", *options)
-    assert signature.digests(runs) == before
+    assert files.digests(runs) == before
 
 
 def test_links_and_edited_verdicts_are_not_signed(runs, keys):
@@ -261,11 +261,11 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
 
 def test_a_run_of_an_earlier_release_is_compared_and_signed(earlier_run, tmp_path, keys):
     copy = shutil.copytree(earlier_run, tmp_path / "copy")
-    before = signature.digests(copy)
+    before = files.digests(copy)
     call(0, "sign", earlier_run, "--key", keys / "own")
     call(0, "verify", earlier_run)
     assert "Since the signed run" in call(0, "compare", earlier_run, copy)
-    assert signature.digests(copy) == before
+    assert files.digests(copy) == before
 
 
 def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):

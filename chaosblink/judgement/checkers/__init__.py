@@ -12,7 +12,7 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from chaosblink import plugins
-from chaosblink.judgement.checkers.finding import Checker, Meaning
+from chaosblink.judgement.checkers.finding import Checker
 
 
 class UnknownChecker(LookupError):
@@ -35,11 +35,6 @@ def checker(name: str) -> Checker:
     if name not in _known():
         raise UnknownChecker(f"there is no {name}; there are {', '.join(sorted(_known()))}")
     return _known()[name]
-
-
-def meaning(name: str) -> Meaning:
-    """Return what a checker's findings mean; nothing special if it is not installed."""
-    return _known()[name].meaning if name in _known() else Meaning()
 
 
 def __getattr__(name: str) -> Checker:

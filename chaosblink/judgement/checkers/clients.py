@@ -71,16 +71,17 @@ def gathered(
 
     Operations whose id is in `excused` count as good.
     """
-    probed = _by_path(probes)
+    probed = by_path(probes)
     found = [_probed(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
-    found += [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in _by_path(stock).items()]
-    load = _by_path(_operation(number, request) for number, request in enumerate(requests))
+    found += [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in by_path(stock).items()]
+    load = by_path(_operation(number, request) for number, request in enumerate(requests))
     pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * paths.get("login", {}).get("interval_ms", 0))
     found += [Client(path, ops, REQUEST_LIMIT_MS, pause_ms=pause_ms) for path, ops in load.items()]
     return {client.path: _judged(client, excused) for client in found}
 
 
-def _by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
+def by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:
+    """Return each path's operations in the order of their start."""
     paths: dict[str, list[Operation]] = {}
     for op in sorted(operations, key=lambda op: op.start):
         paths.setdefault(op.path, []).append(op)

@@ -13,6 +13,8 @@ from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMEL
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
+LOSSES = ("durability", "bounded_loss")
+"""The names of the checkers in this module."""
 WEAKER = "weaker evidence"
 """The report shows a reason with these words even if the promise was kept."""
 

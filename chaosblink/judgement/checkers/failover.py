@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import groupby, pairwise
 from typing import Literal
 
@@ -140,18 +140,6 @@ def unreplaced_ms(recorded: Round) -> float:
 def roles_under_fault(recorded: Round) -> list[Event]:
     """Return role events of the victim's peers: of the component it leads or serves, and of one set only."""
     return roles_by_store(recorded).get(recorded.store, [])
-
-
-def without_returns(roles: list[Event], t0: int) -> list[Event]:
-    """Return the role events with the old leader silenced where it claims to lead although its successor does."""
-    group = Peers("", roles)
-    old = group.leader_at(t0)
-
-    def stale(event: Event) -> bool:
-        leaders = [server for server in group.answers if group.says_it_leads(server, event.at)]
-        return old is not None and event.data["instance"] == old.server and says_it_leads(event) and len(leaders) > 1
-
-    return [replace(event, data=event.data | {"role": ""}) if stale(event) else event for event in roles]
 
 
 @checks(TIMELINE, T0)

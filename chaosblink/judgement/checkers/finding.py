@@ -46,16 +46,6 @@ def milliseconds(nanoseconds: int | float) -> float:
     return round(nanoseconds / 1e6, 1)
 
 
-@dataclass(frozen=True, slots=True)
-class Meaning:
-    """What a checker's findings mean for the report's answer about data."""
-
-    wrong_data: str = ""
-    """What went wrong if it fails, although no write need be lost: `wrong reads`."""
-    counts_losses: bool = False
-    """Whether its figure is the number of lost items, in place of the writes that the final reads lack."""
-
-
 @dataclass(eq=False)
 class Checker:
     """Judges one round against a bound, if the round has what it NEEDS.
@@ -66,7 +56,10 @@ class Checker:
     judge: Callable[..., Finding]
     NEEDS: tuple[str, ...]
     TIMING: bool
-    meaning: Meaning = Meaning()
+    wrong_data: str = ""
+    """What went wrong with data if it fails, although no write need be lost: `wrong reads`."""
+    counts_losses: bool = False
+    """Whether its figure is the number of lost items, in place of the writes that the final reads lack."""
 
     def check(self, recorded: Round, bound: float | None, *more: Any, **arguments: Any) -> Finding:
         """Return what the checker finds; unknown where something is missing."""
@@ -79,5 +72,5 @@ class Checker:
 def checks(
     *needs: str, timing: bool = False, wrong_data: str = "", counts_losses: bool = False
 ) -> Callable[[Callable[..., Finding]], Checker]:
-    """Turn a function `(recorded, bound, **arguments) -> Finding` into a checker; see `Checker` and `Meaning`."""
-    return lambda judge: Checker(judge, needs, timing, Meaning(wrong_data, counts_losses))
+    """Turn a function `(recorded, bound, **arguments) -> Finding` into a checker; see `Checker`."""
+    return lambda judge: Checker(judge, needs, timing, wrong_data, counts_losses)

@@ -109,11 +109,6 @@ class TwoLeaders:
         return self.old, self.new
 
     @property
-    def both_acknowledged(self) -> bool:
-        """Whether clients wrote to both meanwhile."""
-        return bool(self.old_writes and self.new_writes)
-
-    @property
     def only_claimed(self) -> bool:
         """Whether the old leader merely said that it leads for a while, and confirmed no write."""
         return not self.to_the_end and all(map(is_plain, self.old_writes))

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
-from itertools import groupby, pairwise
+from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.finding import Finding, Judgement, checks, commonest, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
-from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, fills_a_window, joined
+from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, fills_a_window, joined
 
 RETRY_NS = 1_100_000_000
 """A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""
@@ -81,27 +81,32 @@ def outage(operations: Iterable[Operation], t0: int, path: str = "") -> Outage:
     if not after:
         return Outage(path, None, 0.0, why=f"no operation on {path} after the fault")
     recovered_at, why = _recovery(after, path)
-    spans = _interruptions(after)
-    downtimes = [end - start for start, end in spans]
     failures = [op for op in after if op.outcome != "ok"]
     ms: float | None = None
     if recovered_at is not None:
         ms = milliseconds(recovered_at - t0) if failures and failures[0].start < recovered_at else 0.0
-    return Outage(
-        path=path,
-        ms=ms,
-        at_least_ms=ms if ms is not None else milliseconds(failures[-1].start - t0 if failures else 0),
+    at_least_ms = ms if ms is not None else milliseconds(failures[-1].start - t0 if failures else 0)
+    down = after[-1].outcome != "ok"
+    if down and not why:
+        why = f"{path} was back but failed again until the end"
+    found = Outage(path, ms, at_least_ms, recovered_at=recovered_at, why=why, down_at_end=down)
+    return _with_counts(found, after, _interruptions(after), t0)
+
+
+def _with_counts(found: Outage, after: list[Operation], interruptions: list[Span], t0: int) -> Outage:
+    """Add the figures that follow from the operations after t0 and from their interruptions."""
+    downtimes = [end - start for start, end in interruptions]
+    failed = sum(op.outcome != "ok" for op in after)
+    return replace(
+        found,
         downtime_ms=milliseconds(sum(downtimes)),
         longest_downtime_ms=milliseconds(max(downtimes, default=0)),
         longest_gap_ms=milliseconds(_longest_gap(after, t0)),
-        failed=len(failures),
+        failed=failed,
         operations=len(after),
-        interruptions=len(downtimes),
-        availability=1 - len(failures) / len(after),
-        recovered_at=recovered_at,
-        why=why or (f"{path} was back but failed again until the end" if after[-1].outcome != "ok" else ""),
-        down_at_end=after[-1].outcome != "ok",
-        spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in spans),
+        interruptions=len(interruptions),
+        availability=1 - failed / len(after),
+        spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in interruptions),
     )
 
 
@@ -122,38 +127,22 @@ def _of_waiting(client: Client, t0: int) -> Outage:
         return Outage(client.path, None, 0.0, why=f"no operation of {client.title} after the fault")
     away = [(max(start, t0), end) for ops in kinds.values() for start, end in _bad_series(ops)]
     spans = joined([(t0, t0), *away], SHORTEST_NS)
-    downtimes = [end - start for start, end in spans if end > start]
-    failed = sum(op.outcome != "ok" for op in after)
     down = [name for name, ops in kinds.items() if ops and ops[-1].outcome != "ok"]
     back, watched = spans[0][1], max(op.end for op in after) - spans[0][1]
     why = f"{described(client, down[0])} did not recover" if down else ""
     if not why and watched < SHORTEST_NS:
         why = f"the recording ends too soon after {client.title} was back ({watched / 1e9:.1f} s)"
-    return Outage(
-        path=client.path,
-        ms=milliseconds(back - t0) if watched >= SHORTEST_NS else None,
-        at_least_ms=milliseconds(back - t0),
-        downtime_ms=milliseconds(sum(downtimes)),
-        longest_downtime_ms=milliseconds(max(downtimes, default=0)),
-        longest_gap_ms=milliseconds(_longest_gap(after, t0)),
-        failed=failed,
-        operations=len(after),
-        interruptions=len(downtimes),
-        availability=1 - failed / len(after),
-        recovered_at=back,
-        why=why,
-        down_at_end=bool(down),
-        spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in spans if end > start),
-    )
+    ms = milliseconds(back - t0) if watched >= SHORTEST_NS else None
+    found = Outage(client.path, ms, milliseconds(back - t0), recovered_at=back, why=why, down_at_end=bool(down))
+    return _with_counts(found, after, [(start, end) for start, end in spans if end > start], t0)
 
 
 def _bad_series(operations: list[Operation]) -> list[Span]:
     """Return start and end of each series of bad operations; one that ends in a failure lasts until a prompt retry."""
     spans: list[Span] = []
     last_bad = None
-    for is_good, group in groupby(operations, key=lambda op: op.outcome == "ok"):
-        series = list(group)
-        if not is_good:
+    for series in by_outcome(operations):
+        if series[0].outcome != "ok":
             spans.append((series[0].start, max(op.end for op in series)))
             last_bad = series[-1]
         elif last_bad and last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= RETRY_NS:
@@ -206,27 +195,15 @@ def _reason(op: Operation) -> str:
 
 def _recovery(after: list[Operation], path: str) -> tuple[int | None, str]:
     """Return the start (ns) of the first series of successes that fills a window, or why there is none."""
-    up_ns, successes = 0, 0
-    for first, last in _series(after):
-        successes, ends_at = last - first, after[last].start if last < len(after) else after[-1].start
-        up_ns = ends_at - after[first].start if successes else 0
-        if fills_a_window(successes, up_ns):
-            return min(op.end for op in after[first:last]), ""
-    if after[-1].outcome != "ok":
+    every = by_outcome(after)
+    for series, following in pairwise([*every, after[-1:]]):
+        if series[0].outcome == "ok" and fills_a_window(len(series), following[0].start - series[0].start):
+            return min(op.end for op in series), ""
+    last = every[-1]
+    if last[0].outcome != "ok":
         return None, f"{path} did not recover"
-    seconds = up_ns / 1e9
-    return None, f"the recording ends too soon after {path} was back ({seconds:.1f} s, {successes} successes)"
-
-
-def _series(after: list[Operation]) -> list[tuple[int, int]]:
-    """Return unbroken series of successes in order of start, as half-open ranges of positions."""
-    ranges, position = [], 0
-    for up, group in groupby(after, key=lambda op: op.outcome == "ok"):
-        length = sum(1 for _ in group)
-        if up:
-            ranges.append((position, position + length))
-        position += length
-    return ranges
+    seconds = (last[-1].start - last[0].start) / 1e9
+    return None, f"the recording ends too soon after {path} was back ({seconds:.1f} s, {len(last)} successes)"
 
 
 def _interruptions(after: list[Operation]) -> list[tuple[int, int]]:
@@ -234,10 +211,9 @@ def _interruptions(after: list[Operation]) -> list[tuple[int, int]]:
 
     Queued operations end late, so that these times can overlap; overlapping ones count as one.
     """
-    series = [list(group) for _, group in groupby(after, key=lambda op: op.outcome == "ok")]
     away: list[tuple[int, int]] = []
     back = None
-    for group in reversed(series):
+    for group in reversed(by_outcome(after)):
         if group[0].outcome == "ok":
             back = min(*(op.end for op in group), back or group[0].end)
             continue

@@ -35,8 +35,7 @@ from chaosblink.history import (
     read_transfers,
     store_of,
 )
-from chaosblink.judgement.checkers.clients import Client, gathered
-from chaosblink.judgement.earlier_runs import completed_round
+from chaosblink.judgement.checkers.clients import Client, by_path, gathered
 
 __all__ = ["Round", "load", "store_of"]
 
@@ -137,8 +136,6 @@ class Round:
         named = str(self.settings.get("selector", "")).partition("@")[2].partition(":")[0]
         return named or str(self.settings.get("set", "1"))
 
-    redis_set = set_number  # its name in earlier releases
-
     @property
     def led(self) -> str:
         """The component whose leaders the fault may change: for a pooler or an elector, the store behind it."""
@@ -185,10 +182,7 @@ class Round:
 
     @cached_property
     def _by_path(self) -> dict[str, list[Operation]]:
-        paths: dict[str, list[Operation]] = {}
-        for operation in sorted(self.operations, key=lambda op: op.start):
-            paths.setdefault(operation.path, []).append(operation)
-        return paths
+        return by_path(self.operations)
 
     @cached_property
     def clients(self) -> dict[str, Client]:
@@ -210,7 +204,10 @@ class Round:
 def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     """Read a round's folder; whatever is missing or unreadable is noted in `problems`, never raised."""
     recorded = Round(experiment or folder.parent.name, number or _number(folder), folder)
-    recorded.settings = completed_round(_read(recorded, "round.json", _object, {}))
+    recorded.settings = _read(recorded, "round.json", _object, {})
+    if recorded.settings.get("described"):  # earlier releases' word for a platform file; the first had no toolkit
+        implied = {"one_set": True, "under_load": False, "toolkit": "under_load" in recorded.settings}
+        recorded.settings = implied | recorded.settings
     recorded.operations = _read(recorded, "history.jsonl", read_operations, [])
     recorded.events = _read(recorded, "timeline.jsonl", read_events, [])
     recorded.final_reads = _read(recorded, "final_reads.jsonl", read_final_reads, [])

@@ -153,17 +153,8 @@ class Phase:
     p99_ms: float | None
 
 
-@dataclass(frozen=True, slots=True)
-class Phases:
-    """Service before a fault, until the platform was redundant and the client back, and from then on."""
-
-    before: Phase
-    during: Phase
-    after: Phase
-
-
-def phases(recorded: Round, path: str) -> Phases | None:
-    """Return how a client, such as `login` or `locust`, was served; None if it or the fault was not recorded."""
+def phases(recorded: Round, path: str) -> dict[str, Phase] | None:
+    """Return how a client was served before the fault, until all was back, and after; None if that is not recorded."""
     client = recorded.clients.get(path)
     if recorded.t0 is None or client is None or not client.operations:
         return None
@@ -171,11 +162,11 @@ def phases(recorded: Round, path: str) -> Phases | None:
     found, last = outage_of(client, t0), operations[-1].start
     back = last if found.whole_ms is None else t0 + int((found.ms or 0) * 1e6)
     over = max(back, recorded.reverted or t0, t0 + int((recorded.settings.get("redundant_ms") or 0) * 1e6))
-    return Phases(
-        _phase([op for op in operations if op.end <= t0], t0 - operations[0].start),
-        _phase([op for op in operations if op.end > t0 and op.start <= over], min(over, last) - t0),
-        _phase([op for op in operations if op.start > over], last - over),
-    )
+    return {
+        "before": _phase([op for op in operations if op.end <= t0], t0 - operations[0].start),
+        "during": _phase([op for op in operations if op.end > t0 and op.start <= over], min(over, last) - t0),
+        "after": _phase([op for op in operations if op.start > over], last - over),
+    }
 
 
 def _phase(operations: Sequence[Operation], ns: int) -> Phase:

@@ -98,19 +98,6 @@ def _overlaps(led: list[Term], may_return: bool) -> list[Overlap]:
     return found
 
 
-def terms(acknowledged: Iterable[Operation]) -> list[str]:
-    """Return the acknowledging servers in order of time, with one entry for each certain change."""
-    found: list[str] = []
-    since = 0  # when the current one's first acknowledgement had arrived
-    for op in sorted((op for op in acknowledged if op.server), key=lambda op: op.start):
-        if not found or (op.server != found[-1] and op.start > since):
-            found.append(op.server)
-            since = op.end
-        elif op.server == found[-1]:
-            since = min(since, op.end)
-    return found
-
-
 ASKED = 10
 """Writes that must have been tried meanwhile; with fewer nothing is proven."""
 

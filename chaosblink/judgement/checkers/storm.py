@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from dataclasses import replace
-from itertools import groupby
 
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
@@ -13,6 +12,7 @@ from chaosblink.judgement.checkers.outage import worst
 from chaosblink.judgement.checkers.proof import proven
 from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE, Round
 from chaosblink.judgement.checkers.single_leader import one_at_a_time
+from chaosblink.judgement.checkers.windows import by_outcome
 
 IN_A_ROW = 10
 """Consecutive successful logins (two seconds' worth) after which logins count as back between two waves."""
@@ -40,7 +40,7 @@ def storm_logins(recorded: Round, bound: float) -> Finding:
 
     def judge(wave: Round, ended: int) -> Finding:
         logins = [op for op in wave.on("login") if op.start > ended]
-        series = [list(ops) for _, ops in groupby(logins, key=lambda op: op.outcome == "ok")]
+        series = by_outcome(logins)
         long = [ops for ops in series if len(ops) >= IN_A_ROW]
         if not long:
             return unknown(f"{IN_A_ROW} successful logins in a row were not recorded")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
+from itertools import groupby
 
 from chaosblink.history import Operation
 
@@ -31,6 +32,11 @@ def last_window(operations: Sequence[Operation]) -> Sequence[Operation]:
         bisect_left(operations, operations[-1].start - ns, key=lambda op: op.start) for ns in (SHORTEST_NS, LONGEST_NS)
     )
     return operations[max(longest, min(shortest, len(operations) - OPERATIONS)) :]
+
+
+def by_outcome(operations: Iterable[Operation]) -> list[list[Operation]]:
+    """Split operations into unbroken series of good ones and of bad ones."""
+    return [list(series) for _, series in groupby(operations, key=lambda op: op.outcome == "ok")]
 
 
 def joined(spans: Iterable[Span], gap_ns: int = 0) -> list[Span]:

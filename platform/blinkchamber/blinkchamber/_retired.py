@@ -204,6 +204,7 @@ def _tasks() -> Any:
 
 
 _DERIVED: dict[str, Callable[[], Any]] = {
+    "ABOUT_DATA": lambda: frozenset(filter(_now("judgement.reruns:about_data"), _now("judgement.checkers:_known")())),
     "ANYWHERE": lambda: _now("judgement.kinds:KIND") | {"additionalProperties": True},
     "FOR_USERS_EXPERIMENTS": lambda: tuple(_now("judgement.promises:for_own_experiments")()),
     "KINDS": lambda: {name: kind_of(name) for name in _now("components:describable")()},
@@ -328,7 +329,10 @@ CHANGED: dict[str, dict[str, Any]] = {
     },
     "faults.disks": {"DiskFault.lacks": staticmethod(lambda: _now("blinkchamber.faults.local:_lacks")("slow-disk"))},
     "faults.isolate": {"Isolate.ending": _ending},
-    "judgement.checkers.rounds": {"Round.described": property(lambda self: bool(self.settings.get("described")))},
+    "judgement.checkers.rounds": {
+        "Round.described": property(lambda self: bool(self.settings.get("described"))),
+        "Round.redis_set": property(lambda self: self.set_number),
+    },
     "observer.spec": {
         "ObserverSpec.__init__": Also(_take_password_files),
         "ObserverSpec.redis_password_file": property(lambda self: self.files.get("redis-password", "")),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import NamedTuple
 
-from chaosblink.history import EventRead, Operation
+from chaosblink.history import Operation
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
@@ -32,7 +32,7 @@ def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
         f"{source} {queue}: {reads[source, queue].why or 'incomplete' if (source, queue) in reads else 'not read'}"
         for source in ("store", "consumer")
         for queue in QUEUES
-        if not _whole(reads.get((source, queue)))
+        if (source, queue) not in reads or not reads[source, queue].complete
     ]
     if gaps:
         return [], "; ".join(gaps)
@@ -42,10 +42,6 @@ def both_sides(recorded: Round) -> tuple[list[BothSides], str]:
     if not any(side.written for side in sides):
         return [], "no event was written in this round, so nothing is proven"
     return sides, ""
-
-
-def _whole(read: EventRead | None) -> bool:
-    return read is not None and read.complete
 
 
 @checks(EVENT_READS, counts_losses=True)
