@@ -46,7 +46,7 @@ _rolling_back = threading.Event()
 _holds = threading.Event()
 """Set while the experiment may break the platform: it must not undo the faults of another run."""
 _held = ExitStack()
-GIVEN = "given by chaosblink"
+LITERALS = "given by chaosblink"
 """The group of `secrets` with those that a round has taken out of the experiment's file."""
 SHORTEST_SECRET = 4
 """Characters. If shorter values (`1`, `yes`) were removed, logs would be unreadable."""
@@ -71,9 +71,9 @@ def configure_control(
         probe["provider"] = {**provider, "arguments": {"components": [component]}}
         experiment["steady-state-hypothesis"] = {"title": title, "probes": [probe]}
     _secrets.update(_texts(secrets))
-    for control in get_controls(experiment) if secrets and GIVEN in secrets else ():
+    for control in get_controls(experiment) if secrets and LITERALS in secrets else ():
         if "arguments" in (theirs := control.get("provider", {})):  # the toolkit configures a control with them as is
-            theirs["arguments"] = substitute(theirs["arguments"], None, {GIVEN: (secrets or {})[GIVEN]})
+            theirs["arguments"] = substitute(theirs["arguments"], None, {LITERALS: (secrets or {})[LITERALS]})
 
 
 def before_experiment_control(

@@ -13,7 +13,7 @@ from chaoslib.configuration import load_configuration
 from chaoslib.secret import load_secrets
 
 from chaosblink import scalars
-from chaosblink.controls import GIVEN
+from chaosblink.controls import LITERALS
 from chaosblink.environment import CALLERS, CARRIED, SECRETS, as_called
 from chaosblink.runs import variables
 from chaosblink.text_files import FileError
@@ -102,7 +102,7 @@ def by_environment(content: dict[str, Any], file: Path) -> dict[str, Any]:
         told[part] = references.activities(content[part])
     told["secrets"] = references.secrets(content.get("secrets", {}), told["configuration"])
     if references.literals:
-        told["secrets"][GIVEN] = references.literals
+        told["secrets"][LITERALS] = references.literals
     return {key: value for key, value in told.items() if value or key in content}
 
 

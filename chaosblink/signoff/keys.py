@@ -60,11 +60,11 @@ def sign(file: Path, key: Path) -> None:
         raise PlatformError(f"ssh-keygen cannot sign with {key}: {_failure(key, done)}")
 
 
-def ssh_keygen(*arguments: str, given: bytes | None = None) -> subprocess.CompletedProcess[bytes]:
-    """Run ssh-keygen with `given` as its input."""
+def ssh_keygen(*arguments: str, stdin: bytes | None = None) -> subprocess.CompletedProcess[bytes]:
+    """Run ssh-keygen with `stdin` as its input."""
     if not shutil.which("ssh-keygen"):
         raise PlatformError("signatures need ssh-keygen: install OpenSSH's client (Debian: openssh-client)")
-    done = subprocess.run(["ssh-keygen", *arguments], input=given, capture_output=True, check=False)
+    done = subprocess.run(["ssh-keygen", *arguments], input=stdin, capture_output=True, check=False)
     if re.search(rb"(unknown|illegal) option|Unsupported operation for -Y", done.stderr):
         raise PlatformError("this ssh-keygen is too old for signatures: install OpenSSH 8.7 or later")
     return done

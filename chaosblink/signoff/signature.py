@@ -159,7 +159,7 @@ def _signed(run: Path) -> Signed:
     content, signature = (_read(run, name).replace(b"\r\n", b"\n") for name in (STATEMENT, SIGNATURE))
     with tempfile.NamedTemporaryFile(prefix="chaosblink-verify-") as copy:
         Path(copy.name).write_bytes(signature)
-        done = keys.ssh_keygen("-Y", "check-novalidate", "-n", keys.NAMESPACE, "-s", copy.name, given=content)
+        done = keys.ssh_keygen("-Y", "check-novalidate", "-n", keys.NAMESPACE, "-s", copy.name, stdin=content)
     if not done.returncode:
         *_, kind, _, key = done.stdout.decode().split()
         return Signed(content, signature, key, kind.endswith("-CERT"))

@@ -62,11 +62,11 @@ class Signers:
             signature.write_bytes(signed.signature)
             verify = ("-Y", "verify", "-n", NAMESPACE, "-s", str(signature), "-f", str(allowed), "-I", by, "-O")
             done = ssh_keygen(
-                *verify, time.strftime("verify-time=%Y%m%d%H%M%SZ", time.gmtime(at)), given=signed.content
+                *verify, time.strftime("verify-time=%Y%m%d%H%M%SZ", time.gmtime(at)), stdin=signed.content
             )
             if b'Invalid "verify-time"' in done.stderr:  # before 9.1, OpenSSH takes only local times
                 local = time.strftime("verify-time=%Y%m%d%H%M%S", time.localtime(at))
-                done = ssh_keygen(*verify, local, given=signed.content)
+                done = ssh_keygen(*verify, local, stdin=signed.content)
         if not done.returncode:
             return ""
         found = re.findall(rf"{re.escape(str(allowed))}:(\d+): ([^\r\n]*)", done.stderr.decode(errors="replace"))

@@ -129,14 +129,14 @@ class Authorization:
 
     def finish(self, address: str) -> Login:
         """Check the address to which the user returns, then get the tokens and the user's subject."""
-        given = parse_qs(urlsplit(address).query)
+        query = parse_qs(urlsplit(address).query)
         if not address.startswith(self._person.redirect_uri):
             raise LoginFailed("callback:foreign-redirect")
-        if given.get("state") != [self._state]:
+        if query.get("state") != [self._state]:
             raise LoginFailed("callback:wrong-state")
-        if not given.get("code"):
+        if not query.get("code"):
             raise LoginFailed("callback:no-code", _error_in(address))
-        tokens = yield from _exchange(self._person, given["code"][0], self._verifier)
+        tokens = yield from _exchange(self._person, query["code"][0], self._verifier)
         subject = value_of("userinfo", (yield userinfo(tokens)), "sub")
         if subject != _claims("userinfo", tokens.id_token).get("sub"):
             raise LoginFailed("userinfo:other-subject")
@@ -185,12 +185,12 @@ def _authorize(person: Person, asked: Authorization) -> Generator[Request, Answe
     answer = yield asked.request({"x-zitadel-login-client": person.login_client_id})
     check("authorize", answer)
     address = answer.headers.get("location", "")
-    given = parse_qs(urlsplit(address).query)
-    if not given.get("authRequest"):
+    query = parse_qs(urlsplit(address).query)
+    if not query.get("authRequest"):
         raise LoginFailed("authorize:no-auth-request", _error_in(address))
     if person.page_at:
         yield from _page(person, address)
-    return given["authRequest"][0]
+    return query["authRequest"][0]
 
 
 def _page(person: Person, address: str) -> Generator[Request, Answer, None]:

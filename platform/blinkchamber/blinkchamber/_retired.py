@@ -327,6 +327,7 @@ CHANGED: dict[str, dict[str, Any]] = {
         "Server.amiss": lambda self, roles: _now("blinkchamber.components:Deployed").amiss(self, roles),
         "Server._known": property(lambda self: self.known),
     },
+    "controls": {"GIVEN": "given by chaosblink"},
     "faults.disks": {"DiskFault.lacks": staticmethod(lambda: _now("blinkchamber.faults.local:_lacks")("slow-disk"))},
     "faults.isolate": {"Isolate.ending": _ending},
     "judgement.checkers.rounds": {
@@ -376,6 +377,7 @@ CHANGED: dict[str, dict[str, Any]] = {
         "opened": _with_last("terms", 5, _use_terms),
         "Session.__init__": Also(_session),
     },
+    "signoff.keys": {"ssh_keygen": _renamed("given", "stdin")},
 }
 """For a present module, the members that its classes have lost, and the functions whose arguments have changed."""
 
