@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import AbstractContextManager, nullcontext
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -16,15 +17,23 @@ from chaosblink.platforms import Target
 class Extras:
     """The round of a platform that offers only its description."""
 
-    servers_move: bool = True
-    """Whether a server may come back at another address, so that the clients need an address book."""
-    secrets: str = ""
-    """The folder with the secrets of components that have no service, one file each."""
-    ca_file: str = ""
-    """The file of the CA that signed the certificates of those components."""
-
     def __init__(self, target: Target) -> None:
         self.target = target
+
+    @cached_property
+    def servers_move(self) -> bool:
+        """Whether a server may come back at another address, so that the clients need an address book."""
+        return True
+
+    @cached_property
+    def secrets(self) -> str:
+        """The folder with the secrets of components that have no service, one file each."""
+        return ""
+
+    @cached_property
+    def ca_file(self) -> str:
+        """The file of the CA that signed the certificates of those components."""
+        return ""
 
     def services(self) -> Services:
         """Return the description's services, with whatever only the clients need."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Iterator, Mapping
-from functools import cache
 
 from blinkchamber.components.deployed import Deployed
 from blinkchamber.locations import CHART
@@ -15,12 +14,14 @@ NAMES = sorted(script.parent.name for script in CHART.glob("files/*/start.sh"))
 """Everything with a start script is a component."""
 OF_THE_ENGINE = {name: name for name in ("identity", "postgresql", "redis", "vault")} | {"sentinel": "redis"}
 """The engine's products, each with the module here that has a subclass which knows our chart."""
+_WITH_DEFAULTS: dict[type[Server], type[Deployed]] = {}
 
 
-@cache
 def _deployed(kind: type[Server]) -> type[Deployed]:
     """Give a plain `Server` the chart's defaults, with the same class each time."""
-    return kind if issubclass(kind, Deployed) else type(kind.__name__, (kind, Deployed), {})
+    if issubclass(kind, Deployed):
+        return kind
+    return _WITH_DEFAULTS.setdefault(kind, type(kind.__name__, (kind, Deployed), {}))
 
 
 class _Components(Mapping[str, type[Deployed]]):
