@@ -1,4 +1,4 @@
-"""BlinkChaos: kills BlinkChamber's leaders under login load and proves with numbers what held."""
+"""BlinkChaos: kills the leaders of replicated servers under load, and proves with numbers what held."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""BlinkChamber on a Kubernetes cluster: its release and its objects."""
+"""Servers in a Kubernetes cluster: the API, the suite's own objects, and the pods that a platform file names."""
