@@ -32,6 +32,12 @@ class Attempt:
     abort: Callable[[], None] | None = None
     recorded: bool = False
 
+    def __setattr__(self, name: str, value: object) -> None:
+        """Refuse to send an operation that was recorded as never sent: a library may swallow its cancellation."""
+        if name == "sent" and value and getattr(self, "recorded", False) and not self.sent:
+            raise Refused("deadline-before-sending")
+        object.__setattr__(self, name, value)
+
 
 class Refused(Exception):
     """The operation was never sent, for the reason in the message (`no-token`, `no-master`): a certain failure."""

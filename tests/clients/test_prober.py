@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 from collections import Counter
 from itertools import pairwise
@@ -63,6 +64,22 @@ def probe(folder: Path, path: FakePath, seconds: float, stall: float = 0.0) -> l
 
     asyncio.run(run())
     return read_operations(folder / "history.jsonl")
+
+
+def test_a_write_that_was_recorded_as_never_sent_is_not_sent_later(tmp_path: Path) -> None:
+    """aiohttp swallows a cancellation that arrives while it closes the losers of a race for two addresses."""
+    stored = []
+
+    class DeafPath(FakePath):
+        async def operate(self, attempt: Attempt) -> None:
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.Event().wait()
+            attempt.sent = True
+            stored.append(attempt.id)
+
+    operations = probe(tmp_path, DeafPath(), 0.1)
+    assert {(op.outcome, op.reason) for op in operations} == {("fail", "deadline-before-sending")}
+    assert stored == []
 
 
 def test_a_server_that_hangs_does_not_stop_due_operations(tmp_path: Path) -> None:
