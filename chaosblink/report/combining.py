@@ -7,7 +7,7 @@ import shlex
 import shutil
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -74,8 +74,8 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
         _dump(folder / CONFORMANCE, conformance)
     if left := [each for shard in shards for each in left_behind(shard.run)]:
         _dump(folder / LEFT_BEHIND, left)
-    if (own := shards[0].run.folder / promises.OWN).exists():
-        shutil.copyfile(own, folder / promises.OWN)
+    if (shards[0].run.folder / promises.OWN).exists():
+        promises.store(folder, _all_promises(shards))
     else:  # the first release stored its bounds only with its verdicts
         _dump(folder / VERDICTS, [verdict for shard in shards for verdict in _verdicts(shard.run.folder / VERDICTS)])
     _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
@@ -119,7 +119,7 @@ def _check_alike(one: Run, other: Run) -> None:
         if both[0] != both[1] and NO_VERSION not in both:
             told = f"{both[0][:60]!r} and {both[1][:60]!r}"
             raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({told}): {step}")
-    if _promises(one) != _promises(other):
+    if not _agree(_promises(one), _promises(other)):
         raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({promises.OWN}): {step}")
 
 
@@ -128,8 +128,33 @@ def _tested(run: Run) -> dict[str, str]:
     return {name: value for name, value in found if name not in GENERATED}
 
 
-def _promises(run: Run) -> list[promises.Promise] | None:
-    return promises.read(run.folder / promises.OWN) if (run.folder / promises.OWN).exists() else None
+def _promises(run: Run) -> list[promises.Promise]:
+    return promises.read(run.folder / promises.OWN) if (run.folder / promises.OWN).exists() else []
+
+
+def _agree(ones: list[promises.Promise], others: list[promises.Promise]) -> bool:
+    """Return whether two runs promise the same. A run of a platform file has only the promises of its experiments."""
+    both = _named(ones) & _named(others)
+
+    def about_both(own: list[promises.Promise]) -> set[tuple[str, str]]:
+        return {(each.id, name) for each in own for name in both.intersection(each.experiments)}
+
+    terms = {each.id: replace(each, experiments=[]) for each in ones}
+    same_terms = all(replace(each, experiments=[]) == terms[each.id] for each in others if each.id in terms)
+    return bool(ones) == bool(others) and same_terms and about_both(ones) == about_both(others)
+
+
+def _named(own: list[promises.Promise]) -> set[str]:
+    return {name for each in own for name in each.experiments}
+
+
+def _all_promises(shards: Sequence[Shard]) -> list[promises.Promise]:
+    """Return each promise once, with its experiments in all shards."""
+    found: dict[str, promises.Promise] = {}
+    for promise in (each for shard in shards for each in _promises(shard.run)):
+        known = found.setdefault(promise.id, promise).experiments
+        known += [name for name in promise.experiments if name not in known]
+    return list(found.values())
 
 
 def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> dict[str, Any]:

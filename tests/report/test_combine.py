@@ -71,6 +71,21 @@ def test_shards_become_one_run_that_can_be_signed() -> None:
     assert [digests(ONE), digests(TWO)] == before
 
 
+def test_shards_with_only_the_promises_of_their_own_experiments_keep_them_all() -> None:
+    """Runs of a platform file store no others."""
+    for run, name in ((ONE, VAULT), (TWO, REDIS)):
+        own = [each for each in stored(run / "promises.json")["promises"] if name in each["experiments"]]
+        change(run / "promises.json", promises=[each | {"experiments": [name]} for each in own])
+    done = chaosblink("combine", ONE, TWO, "--into", ALL)
+    assert done.exit_code == 0, done.output
+    assert sorted(map(repr, read_verdicts(ALL))) == sorted(map(repr, read_verdicts(ONE) + read_verdicts(TWO)))
+
+
+def test_a_shard_that_lacks_a_promise_is_refused() -> None:
+    change(TWO / "promises.json", promises=stored(TWO / "promises.json")["promises"][1:])
+    assert "differ in their promises" in chaosblink("combine", ONE, TWO, "--into", ALL).output
+
+
 @pytest.mark.parametrize("name", [REDIS, "conformance"])
 def test_a_missing_shard_fails_the_run(name: str) -> None:
     done = chaosblink("combine", ONE, "--into", ALL, "--expect", VAULT, "--expect", name)
