@@ -37,7 +37,9 @@ def spec(redis_server: object, sentinel: object, password_file: Path, tmp_path: 
         Instance("sentinel-0", "sentinel", 0, "127.0.0.1", sentinel.port, ""),  # type: ignore[attr-defined]
     ]
     paths = [PathSpec("redis-1/persistent", INTERVAL_MS, 150), PathSpec("redis-1/fresh", 25, 150)]
-    return Spec("run-1", str(tmp_path), paths, instances).using(RedisRoute(str(password_file)))
+    (tmp_path / "redis-password").write_text(PASSWORD)
+    told = Spec("run-1", str(tmp_path), paths, instances, secrets=str(tmp_path))
+    return told.using(RedisRoute(str(password_file)))
 
 
 async def probe(spec: Spec, path: PathSpec, during: object) -> list[Operation]:
