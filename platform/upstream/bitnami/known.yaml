@@ -22,6 +22,8 @@ owner:
       - postgresql-writes-within-after-primary-freeze
       - postgresql-applications-within-after-primary-freeze
       - postgresql-redundant-within-after-primary-freeze
+      - postgresql-reads-never-go-back
+      - postgresql-transfers-keep-their-total
     unknown: [one-leader-acknowledges]
   redis-master-kill:
     fail: [redis-writes-within, redis-applications-within]
@@ -36,8 +38,29 @@ owner:
       - redis-writes-within-after-master-freeze
       - redis-applications-within-after-master-freeze
     unknown: [one-leader-acknowledges]
-# PostgreSQL has not run with these values, so each of its findings is new.
 safest:
+  postgresql-primary-isolate:
+    fail:
+      - nothing-acknowledged-is-lost
+      - one-leader-acknowledges
+      - one-failover-while-held
+      - postgresql-old-leader-steps-down
+      - postgresql-writes-within-after-primary-isolate
+      - postgresql-applications-within-after-primary-isolate
+      - postgresql-reads-never-go-back
+      - postgresql-transfers-keep-their-total
+    unknown: [one-leader-acknowledges]
+  postgresql-primary-freeze:
+    fail:
+      - nothing-acknowledged-is-lost
+      - one-leader-acknowledges
+      - one-failover-while-held
+      - postgresql-old-leader-steps-down
+      - postgresql-writes-within-after-primary-freeze
+      - postgresql-applications-within-after-primary-freeze
+      - postgresql-reads-never-go-back
+      - postgresql-transfers-keep-their-total
+    unknown: [one-leader-acknowledges, postgresql-old-leader-steps-down]
   redis-master-isolate:
     fail: [nothing-acknowledged-is-lost]
     unknown: [one-leader-acknowledges]

@@ -1,5 +1,4 @@
-# The safest values that we found, on top of owner.yaml. Those of Redis are measured (docs/findings.md); those of
-# PostgreSQL follow from the scripts and logs, and have only been rendered.
+# The safest values that we found, on top of owner.yaml. docs/findings.md says what they cure, and what they do not.
 postgresql-ha:
   postgresql:
     # `syncReplication` configures only the first primary, and only until it restarts. ALTER SYSTEM writes into the data
