@@ -12,7 +12,7 @@ from chaoslib.secret import load_secrets
 
 from blinkchamber.components import ALL
 from chaosblink import actions, arguments, controls, environment, probes
-from chaosblink.faults.switchover import check_successor
+from chaosblink.injection.stages import check_successor
 from chaosblink.instances import PlatformError, Service
 from chaosblink.runs import experiment, variables
 from chaosblink.runs.options import Options
