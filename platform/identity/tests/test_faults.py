@@ -22,7 +22,7 @@ def test_logins_return_at_once_after_the_database_is_back(platform: Platform, cl
         list(pool.map(lambda n: complete([clients[n % 2]], platform.token, USER_PASSWORD), range(10)))
     platform.postgres.stop()
     statuses = {clients[0].get("/oauth/v2/authorize", params=AUTHORIZE).status_code for _ in range(12)}
-    assert statuses - {500} == {404}  # 500 on each connection that was still open
+    assert statuses == {500}  # as ZITADEL, which finds its instance in the cache
     assert platform.nodes[0].status("/debug/ready") == 412
     assert platform.nodes[0].status("/debug/healthz") == 200
     platform.postgres.start()
@@ -44,11 +44,13 @@ def test_without_the_database_a_valid_token_looks_like_an_invalid_one(platform: 
     platform.postgres.stop()
     try:
         assert answers(token) == invalid
+        platform.redis.stop()
         until(lambda: Login(platform.token).identify(client).status_code == 404, 10, "no connection is left")
         for path in ("/oauth/v2/keys", "/.well-known/openid-configuration", "/v2/sessions/1"):
             answer = client.get(path, headers=bearer(platform.token))
             assert (answer.status_code, "unable to set instance" in answer.text) == (404, True), path
     finally:
+        platform.redis.start()
         platform.postgres.start()
     until(lambda: complete(clients, platform.token, USER_PASSWORD), 10, "a whole login succeeds")
     assert answers(token)[1][1]["active"]

@@ -136,7 +136,9 @@ async def _database_lost(request: Request, error: Exception) -> Response:
         return JSONResponse({"active": False}, headers=oauth.NO_STORE)
     if request.url.path == "/oidc/v1/userinfo":
         return await _refuse(request, oauth.invalid_token())
-    if isinstance(error, Unavailable | psycopg.errors.UndefinedTable):
+    # ZITADEL first looks up its instance, in the cache or else in the database.
+    cached = isinstance(error, Unavailable) and await request.app.state.node.cache.answers()
+    if isinstance(error, Unavailable | psycopg.errors.UndefinedTable) and not cached:
         return errors.no_instance(request.url.path)
     return await _shaped(request, errors.INTERNAL, "server_error", "database error")
 

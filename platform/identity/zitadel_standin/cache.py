@@ -100,6 +100,10 @@ class Cache:
         """Forget an object that changed."""
         await self._guarded(lambda: self._redis.delete(f"zitadel:2:{kind}:{key}"))
 
+    async def answers(self) -> bool:
+        """Return whether a look-up would work now."""
+        return bool(await self._guarded(lambda: self._redis.echo("there")))
+
     async def close(self) -> None:
         """Close every connection."""
         await self._redis.aclose()

@@ -27,3 +27,4 @@ CONNECTIONS = Gauge("zitadel_database_connections", "Database connections of the
 CONNECTIONS_LOST = Counter("zitadel_database_connections_lost", "Connections thrown away because they broke")
 TRANSACTIONS_RETRIED = Counter("zitadel_database_transactions_retried", "Repeats after a serialization failure")
 BCRYPT_COST = Gauge("zitadel_standin_bcrypt_cost", "bcrypt cost of new password hashes; it dominates login load")
+CACHE_REQUESTS.labels("hit")  # a node that never had a hit shows 0

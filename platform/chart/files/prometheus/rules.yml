@@ -114,7 +114,7 @@ groups:
           summary: "No login has succeeded for a minute"
           runbook: "chaosblink logs canary-0 names the step that fails; chaosblink status, which server it needs"
       # 14.4 times the rate that uses up a monthly budget of 0.1 %, in a long and a short window.
-      # Without its database, identity answers 404. That counts only on two routes where users cannot cause a 404.
+      # Without database and cache, identity answers 404. That counts only on two routes where users cannot cause a 404.
       - alert: LoginsFail
         expr: >-
           min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[5m])
