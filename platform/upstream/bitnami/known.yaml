@@ -60,7 +60,7 @@ safest:
       - postgresql-applications-within-after-primary-freeze
       - postgresql-reads-never-go-back
       - postgresql-transfers-keep-their-total
-    unknown: [one-leader-acknowledges, postgresql-old-leader-steps-down]
+    unknown: [one-leader-acknowledges]
   redis-master-isolate:
     fail: [nothing-acknowledged-is-lost]
     unknown: [one-leader-acknowledges]
