@@ -21,7 +21,9 @@ def _deployed(kind: type[Server]) -> type[Deployed]:
     """Give a plain `Server` the chart's defaults, with the same class each time."""
     if issubclass(kind, Deployed):
         return kind
-    return _WITH_DEFAULTS.setdefault(kind, type(kind.__name__, (kind, Deployed), {}))
+    if kind not in _WITH_DEFAULTS:
+        _WITH_DEFAULTS[kind] = type(kind.__name__, (kind, Deployed), {})
+    return _WITH_DEFAULTS[kind]
 
 
 class _Components(Mapping[str, type[Deployed]]):
