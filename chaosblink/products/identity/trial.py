@@ -16,7 +16,7 @@ from chaosblink.products.identity.server import discovery
 
 REACHED_WITHIN_S = LOGIN_WITHIN_S = 20.0
 USERS_AT_ZITADEL = 10
-"""With this many test users, an hour of runs adds fewer than 1,000 password checks to each."""
+"""With fewer test users than this, `check` warns that each collects password checks quickly."""
 ROLE = "give the user of login_client_token the role IAM_LOGIN_CLIENT"
 REMEDIES = {
     "unable to set instance": "set issuer to a domain of the ZITADEL instance",
@@ -48,8 +48,9 @@ def logins(route: OpenIdRoute) -> tuple[list[str], dict[str, str]]:
 
 def too_few_users(route: OpenIdRoute, seen: dict[str, str]) -> list[str]:
     """Return a warning if ZITADEL has few test users: each password check reads all of that user's earlier ones."""
-    users = len(OpenIdPath(route).accounts)
-    if seen.get("through", PASSWORD_GRANT) == PASSWORD_GRANT or users >= USERS_AT_ZITADEL:
+    if seen.get("through", PASSWORD_GRANT) == PASSWORD_GRANT:
+        return []
+    if (users := len(OpenIdPath(route).accounts)) >= USERS_AT_ZITADEL:
         return []
     advice = f"list at least {USERS_AT_ZITADEL} test users instead of {users}, and replace them after a day of runs"
     return [f"identity: each login makes a user of ZITADEL slower; {advice}"]
