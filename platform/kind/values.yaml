@@ -2,6 +2,9 @@
 scheduling:
   avoidSuiteNode: true # the worker labelled chaosblink.io/suite never gets a fault
   tolerateControlPlane: true # three instances need two workers and the control plane
+# A login is a long series of short steps. With one thread, ZITADEL does not wake a second core for each of them.
+zitadel:
+  env: {GOMAXPROCS: "1"}
 # CPU requests are weights when the machine is full, and a new primary must log all its clients in before they give up.
 # Five larger requests for PostgreSQL would not fit on nodes of two cores. So the others are two fifths of their usual
 # size, also those of the control plane (frugal/patches). The exceptions are PgPool, the edge and identity: after a

@@ -31,6 +31,8 @@ ALWAYS = {
     "ZITADEL_TELEMETRY_ENABLED": "false",
 }
 """By default ZITADEL asks a cloud's metadata address and reports to its makers. No value or file can override these."""
+GARBAGE = {"GOGC": "400", "GOMEMLIMIT": "768MiB"}
+"""ZITADEL's heap is small, so with Go's default a tenth of its CPU time would go into collecting garbage."""
 LOCK = 0x7A697461
 """Key of the advisory lock under which one node at a time sets up the database."""
 UNFINISHED = "ZITADEL's set-up has begun"
@@ -63,6 +65,7 @@ def variables(passed: Mapping[str, str]) -> dict[str, str]:
     # A node derives the ids that it generates from its private address or, if it has none, from POD_IP.
     return {
         **{f"ZITADEL_{name}": text for name, text in derived.items()},
+        **GARBAGE,
         **passed,
         "POD_IP": passed["ADDRESS"],
         **ALWAYS,
