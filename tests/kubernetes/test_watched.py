@@ -4,7 +4,7 @@ import queue
 
 import pytest
 
-from blinkchamber.cluster.watched import Watched
+from blinkchamber.cluster.watched import Watched, items
 from chaosblink.platforms.kubernetes import api as client
 from chaosblink.waiting import until
 from tests.kubernetes.fake_api import CONTEXT
@@ -67,3 +67,15 @@ def test_without_the_right_to_watch_every_use_reads_the_list(pods, watched):
     until(lambda: watched.items() and pods.lists == 3, 5, "the list is read again")
     watched.items()
     assert (pods.lists, pods.watches) == (4, 1)
+
+
+def test_clients_of_one_cluster_share_a_list(pods):
+    def look():
+        return items(client.of_context(CONTEXT), "list pods", PATH)
+
+    assert [look(), look()] == [["a"], ["a"]]
+    until(lambda: pods.watches, 5, "the watch begins")
+    assert (look(), pods.lists) == (["a"], 2)
+    pods.names.append("b")
+    pods.answers.put((200, {"type": "ADDED"}))
+    until(lambda: look() == ["a", "b"], 5, "the new pod is listed")

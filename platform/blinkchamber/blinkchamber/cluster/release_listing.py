@@ -7,9 +7,8 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any
 
-from blinkchamber.cluster import chart_names, layouts
+from blinkchamber.cluster import chart_names, layouts, watched
 from blinkchamber.cluster.layouts import Layout
-from blinkchamber.cluster.watched import Watched
 from blinkchamber.components import ALL
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes.api import APPS, CORE, WORKLOADS, Api, Away, Json
@@ -45,14 +44,13 @@ class ReleaseListing(Listing):
 
     def __init__(self, api: Api) -> None:
         super().__init__(api)
-        self._lists: dict[str, Watched] = {}
         self._workloads: tuple[float, dict[str, list[Json]]] = (-WORKLOADS_FRESH_S, {})
 
     def _read(self) -> list[Member]:
         return [member for namespace in namespaces(self._api) for member in self._of(namespace)]
 
     def _of(self, namespace: str) -> Iterator[Member]:
-        listed = self._listed(f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods")
+        listed = watched.items(self._api, f"list pods in namespace {namespace}", f"{CORE}/namespaces/{namespace}/pods")
         pods = {pod["metadata"]["name"]: pod for pod in listed}
         for workload in self._of_workloads(namespace):
             layout = layouts.of(workload["spec"]["template"]["metadata"].get("labels", {}))
@@ -85,12 +83,9 @@ class ReleaseListing(Listing):
         found: list[Json] = []
         for kind, path in WORKLOADS.items():
             what = f"list {kind}s in namespace {namespace}"
-            items = self._listed(what, f"{APPS}/namespaces/{namespace}/{path}")
+            items = watched.items(self._api, what, f"{APPS}/namespaces/{namespace}/{path}")
             found += [{**item, "kind": kind} for item in items]
         return found
-
-    def _listed(self, what: str, path: str) -> list[Json]:
-        return self._lists.setdefault(path, Watched(self._api, what, path)).items()
 
 
 def _replicas(workload: Json) -> int:

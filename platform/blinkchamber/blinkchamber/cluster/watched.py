@@ -14,7 +14,7 @@ class Watched:
 
     def __init__(self, api: Api, what: str, path: str) -> None:
         """`what` and `path` as in `Api.ask`."""
-        self._api, self._what, self._path = api, what, path
+        self.api, self._what, self._path = api, what, path
         self._items: list[Json] | None = None
         self._watch: threading.Thread | None = None
         self._may_watch, self._used = True, False
@@ -26,7 +26,7 @@ class Watched:
             self._used = True
             if self._items is not None and self._watch and self._watch.is_alive():
                 return self._items
-            found = self._api.ask(self._what, self._path)
+            found = self.api.ask(self._what, self._path)
             version = found.get("metadata", {}).get("resourceVersion")
             if self._items is not None and self._may_watch and version:  # a command that looks once needs no watch
                 self._watch = threading.Thread(target=self._until_changed, args=(version,), daemon=True)
@@ -40,7 +40,17 @@ class Watched:
             with suppress(Away):
                 while self._used:
                     self._used = False
-                    if not self._api.stays(self._what, self._path, version):
+                    if not self.api.stays(self._what, self._path, version):
                         return
         except PlatformError:
             self._may_watch = False
+
+
+_kept: dict[tuple[str, str, str], Watched] = {}
+
+
+def items(api: Api, what: str, path: str) -> list[Json]:
+    """Return a list that the whole process shares. Every probe opens the platform anew, also during a failover."""
+    watched = _kept.setdefault((api.cluster, api.configuration.host, path), Watched(api, what, path))
+    watched.api = api  # the connections of an earlier client may be dead
+    return watched.items()
