@@ -8,6 +8,7 @@ import shutil
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -32,6 +33,7 @@ OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
 SUITES = "conformance"
 """Stands for the conformance suites in a list of experiments."""
 VERDICTS = "verdicts.json"
+PLATFORM_OPTIONS = ("--target", "--context", "--name", "--platform")
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,13 +161,20 @@ def _all_promises(shards: Sequence[Shard]) -> list[promises.Promise]:
 
 def _plan(shards: Sequence[Shard], absent: Sequence[str]) -> dict[str, Any]:
     rounds = [entry for shard in shards for entry in shard.run.plan["rounds"]]
-    where = "" if shards[0].run.target == "local" else " --target kind"
+    where = _platform_options(str(rounds[0].get("command", ""))) if rounds else []
     for name in absent:
-        command = f"chaosblink run {shlex.quote(name)}{where}"
+        command = shlex.join(["chaosblink", "run", name, *where])
         rounds.append({"experiment": name, "round": 1, "folder": f"{name}/round-01", "command": command})
     ran = {name for shard in shards for name in shard.ran}
     left_out = {each.name: each.not_run for shard in shards for each in shard.run.experiments if each.name not in ran}
     return {"seed": None, "rounds": rounds, "not_run": left_out}
+
+
+def _platform_options(command: str) -> list[str]:
+    """Return the words of a round's command that name its platform."""
+    with suppress(ValueError):  # a quote is not closed
+        return [word for pair in pairwise(shlex.split(command)) if pair[0] in PLATFORM_OPTIONS for word in pair]
+    return []
 
 
 def _facts(shards: Sequence[Shard]) -> dict[str, Any]:

@@ -164,3 +164,11 @@ def test_a_run_of_the_first_release_keeps_the_bounds_of_its_verdicts(earlier_run
     (old / "verdicts.json").write_text(json.dumps(stricter))
     assert chaosblink("combine", old, "--into", ALL).exit_code == 1
     assert read_verdicts(ALL) == write_verdicts(old)
+
+
+@pytest.mark.parametrize("where", ["", " --target kind", " --context shop --platform 'my servers.yaml'"])
+def test_the_command_for_a_missing_experiment_names_the_platform_of_the_others(where: str) -> None:
+    [planned] = stored(ONE / "plan.json")["rounds"]
+    change(ONE / "plan.json", rounds=[planned | {"command": f"chaosblink run {VAULT} --round 1 --seed 11{where}"}])
+    chaosblink("combine", ONE, "--into", ALL, "--expect", REDIS)
+    assert stored(ALL / "plan.json")["rounds"][-1]["command"] == f"chaosblink run {REDIS}{where}"
