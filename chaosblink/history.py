@@ -19,7 +19,7 @@ BEHIND = {
     **dict.fromkeys(("mailfront", "postfix", "webmail"), "dovecot"),
     **dict.fromkeys(("replica", "volume", "fileservice"), "videoapp"),
 }
-"""The store behind a component without its own data. Faults in the component are judged by writes to that store."""
+"""The store behind a component without its own data, for rounds whose round.json does not name it."""
 IN_SETS = "redis"
 """The store that has several sets, each with its own leader."""
 EDGE_REDIS = "redis-master"

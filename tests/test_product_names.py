@@ -15,7 +15,6 @@ RELEASED = {"redis_wait"}
 LEFT = {
     # the words of recorded runs, which are read without the products
     "history.py": {"EDGE_REDIS", "pgpool", "postgresql", "redis", "sentinel"},
-    "report/recovery.py": {"Sentinel"},
     # the caller's own Vault, from which Chaos Toolkit reads an experiment's secrets
     "cli/errors.py": {"VaultDown"},
     "environment.py": {"VAULT_"},

@@ -9,7 +9,7 @@ from chaosblink import components, scalars
 from chaosblink.clients import extras, stores
 from chaosblink.clients.paths import LOGIN_PATH, Logins, logins_of
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import BEHIND, DIRECT, OWN_PATH, PLAIN, THROUGH_EDGE, kind_of, store_of
+from chaosblink.history import DIRECT, OWN_PATH, PLAIN, THROUGH_EDGE, kind_of, store_of
 from chaosblink.platforms import Target
 
 LOGIN = BYSTANDER = 200
@@ -58,7 +58,7 @@ def focus_paths(component: str, set_number: int) -> list[PathSpec]:
 
     Without any, the fault is measured by the logins.
     """
-    kind = components.KNOWN.get(BEHIND.get(component, component))
+    kind = components.KNOWN.get(components.store_for(component))
     if kind is None:
         return []
     store = f"{kind.name}-{set_number}" if kind.has_sets else kind.name

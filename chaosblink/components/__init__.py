@@ -73,3 +73,8 @@ def of(target: Deployment, name: str) -> Component:
     if name not in KNOWN:
         raise PlatformError(f"no component is called {name!r}; there are {', '.join(KNOWN)}")
     return (classes(target).get(name) or KNOWN[name])(target)
+
+
+def store_for(name: str) -> str:
+    """Return the component whose writes show a fault in this one: the store behind it, or else itself."""
+    return (name in KNOWN and KNOWN[name].store_behind) or name

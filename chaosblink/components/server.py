@@ -120,6 +120,8 @@ class Server:
 
     `{old}` is the old leader's name and `{set}` its set.
     """
+    store_behind: str = ""
+    """If it has no data of its own, the store that it serves. Faults in it are judged by writes to that store."""
     elected_by: str = ""
     """The component that decides about its failovers; empty if its own servers do."""
     takes_clock_jumps: bool = False

@@ -13,7 +13,7 @@ from chaosblink.judgement.checkers.rounds import Round
 STAGES = ("noticed", "new leader", "proxy follows", "login succeeds")
 NO_LEADER = "no leader"
 MEANINGS = {
-    "noticed": "a peer, Sentinel or proxy stops treating the victim as the leader",
+    "noticed": "a peer, failure detector or proxy stops treating the victim as the leader",
     "new leader": "the new leader reports its role",
     "proxy follows": "a new connection succeeds",
     "login succeeds": "logins succeed again and stay up",

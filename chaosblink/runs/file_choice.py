@@ -7,7 +7,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaosblink import components
-from chaosblink.history import BEHIND
 from chaosblink.instances import ENDPOINT, PlatformError
 from chaosblink.methods import Description
 from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
@@ -74,7 +73,7 @@ def lacking(chosen: Experiment, parts: Parts) -> str:
 def _missing(kind: str, parts: Parts) -> str:
     if kind in parts and parts[kind].place == ENDPOINT:
         return ""
-    needed = filter(None, (kind, BEHIND.get(kind), components.KNOWN[kind].elected_by))
+    needed = filter(None, (kind, components.store_for(kind), components.KNOWN[kind].elected_by))
     return next((f"the platform file describes no {each}" for each in needed if each not in parts), "")
 
 

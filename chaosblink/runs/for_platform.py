@@ -11,7 +11,8 @@ from typing import Any
 from chaosblink import methods, plugins, scalars
 from chaosblink.clients import stores
 from chaosblink.clients.paths import LOGIN_PATH
-from chaosblink.history import BEHIND, OWN_LOAD, OWN_PATH
+from chaosblink.components import store_for
+from chaosblink.history import OWN_LOAD, OWN_PATH
 from chaosblink.judgement import kinds, promises
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms.method_settings import BOUNDS, Description
@@ -87,7 +88,7 @@ class _Case:
 
     def __init__(self, chosen: Experiment, description: Description, copies: Mapping[str, int]) -> None:
         self.name, self._chosen, self._description, self._copies = chosen.name, chosen, description, copies
-        self._store = BEHIND.get(chosen.component, chosen.component)
+        self._store = store_for(chosen.component)
         self._hit = (
             [tag for tag in chosen.tags if tag in description.components] if chosen.storm_s else [chosen.component]
         )

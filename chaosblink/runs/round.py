@@ -304,5 +304,5 @@ def timed_from_its_end(run: Path, experiment: str) -> bool:
 
 def write_round(run: Path, planned: PlannedRound, experiment: Experiment, **about: Any) -> None:
     """Write round.json: what was planned, and the result."""
-    told = {**asdict(planned), "component": experiment.component, **about}
-    (run / planned.folder / "round.json").write_text(json.dumps(told, indent=1))
+    told = {**asdict(planned), "component": experiment.component, "led": components.store_for(experiment.component)}
+    (run / planned.folder / "round.json").write_text(json.dumps(told | about, indent=1))

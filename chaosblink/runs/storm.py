@@ -9,8 +9,8 @@ import time
 from chaoslib.exceptions import ActivityFailed
 
 from chaosblink import probes
+from chaosblink.components import store_for
 from chaosblink.faults.kill import BACK_OFF_S
-from chaosblink.history import BEHIND
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
 from chaosblink.injection.journal import mark
@@ -55,7 +55,7 @@ def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) 
     finally:
         rollback(target)
     hit = victims_of(target)
-    beside = [name for name, store in BEHIND.items() if store in hit and target.instances(name)]
+    beside = [name for name in target.components() if name not in hit and store_for(name) in hit]
     if (amiss := probes.steady([*hit, *beside], recovers_within)) is not True:
         mark("mark", {"text": amiss, "recovered": False})
         raise ActivityFailed(f"after wave {wave.number}: {amiss}")

@@ -21,8 +21,9 @@ from typing import Any
 from chaosblink.clients import locust, stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
+from chaosblink.components import store_for
 from chaosblink.environment import DESCRIPTION
-from chaosblink.history import APPLICATIONS, BEHIND, read_requests
+from chaosblink.history import APPLICATIONS, read_requests
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Target
@@ -190,7 +191,7 @@ class Streams:
 
             until(writes, STARTS_WITHIN, f"{client.name} writes its first line", every=0.1)
 
-        watched = [self._component, BEHIND.get(self._component, self._component)]
+        watched = [self._component, store_for(self._component)]
         observer = specs.observer(self._target, self._folder, watched, self.book, self.rates.pace)
         python = [sys.executable, "-m"]
         assert self.told is not None

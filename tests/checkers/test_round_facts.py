@@ -176,3 +176,13 @@ def test_a_checker_is_a_module_with_a_check(name: str) -> None:
 def test_a_round_of_an_earlier_release_gets_the_facts_that_it_implied(tmp_path, written, one_set, with_logins):
     (tmp_path / "round.json").write_text(written)
     assert (load(tmp_path).one_set, load(tmp_path).with_logins) == (one_set, with_logins)
+
+
+@pytest.mark.parametrize(
+    ("settings", "store"),
+    [({"component": "mongos", "led": "mongodb"}, "mongodb"), ({"component": "pgpool"}, "postgresql")],
+    ids=["recorded", "an earlier release"],
+)
+def test_a_fault_in_a_proxy_is_judged_by_the_store_behind_it(tmp_path: Path, settings: dict, store: str) -> None:
+    (tmp_path / "round.json").write_text(json.dumps(settings))
+    assert load(tmp_path).store == store

@@ -7,6 +7,7 @@ import sys
 
 from blinkchamber.components import ALL
 from chaosblink import components
+from chaosblink.history import BEHIND
 
 LIBRARIES = ("aiohttp", "httpx", "hvac", "kubernetes", "psycopg", "redis", "requests")
 
@@ -26,3 +27,8 @@ def test_no_two_groups_of_instances_share_a_name_or_an_address() -> None:
 
 def test_the_selectors_know_exactly_the_leading_roles() -> None:
     assert {"leader", "primary", "master"} == components.LEADING
+
+
+def test_components_name_the_same_stores_behind_them_as_earlier_rounds_assume() -> None:
+    assert {name: components.store_for(name) for name in BEHIND} == BEHIND
+    assert [components.store_for(name) for name in ("vault", "node")] == ["vault", "node"]

@@ -139,7 +139,7 @@ class Round:
     @property
     def led(self) -> str:
         """The component whose leaders the fault may change: for a pooler or an elector, the store behind it."""
-        return BEHIND.get(self.component, self.component)
+        return str(self.settings.get("led") or BEHIND.get(self.component, self.component))
 
     @property
     def store(self) -> str:

@@ -262,6 +262,7 @@ class Pooler(Server):
 
     name = "pooler"
     port = 6432
+    store_behind = "postgresql"
     entry = PoolerEntry
     question = Sql(b"SELECT 1 AS one")
 

@@ -248,6 +248,7 @@ class Sentinel(_RedisOrSentinel):
     name = "sentinel"
     title = "Sentinel"
     port = 26379
+    store_behind = "redis"
     entry = SentinelEntry
     question = Commands((), needs=())
 

@@ -19,6 +19,7 @@ class Mailfront(Deployed):
 
     name = "mailfront"
     port = 443
+    store_behind = "dovecot"
     groups = (Group("mailfront", user="www-data"),)
     question = Http("/healthz", HOST)
 
@@ -60,6 +61,7 @@ class Postfix(_BehindFronts):
 
     name = "postfix"
     port = 10025
+    store_behind = "dovecot"
     groups = (Group("postfix"),)
     greeting = b"220 "
 
@@ -84,6 +86,7 @@ class Webmail(Deployed):
 
     name = "webmail"
     port = 9000
+    store_behind = "dovecot"
     groups = (Group("webmail", user="www-data"),)
     question = Line(_request(SCRIPT_NAME="/ping", SCRIPT_FILENAME="/ping", REQUEST_METHOD="GET"))
 

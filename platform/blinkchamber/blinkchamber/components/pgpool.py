@@ -25,6 +25,7 @@ class Pgpool(Deployed):
     name = "pgpool"
     title = "PgPool"
     port = 5432
+    store_behind = "postgresql"
     groups = (
         Group(
             "pgpool",

@@ -20,6 +20,7 @@ class Volume(Deployed):
     name = "volume"
     title = "volume (Longhorn stand-in)"
     port = 9501
+    store_behind = "videoapp"
     groups = (Group("volume"),)  # only root can cut the connection of a hung replica
     question = Http("/status")
 
@@ -61,6 +62,7 @@ class Replica(Deployed):
     name = "replica"
     title = "replica (Longhorn stand-in)"
     port = 10809
+    store_behind = "videoapp"
     question = Line(end=b"NBDMAGICIHAVEOPT")
 
     def redundant(self) -> Redundancy:
@@ -82,6 +84,7 @@ class Fileservice(Deployed):
     name = "fileservice"
     title = "file service"
     port = 8081
+    store_behind = "videoapp"
     groups = (Group("fileservice"),)  # only root can mount
     question = Http("/")
 
