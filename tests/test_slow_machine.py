@@ -211,6 +211,14 @@ def test_a_pod_does_not_claim_to_have_seen_other_programs() -> None:
     assert said == "a hypervisor withheld 2% of the suite's node (a pod cannot see other programs)"
 
 
+def test_cpu_that_was_withheld_long_after_the_fault_is_named_but_excuses_nothing() -> None:
+    percents = {second: 2 if second < 20 else 44 for second in range(-5, 60)}
+    stolen = [Event(T0 + at * 1000 * MS, "stolen", {"percent": taken, "cores": 2}) for at, taken in percents.items()]
+    found = machine.measured(back_after(3, stolen))
+    assert "withheld 1% of the suite's node and up to 22% at other times" in str(found)
+    assert found.stretch == pytest.approx(1.01, abs=0.001)
+
+
 def test_a_path_that_never_recovers_fails_on_any_machine() -> None:
     gone = back_after(8, signals(work=3))
     gone.operations = [op for op in writes(10) if op.outcome != "ok" or op.start < T0]

@@ -7,7 +7,7 @@ from statistics import median
 
 from chaosblink.history import MACHINE, Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
-from chaosblink.judgement.checkers.coverage import disturbance, others_share, sees_others, stalls
+from chaosblink.judgement.checkers.coverage import disturbance, highest_others_share, others_share, sees_others, stalls
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
 
@@ -16,6 +16,8 @@ REFERENCE_US = 900.0
 
 MOST = 3.0
 """However slow a machine is, it extends a bound to at most this multiple."""
+NOTABLE = 0.1
+"""If others took this much more of the CPU at another time of the round, the verdict mentions it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,12 +26,14 @@ class Machine:
 
     `pace` is the median time of the fixed piece of work before the fault, divided by its time on the reference machine;
     None if it was not recorded. `others` is the share of the CPU that other programs used in the 10 s after the fault.
-    Unless `sees_others`, as in a pod, that is only the share that a hypervisor withheld.
+    Unless `sees_others`, as in a pod, that is only the share that a hypervisor withheld. `highest` is the same share
+    in the worst 10 s of the round.
     """
 
     pace: float | None
     others: float = 0.0
     sees_others: bool = True
+    highest: float = 0.0
 
     @property
     def stretch(self) -> float:
@@ -38,9 +42,11 @@ class Machine:
 
     def __str__(self) -> str:
         pace = f"work took {self.pace:.1f} times as long as on the reference machine, " if self.pace else ""
+        peak = f" and up to {self.highest:.0%} at other times" if self.highest >= self.others + NOTABLE else ""
         if self.sees_others:
-            return f"{pace}other programs used {self.others:.0%} of the machine"
-        return f"{pace}a hypervisor withheld {self.others:.0%} of the suite's node (a pod cannot see other programs)"
+            return f"{pace}other programs used {self.others:.0%} of the machine{peak}"
+        withheld = f"a hypervisor withheld {self.others:.0%} of the suite's node{peak}"
+        return f"{pace}{withheld} (a pod cannot see other programs)"
 
 
 def measured(recorded: Round) -> Machine | None:
@@ -49,7 +55,7 @@ def measured(recorded: Round) -> Machine | None:
         return None
     calm = [event.data["work_us"] for event in recorded.events if event.kind == MACHINE and event.at <= recorded.t0]
     pace = round(median(calm) / REFERENCE_US, 2) if calm else None
-    found = Machine(pace, others_share(recorded), sees_others(recorded))
+    found = Machine(pace, others_share(recorded), sees_others(recorded), highest_others_share(recorded))
     return found if calm or found.others else None
 
 

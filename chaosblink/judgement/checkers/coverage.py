@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import groupby, pairwise
 from math import inf
+from statistics import fmean
 
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
 from chaosblink.judgement.checkers.clients import Client
@@ -155,6 +156,14 @@ def others_share(recorded: Round) -> float:
         within = min(event.at, t0 + WATCHED_NS) - max(before.at, t0)
         used += max(0, within) * event.data["percent"] / 100 / event.data["cores"]
     return min(1.0, used / WATCHED_NS)
+
+
+def highest_others_share(recorded: Round) -> float:
+    """Return that share in the worst 10 s of the whole round. It is shown to the reader, and excuses nothing."""
+    samples = (event for event in recorded.events if event.kind == STOLEN or _of_others(event))
+    periods = groupby(samples, key=lambda event: event.at // WATCHED_NS)
+    shares = (fmean(event.data["percent"] / 100 / event.data["cores"] for event in period) for _, period in periods)
+    return min(1.0, max(shares, default=0.0))
 
 
 def sees_others(recorded: Round) -> bool:
