@@ -156,7 +156,7 @@ def test_kind_gets_its_values_and_overrides_come_last() -> None:
     assert values("kind-x", (), None)["scheduling"] == {"avoidSuiteNode": True, "tolerateControlPlane": True}
     chosen = values("kind-x", ("scheduling.avoidSuiteNode=false", "zitadel.replicaCount=3"), None)
     assert chosen["scheduling"] == {"avoidSuiteNode": False, "tolerateControlPlane": True}
-    assert chosen["zitadel"] == {"replicaCount": 3}
+    assert chosen["zitadel"] == {"replicaCount": 3, "env": {"GOMAXPROCS": "1"}}
     assert values("production", (), None) == {}
     assert values("kind-x", ("edge.replicaCount=3",), None, upgrade=True) == {"edge": {"replicaCount": 3}}
 
