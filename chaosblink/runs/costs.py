@@ -30,8 +30,8 @@ from chaosblink.runs.rates import Cost, Rates
 
 FEWEST, MOST, ENOUGH_S = 3, 15, 1.0
 """A path is timed at least FEWEST times, and then until it has MOST operations or has taken ENOUGH_S."""
-IDLE_SAMPLES, IDLE_SAMPLE_S = 5, 0.3
-"""The median of these samples of the idle CPU ignores a short burst, such as a scrape."""
+IDLE_SAMPLES, IDLE_SAMPLE_S = 11, 0.3
+"""The median of these samples of the idle CPU and of its speed ignores a short burst, such as a scrape."""
 TIMED_OUT = 0.99
 """The share of its deadline after which a failed operation has timed out; a timer may fire a millisecond early."""
 
@@ -53,8 +53,10 @@ def spare_cores() -> float:
         mine = busy if len(busy) <= len(allowed) else [busy[core] for core in allowed if core < len(busy)]
         return sum(1 - percent / 100 for percent in mine)
 
-    free = min(median(idle() for _ in range(IDLE_SAMPLES)), allowed_cores())
-    slowness = median(machine.sample().data["work_us"] for _ in range(MOST)) / REFERENCE_US
+    # The speed is sampled between pauses, as in a round. Samples in a row may all fall into one quick moment.
+    samples = [(idle(), machine.sample().data["work_us"]) for _ in range(IDLE_SAMPLES)]
+    free = min(median(cores for cores, _ in samples), allowed_cores())
+    slowness = median(work_us for _, work_us in samples) / REFERENCE_US
     return round(float(free / max(1.0, slowness)), 2)
 
 

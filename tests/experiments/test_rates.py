@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.chart import chart_values
+from chaosblink import history
 from chaosblink.clients import workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.instances import PlatformError, Service
@@ -176,3 +177,16 @@ def test_a_path_that_times_out_costs_its_deadline(tmp_path: Path) -> None:
         found = asyncio.run(costs.cost(told, PathSpec(path.path, 200, 200)))
     assert found is not None
     assert found >= 198
+
+
+def test_one_quick_moment_does_not_make_slow_cores_look_fast(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The cores are quick only during the last pause, and otherwise take three times as long as the reference."""
+    pauses = []
+
+    def work() -> history.Event:
+        return history.Event(0, "machine", {"work_us": 900 if len(pauses) == costs.IDLE_SAMPLES else 2700})
+
+    monkeypatch.setattr(costs.psutil, "cpu_percent", lambda seconds, **_: pauses.append(seconds) or [10.0])
+    monkeypatch.setattr(costs, "allowed_cores", lambda: 2)
+    monkeypatch.setattr(costs.machine, "sample", work)
+    assert costs.spare_cores() == 0.3
