@@ -127,7 +127,7 @@ def test_a_plain_write_needs_no_replica_although_the_others_wait(lists):
 @pytest.mark.parametrize(
     ("component", "number", "wait", "expected"),
     [
-        ("pgpool", 1, False, ["postgresql/patient", "postgresql/patient-direct"]),
+        ("pooler", 1, False, ["postgresql/patient", "postgresql/patient-direct"]),
         ("vault", 1, True, ["vault/patient", "vault/patient-direct"]),
         ("redis", 1, False, ["redis-master/patient", "redis-1/patient-direct"]),
         ("redis", 2, True, ["redis-2/patient-direct", "redis-2/patient-plain"]),
