@@ -150,9 +150,8 @@ def stalled_ms(recorded: Round, outage_ms: float) -> float:
 
 def others_share(recorded: Round) -> float:
     """Return the share of the CPU that other programs or a hypervisor took in the 10 s after t0, 0 to 1."""
-    samples = [event for event in recorded.events if event.kind == STOLEN or _of_others(event)]
     t0, used = recorded.t0 or 0, 0.0
-    for before, event in pairwise(samples):
+    for before, event in pairwise(_samples_of_others(recorded)):
         within = min(event.at, t0 + WATCHED_NS) - max(before.at, t0)
         used += max(0, within) * event.data["percent"] / 100 / event.data["cores"]
     return min(1.0, used / WATCHED_NS)
@@ -160,8 +159,7 @@ def others_share(recorded: Round) -> float:
 
 def highest_others_share(recorded: Round) -> float:
     """Return that share in the worst 10 s of the whole round. It is shown to the reader, and excuses nothing."""
-    samples = (event for event in recorded.events if event.kind == STOLEN or _of_others(event))
-    periods = groupby(samples, key=lambda event: event.at // WATCHED_NS)
+    periods = groupby(_samples_of_others(recorded), key=lambda event: event.at // WATCHED_NS)
     shares = (fmean(event.data["percent"] / 100 / event.data["cores"] for event in period) for _, period in periods)
     return min(1.0, max(shares, default=0.0))
 
@@ -170,6 +168,10 @@ def sees_others(recorded: Round) -> bool:
     """Return whether other programs could be measured; a pod sees only the time that a hypervisor steals."""
     # Earlier releases recorded no STOLEN events, but only in a cluster did their samples name a component.
     return not any(each.kind == STOLEN or (each.kind == "cpu" and "component" in each.data) for each in recorded.events)
+
+
+def _samples_of_others(recorded: Round) -> list[Event]:
+    return [event for event in recorded.events if event.kind == STOLEN or _of_others(event)]
 
 
 def _of_others(event: Event) -> bool:
