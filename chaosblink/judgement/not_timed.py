@@ -6,17 +6,17 @@ from collections.abc import Callable
 from dataclasses import replace
 from math import inf
 
-from chaosblink.history import STAGE
+from chaosblink.history import STAGE, Operation
 from chaosblink.judgement import slowness
 from chaosblink.judgement.checkers import checker, service
 from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.durability import LOSSES
-from chaosblink.judgement.checkers.finding import Finding, milliseconds
+from chaosblink.judgement.checkers.finding import Finding, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
-from chaosblink.judgement.checkers.windows import LONGEST_NS, Span, covered
+from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, Span, covered, joined, last_window
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.slowness import CONTROL, NOT_RECOVERED, RECOVERED, TOO_SLOW, Slowness
+from chaosblink.judgement.slowness import CONTROL, LIGHTEST, NOT_RECOVERED, RECOVERED, TOO_SLOW, Slowness
 
 Check = Callable[[Round, float | None], Finding]
 """Judges a round by one promise, with another bound."""
@@ -29,6 +29,8 @@ ON_ANY_MACHINE = frozenset({"configured", "proof", "residue"})
 """Checkers of the settings and of the fault itself, whose answers never depend on the machine."""
 NORMAL_AGAIN = "normal_again"
 """In round.json: whether the run saw normal service after the fault."""
+PROMPT_MS = 1000.0
+"""An error is prompt if it comes sooner than this, and within half of its path's limit."""
 CONTROLS = {
     RECOVERED: "service returned at the lightest load",
     NOT_RECOVERED: "service did not return at the lightest load either",
@@ -42,22 +44,23 @@ def about_data(name: str) -> bool:
 
 
 def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check) -> Finding:
-    """Return a finding as not timed if the machine may have decided it, and otherwise as it is."""
+    """Return a finding as not timed if only lateness on a slow machine decided it, and otherwise as it is."""
     name = promise.checker
     if name in ON_ANY_MACHINE or recorded.lacks(*checker(name).NEEDS):
         return found
     if found.verdict == "pass":
         why = _proves_nothing(recorded, name)
         return Finding("not timed", found.measured, f"{_evidence(recorded)}, {why}") if why else found
-    if found.verdict == "unknown":
-        doubted = given_up(recorded) if name in LOSSES else slow_for_long(recorded)
-    elif found.verdict == "fail" and not about_data(name):
-        doubted = _explained(recorded, promise, found, check)
-        if not doubted and (checker(name).TIMING or name == NORMAL_SERVICE) and (why := _evidence(recorded)):
-            return replace(found, why=f"{found.why}; {why}, which does not explain it")
-    else:
+    if found.verdict not in ("fail", "unknown") or about_data(name) or not (evidence := _evidence(recorded)):
         return found
-    return Finding("not timed", found.measured, f"{_evidence(recorded)}: {found.why}") if doubted else found
+    again = _without_lateness(recorded, promise, found, check)
+    if again.verdict in ("pass", "not timed"):
+        return Finding("not timed", found.measured, f"{evidence}: {found.why}")
+    if found.verdict == "unknown" or not (checker(name).TIMING or name in ABOUT_SERVICE | ABOUT_LEADERS):
+        return found
+    if again.verdict == "unknown":
+        return Finding("unknown", found.measured, f"{found.why}; {evidence}, and {again.why}")
+    return replace(found, why=f"{found.why}; {evidence}, which does not explain it")
 
 
 def slow_for_long(recorded: Round) -> bool:
@@ -72,6 +75,10 @@ def given_up(recorded: Round) -> bool:
 
 def _outcome(recorded: Round) -> str:
     return str(recorded.settings.get(CONTROL, {}).get("outcome", ""))
+
+
+def _began_lightest(recorded: Round) -> bool:
+    return recorded.settings.get("pace") == LIGHTEST
 
 
 def _slow_ns(recorded: Round) -> int:
@@ -89,13 +96,15 @@ def _evidence(recorded: Round) -> str:
         )
     if stalled := sum(end - start for start, end in stalls(recorded)):
         parts.append(f"our clients stood still for {milliseconds(stalled):g} ms")
+    if _began_lightest(recorded):
+        parts.append("the run had dropped to the lightest load")
     return " and ".join([*parts, *filter(None, [CONTROLS.get(_outcome(recorded))])])
 
 
 def _proves_nothing(recorded: Round, name: str) -> str:
     """Return why a good result does not count: it comes from the lightest load, or compares with a slow time."""
-    if _outcome(recorded) and (checker(name).TIMING or name == NORMAL_SERVICE):
-        return "so the round did not have its load to the end"
+    if (_outcome(recorded) or _began_lightest(recorded)) and (checker(name).TIMING or name == NORMAL_SERVICE):
+        return "so the round did not have its whole load"
     if name != NORMAL_SERVICE:
         return ""
     machine, begun = Slowness(recorded.events), service.fault_begun(recorded)
@@ -107,28 +116,29 @@ def _proves_nothing(recorded: Round, name: str) -> str:
     return "so the slow service before the fault may hide that it became slower" if slower else ""
 
 
-def _explained(recorded: Round, promise: Promise, broken: Finding, check: Check) -> bool:
-    """Return whether the promise is no longer broken without the times in which the machine was slow."""
+def _without_lateness(recorded: Round, promise: Promise, found: Finding, check: Check) -> Finding:
+    """Judge the round again, as if nothing had been late while the machine was slow."""
     name, slow = promise.checker, slowness.slow_stretches(recorded)
     if name in ABOUT_LEADERS:  # without a limit to the changes, only two leaders at once remain
-        return bool(covered(slow, recorded.hit_at, inf)) and check(recorded, inf).verdict != "fail"
-    if name == "steps_down" and broken.measured is None:  # two leaders
-        return False
-    if given_up(recorded):
-        return checker(name).TIMING or name in ABOUT_SERVICE
+        return check(recorded, inf) if covered(slow, recorded.hit_at, inf) else found
+    if name == "steps_down" and found.verdict == "fail" and found.measured is None:  # two leaders
+        return found
+    if given_up(recorded) and (checker(name).TIMING or name in ABOUT_SERVICE):
+        return unknown("service was not seen to return")
+    if (found.measured is None or name == NORMAL_SERVICE) and not recorded.settings.get(NORMAL_AGAIN):
+        return found
     if name == NORMAL_SERVICE:
-        return _service_explained(recorded, slow, promise.bound, check)
-    if not checker(name).TIMING or not (untimed := slowness.untimed(recorded)):
-        return False
-    if any(waited_for_undo(recorded, each) for each in recorded.clients.values()):
-        return False
-    bound = promise.bound
-    if broken.measured is None and not recorded.settings.get(NORMAL_AGAIN):
-        return False
-    if bound and broken.measured and promise.unit.startswith("ms"):
+        ends = [each.operations[-1].start for each in recorded.clients.values() if each.operations]
+        margin = inf if any(covered(slow, end - LONGEST_NS, end) for end in ends) else 1.0
+        return service.normal_service(_punctual(recorded, slow), promise.bound, margin)
+    if not checker(name).TIMING or any(waited_for_undo(recorded, each) for each in recorded.clients.values()):
+        return found
+    punctual, bound = _punctual(recorded, slow), promise.bound
+    if bound and promise.unit.startswith("ms"):
         start, end = _measured_from(recorded, promise)
-        bound += milliseconds(covered(untimed, start, end + broken.measured * 1e6))
-    return check(_without(recorded, slow), bound).verdict != "fail"
+        lasted_ms = found.measured or check(punctual, bound).measured or bound
+        bound += milliseconds(covered(slowness.untimed(recorded), start, end + lasted_ms * 1e6))
+    return check(punctual, bound)
 
 
 def _measured_from(recorded: Round, promise: Promise) -> Span:
@@ -142,23 +152,27 @@ def _measured_from(recorded: Round, promise: Promise) -> Span:
     return min(moments, default=recorded.t0 or 0), max(moments, default=recorded.t0 or 0)
 
 
-def _service_explained(recorded: Round, slow: list[Span], bound: float | None, check: Check) -> bool:
-    """Return whether the run saw normal service again, and the checker disagrees only because of a slow stretch."""
-    if not recorded.settings.get(NORMAL_AGAIN):
-        return False
-    ends = [each.operations[-1].start for each in recorded.clients.values() if each.operations]
-    spoiled = any(covered(slow, end - LONGEST_NS, end) for end in ends)
-    return spoiled or check(_without(recorded, slow), bound).verdict != "fail"
+def _punctual(recorded: Round, slow: list[Span]) -> Round:
+    """Return the round as if those operations were good that a slow stretch or a stall made late.
 
-
-def _without(recorded: Round, slow: list[Span]) -> Round:
-    """Return the round as if those operations were good that met a slow stretch, or lost half their time to a stall."""
-    stalled = stalls(recorded)
-    excused = (
-        op.id
-        for client in recorded.clients.values()
-        for op in client.operations
-        if op.outcome != "ok"
-        if covered(slow, op.start, op.end + 1) or covered(stalled, op.start, op.end) >= client.limit_ms * 1e6 / 2
-    )
-    return replace(recorded, excused=frozenset(excused))
+    A prompt error stays bad, unless it stopped at the lightest load, or other operations were late at that moment.
+    Servers then time out on each other too, and refuse their clients.
+    """
+    stalled, lightened = stalls(recorded), _outcome(recorded) == RECOVERED
+    late: list[Operation] = []
+    prompt: list[Operation] = []
+    stopped: list[Operation] = []
+    for client in recorded.clients.values():
+        half_ns, window = client.limit_ms * 1e6 / 2, last_window(client.operations)
+        for op in client.operations:
+            if op.outcome == "ok":
+                continue
+            if not covered(slow, op.start, op.end + 1) and covered(stalled, op.start, op.end) < half_ns:
+                continue
+            if op.end - op.start >= min(PROMPT_MS * 1e6, half_ns):
+                late.append(op)
+            else:
+                (stopped if lightened and op.start < window[0].start else prompt).append(op)
+    waits = joined((op.start, op.end + SHORTEST_NS) for op in late)
+    beside = [op for op in prompt if covered(waits, op.start, op.end + 1)]
+    return replace(recorded, excused=frozenset(op.id for op in (*late, *stopped, *beside)))

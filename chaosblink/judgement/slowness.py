@@ -29,6 +29,8 @@ WATCHED = "machine_watched"
 CONTROL = "control"
 """In round.json: `at` (ns) when the load was dropped to the lightest, and the `outcome`."""
 RECOVERED, NOT_RECOVERED, TOO_SLOW = "recovered", "not recovered", "machine too slow"
+LIGHTEST = 16
+"""The `pace` in the round.json of a round that had the lightest load from its start. It keeps no time."""
 
 
 class Slowness:

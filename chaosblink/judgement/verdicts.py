@@ -325,6 +325,8 @@ def still_disturbed(run: Run) -> list[int]:
 
 def _worth_repeating(recorded: Round, pace: int) -> bool:
     """Return whether a retry may be timed better. If the machine stayed slow, that takes lower rates than before."""
+    if pace == slowness.LIGHTEST:
+        return False
     if not_timed.slow_for_long(recorded):
         return bool(recorded.settings.get("pace", pace) < pace)
     return wants_repeat(recorded)

@@ -16,7 +16,7 @@ from chaosblink.judgement.machine import REFERENCE_US
 from chaosblink.judgement.not_timed import NORMAL_AGAIN
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.slowness import CONTROL, NOT_RECOVERED, RECOVERED, TOO_SLOW, WATCHED, Slowness
+from chaosblink.judgement.slowness import CONTROL, LIGHTEST, NOT_RECOVERED, RECOVERED, TOO_SLOW, WATCHED, Slowness
 from chaosblink.judgement.verdicts import Verdict, judge_experiment, still_disturbed
 from chaosblink.report import chart_round
 from tests.synthetic_history import T0, a_round, history, role
@@ -125,17 +125,51 @@ def test_a_lost_write_is_broken_on_any_machine(control: str) -> None:
     assert judged(NONE_LOST, made).verdict == "fail"
 
 
-@pytest.mark.parametrize(("control", "verdict"), [("", "unknown"), (RECOVERED, "unknown"), (TOO_SLOW, "not timed")])
-def test_data_that_was_not_read_is_unknown_unless_the_machine_ended_the_run(control: str, verdict: str) -> None:
-    assert judged(NONE_LOST, recorded(machine(ALWAYS), ("fail", 3), control=control)).verdict == verdict
+@pytest.mark.parametrize("control", ["", RECOVERED, TOO_SLOW])
+def test_data_that_was_not_read_is_unknown_on_any_machine(control: str) -> None:
+    assert judged(NONE_LOST, recorded(machine(ALWAYS), ("fail", 3), control=control)).verdict == "unknown"
+
+
+@pytest.mark.parametrize("name", ["sessions", "single_leader", "failover"])
+def test_an_empty_record_is_unknown_on_a_slow_machine(name: str) -> None:
+    assert judged(promise(name, 0, "items"), recorded(machine(ALWAYS), ("fail", 40))).verdict == "unknown"
+
+
+def timing_out(made: Round) -> Round:
+    made.operations = [op if op.outcome == "ok" else replace(op, end=op.start + 2 * SECOND) for op in made.operations]
+    return made
 
 
 @pytest.mark.parametrize(("slow", "verdict"), [((8, 14), "not timed"), ((20, 30), "fail")])
-def test_where_no_operation_may_fail_those_of_a_slow_stretch_do_not_count(slow: Any, verdict: str) -> None:
-    assert judged(NONE_FAILS, recorded(machine(slow), ("ok", 10), ("fail", 2))).verdict == verdict
+def test_where_no_operation_may_fail_the_timeouts_of_a_slow_stretch_do_not_count(slow: Any, verdict: str) -> None:
+    assert judged(NONE_FAILS, timing_out(recorded(machine(slow), ("ok", 10), ("fail", 2)))).verdict == verdict
 
 
-@pytest.mark.parametrize(("control", "verdict"), [("", "fail"), (NOT_RECOVERED, "fail"), (TOO_SLOW, "not timed")])
+@pytest.mark.parametrize(("control", "verdict"), [("", "fail"), (NOT_RECOVERED, "fail"), (RECOVERED, "not timed")])
+def test_prompt_errors_are_broken_unless_they_stop_at_the_lightest_load(control: str, verdict: str) -> None:
+    assert judged(NONE_FAILS, recorded(machine(ALWAYS), ("ok", 4), ("fail", 4), control=control)).verdict == verdict
+
+
+@pytest.mark.parametrize(("pause_s", "verdict"), [(1, "not timed"), (10, "fail")])
+def test_a_prompt_error_is_excused_only_beside_a_timeout(pause_s: int, verdict: str) -> None:
+    made = timing_out(recorded(machine(ALWAYS), ("ok", 4), ("fail", 1)))
+    refused = next(op for op in made.operations if op.start > T0 + (5 + pause_s) * SECOND)
+    made.operations = [replace(op, outcome="fail") if op is refused else op for op in made.operations]
+    assert judged(NONE_FAILS, made).verdict == verdict
+
+
+@pytest.mark.parametrize("control", ["", RECOVERED])
+def test_every_fifth_operation_failing_for_good_is_broken_on_a_slow_machine(control: str) -> None:
+    made = recorded(machine(ALWAYS), *[("fail", 0.1), ("ok", 0.4)] * 79, control=control)
+    assert [judged(each, made).verdict for each in (NONE_FAILS, NORMAL)] == ["fail", "fail"]
+
+
+def test_a_timeout_at_the_very_end_of_a_slow_round_is_lateness() -> None:
+    made = timing_out(recorded(machine(ALWAYS), ("fail", 2), ("ok", 37.5), ("fail", 0.5)))
+    assert judged(BACK, made).verdict == "not timed"
+
+
+@pytest.mark.parametrize(("control", "verdict"), [("", "fail"), (NOT_RECOVERED, "fail"), (TOO_SLOW, "unknown")])
 def test_service_that_never_returns_is_broken_while_cpu_is_left(control: str, verdict: str) -> None:
     made = recorded(machine(ALWAYS), ("fail", 40), control=control, **{NORMAL_AGAIN: False})
     assert [judged(each, made).verdict for each in (BACK, NORMAL)] == [verdict, verdict]
@@ -145,12 +179,20 @@ def test_service_that_never_returns_is_broken_while_cpu_is_left(control: str, ve
 def test_the_first_samples_stand_for_the_logins_between_two_experiments(slow: Any, verdict: str) -> None:
     made = recorded(machine(slow), ("fail", 3))
     made.operations += history([("ok", 2), ("fail", 5), ("ok", 2)], PATH, 100, T0 - 21 * SECOND)
-    assert judged(NORMAL, made).verdict == verdict
+    assert judged(NORMAL, timing_out(made)).verdict == verdict
 
 
 def test_a_round_that_needed_the_lightest_load_keeps_no_time() -> None:
     made = recorded(machine(ALWAYS), ("fail", 5), control=RECOVERED)
+    made.operations = [op for n, op in enumerate(made.operations) if op.start < T0 + 7 * SECOND or n % 8 == 0]
     assert [judged(each, made).verdict for each in (BACK, NORMAL)] == ["not timed", "not timed"]
+
+
+def test_a_round_that_began_at_the_lightest_load_checks_the_data_and_keeps_no_time() -> None:
+    made = recorded(machine(), ("fail", 3), pace=LIGHTEST)
+    stored = [op.id for op in made.operations if op.outcome == "ok"]
+    made.final_reads = [FinalRead("postgresql", "postgresql-1", "primary", T0, stored)]
+    assert [judged(each, made).verdict for each in (BACK, NONE_LOST)] == ["not timed", "pass"]
 
 
 def with_latency(made: Round, before_ms: int, after_ms: int) -> Round:
@@ -181,7 +223,7 @@ def test_a_platform_that_stays_slow_is_never_kept(
 
 @pytest.mark.parametrize(("slow", "verdict"), [(ALWAYS, "not timed"), ((0, 0), "fail")])
 def test_a_second_leader_change_on_a_slow_machine_is_not_timed(slow: Any, verdict: str) -> None:
-    leaders = {-500: 0, 3000: 1, 9000: 2}
+    leaders = {-500: 0, 3000: 1, 9000: 2, 39_900: 2}
     roles = [
         role(at, f"postgresql-{number}", "primary" if number == leader else "standby")
         for at, leader in leaders.items()
@@ -192,11 +234,12 @@ def test_a_second_leader_change_on_a_slow_machine_is_not_timed(slow: Any, verdic
     assert judged(ONE_CHANGE, made).verdict == verdict
 
 
-def test_a_thin_recording_is_not_timed_on_a_slow_machine_but_a_missing_file_stays_unknown() -> None:
-    slow, calm, damaged = (recorded(machine(each), ("fail", 3)) for each in (ALWAYS, (0, 0), ALWAYS))
-    slow.operations, calm.operations = slow.operations[::2], calm.operations[::2]
+@pytest.mark.parametrize("away_s", [3, 9])
+def test_a_thin_recording_or_a_missing_file_is_unknown_on_a_slow_machine(away_s: int) -> None:
+    slow, damaged = (recorded(machine(ALWAYS), ("fail", away_s)) for _ in range(2))
+    slow.operations = slow.operations[::2]
     damaged.problems[HISTORY] = "history.jsonl is missing"
-    assert [judged(BACK, each).verdict for each in (slow, calm, damaged)] == ["not timed", "unknown", "unknown"]
+    assert [judged(BACK, each).verdict for each in (slow, damaged)] == ["unknown", "unknown"]
 
 
 @pytest.mark.parametrize("away_s", [3, 30])

@@ -8,7 +8,7 @@ from math import inf
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
-from chaosblink.judgement.checkers.clients import Client
+from chaosblink.judgement.checkers.clients import SPARSE_MS, Client
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import FEWEST, SHORTEST_NS, Span, covered, joined
@@ -73,7 +73,9 @@ def _due(recorded: Round, path: str) -> int:
     interval_ms = recorded.settings.get("paths", {}).get(path, {}).get("interval_ms", 0)
     if not mine or not interval_ms:
         return 0
-    return int((max(mine[-1].due, _end(recorded)) - mine[0].due) / (interval_ms * 1e6)) + 1
+    first, last = mine[0].due, max(mine[-1].due, _end(recorded))
+    lightened = min(last, recorded.settings.get("control", {}).get("at", last))  # fewer are due at the lightest load
+    return int((lightened - first) / (interval_ms * 1e6) + (last - lightened) / (max(interval_ms, SPARSE_MS) * 1e6)) + 1
 
 
 def _end(recorded: Round) -> int:

@@ -37,14 +37,15 @@ RECENT = 3
 
 
 @checks(HISTORY, APPLICATIONS, TIMELINE, T0)
-def normal_service(recorded: Round, bound: float) -> Finding:
+def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Finding:
     """Check that at most `bound` clients have more errors or higher latency at the round's end than before the fault.
 
     A client also counts if it was without service for over 3 s between the previous round and the fault.
+    `margin` is a factor on the tolerances for latency.
     """
     clients, begun = list(recorded.clients.values()), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
-    worse = [why for each in clients if (why := _down_before(each, begun) or abnormal(each, begun, calm))]
+    worse = [why for each in clients if (why := _down_before(each, begun) or abnormal(each, begun, calm, margin))]
     if len(worse) > bound:
         return Finding("fail", len(worse), names(worse))
     unwell_before = [why for each in clients if (why := unwell(until(each, begun)))]
