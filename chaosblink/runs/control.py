@@ -27,10 +27,6 @@ class TooSlow(PlatformError):
         )
 
 
-class Overloaded(TooSlow):
-    """A whole round starved the machine, and lower rates cannot help. The platform still answered."""
-
-
 class _Clients(Protocol):
     def lighten(self) -> None: ...
 

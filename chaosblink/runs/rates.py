@@ -17,6 +17,7 @@ from chaosblink.clients.spec import PathSpec
 from chaosblink.history import kind_of, store_of
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.recorded_run import RUN, read_object
+from chaosblink.judgement.slowness import LIGHTEST
 from chaosblink.limits import allowed_cores
 
 RATES, LOGIN = "rates", "login"
@@ -26,12 +27,12 @@ BUSY_SHARE = 1 / 3
 SLOWEST = 32
 """The largest factor on an interval. Logins are then further apart than their deadline, so they never overlap."""
 FULL, HALF, QUARTER = 1, 2, 4
-"""The paces: factors on every interval."""
+"""The paces: factors on every interval. Only a machine that starves gets the last resort, `LIGHTEST`."""
 ROUND_CORES = 1.0
 """The cores of the reference machine that a round at full pace needs beyond the idle platform."""
 SPARE_CORES = {FULL: 2 * ROUND_CORES, HALF: 0.4 * ROUND_CORES, QUARTER: 0.0}
 """The spare cores that each pace needs. The full one leaves room for cores that become half as fast."""
-_SHARES = {FULL: "full", HALF: "halved", QUARTER: "quartered"}
+_SHARES = {FULL: "full", HALF: "halved", QUARTER: "quartered", LIGHTEST: "the lightest"}
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
 
@@ -173,8 +174,10 @@ def for_all_sets(path: str) -> str:
 
 
 def _paced(usual_ms: float, pace: int) -> int:
-    """Return the factor on an interval. A path is only halved if a quarter of it could no longer time an outage."""
-    return pace if usual_ms * pace <= SPARSE_MS else min(pace, HALF)
+    """Return the factor on an interval. Beyond a half, a path is slowed only while it can still time an outage."""
+    while pace > HALF and usual_ms * pace > SPARSE_MS:
+        pace //= 2
+    return pace
 
 
 def _easy_interval(cost: Cost, pace: int) -> float:

@@ -47,7 +47,7 @@ from chaosblink.judgement.slowness import WATCHED
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
 from chaosblink.runs import false_start, ledger, rates, scratch, storm_plan, wholeness
-from chaosblink.runs.control import Control, Overloaded
+from chaosblink.runs.control import Control
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
@@ -77,7 +77,7 @@ def run_rounds(
     """Run an experiment's rounds under load, and record each one. `weakened` skips the check of the steady state.
 
     Raise Unwell or Timeout if the platform is not ready for a fault, or FalseStart if the machine may be the cause.
-    Raise PlatformError if no fault was injected, and TooSlow if the machine cannot carry the lowest rates.
+    Raise PlatformError if no fault was injected, and TooSlow if the machine cannot carry the lightest load.
     Other errors after a fault are recorded for the checkers.
     """
     if experiment.broken:
@@ -108,8 +108,6 @@ def run_rounds(
                 under_way.run(weakened)
             if under_way.control.too_slow:
                 raise under_way.control.too_slow
-            if streams.overloaded:
-                raise Overloaded(streams.overloaded)
             streams.follow_machine(f"after round {this.round} of {this.experiment}")
         streams.until_recovered()
     if left:

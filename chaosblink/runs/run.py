@@ -21,7 +21,7 @@ from chaosblink.report.junit import add_failure, excuse_failures
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
 from chaosblink.runs import costs, false_start, plan, rates, resolver, run_folder, wholeness
-from chaosblink.runs.control import CONTROL_S, Overloaded, TooSlow
+from chaosblink.runs.control import CONTROL_S, TooSlow
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
@@ -237,9 +237,7 @@ class Session:
             run_rounds(self._target, self.folder, chosen, due, self._weakened, self._show, self._interlude)
         except (Timeout, PlatformError) as error:
             left = [each for each in due if not self._has_ended(each)]
-            if isinstance(error, Overloaded) and all(map(self._has_ended, self._plan)):
-                self._show_rates()  # no round is left to stop
-            elif isinstance(error, TooSlow):
+            if isinstance(error, TooSlow):
                 self._stop(error)
             elif not left:
                 self._progress(f"{chosen.name}: after the last round: {error}")
@@ -256,10 +254,11 @@ class Session:
     def _start_again(
         self, chosen: Experiment, left: list[PlannedRound], error: false_start.FalseStart, pace: int
     ) -> bool:
-        """Retry a round after a false start, with lower rates if the machine starved. Stop if that cannot help."""
+        """Retry a round after a false start, with lower rates if the machine was slow. Stop if that cannot help."""
         first = left[0]
-        if error.starved_s:
-            rates.lower(self.folder, rates.QUARTER, f"from round {first.round} of {chosen.name} on", error.slowness)
+        if error.slowness and rates.of_run(self.folder).pace == pace:
+            lower = rates.QUARTER if pace < rates.QUARTER else rates.LIGHTEST
+            rates.lower(self.folder, lower, f"from round {first.round} of {chosen.name} on", error.slowness)
         now = rates.of_run(self.folder)
         tries = verdicts.TIMING_REPEATS + len(now.changes) - len(first.false_starts)
         if error.starved_s and now.pace == pace and (error.starved_s >= CONTROL_S or first.false_starts):

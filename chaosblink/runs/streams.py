@@ -28,9 +28,7 @@ from chaosblink.history import APPLICATIONS, Event, FinalRead, Operation, read_o
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
-from chaosblink.judgement.recorded_run import RUN, read_object
 from chaosblink.judgement.slowness import about_machine
-from chaosblink.limits import allowed_cores
 from chaosblink.platforms import Target
 from chaosblink.runs import ledger, rates, specs
 from chaosblink.runs.experiment import Experiment
@@ -44,11 +42,9 @@ SETTLES_WITHIN = 60.0
 """Seconds for all clients to reach normal service; three windows of the slowest prober if that is longer."""
 LOOK_EVERY_S = 0.5
 STARVES_FOR_S = 90.0
-"""Seconds in which a round must reach its fault on a machine that is slow and has no CPU left."""
+"""Seconds in which a round must reach its fault on a machine that is slow and has no CPU left, or get less load."""
 _OVERLOADS = 3.0
-"""The slowness from which a saturated round can end the run. Below it, most promises can still be judged."""
-_FEW_CORES = 2
-"""At that slowness, even the lowest rates saturate so few cores, so the run does not try them."""
+"""The slowness from which a saturated machine gets the lightest load. Below it, most times can still be judged."""
 LOCUSTFILE, OWN_REQUESTS = "own_locustfile.py", "own-requests.jsonl"
 """The user's locustfile in a run's pod, and its requests, which become part of each round's history."""
 SOURCES = {
@@ -121,8 +117,8 @@ class Streams:
         """The use of the cores since the last round ended, or since these clients began to start."""
         self._lightened = self.outdated = False
         """Whether the clients no longer have the run's rates, so that the next round needs new ones."""
-        self.overloaded = 0.0
-        """The machine's slowness if a round left no CPU, and lower rates cannot help; otherwise 0."""
+        self._starved = 0.0
+        """The machine's slowness if the last round left it no CPU; otherwise 0."""
         self.with_logins = False
 
     def __enter__(self) -> Streams:
@@ -164,29 +160,23 @@ class Streams:
     def follow_machine(self, when: str) -> bool:
         """Lower the run's rates if the machine is too slow for them; return whether the clients are outdated."""
         if not self.outdated and (slowness := self.gauge.stays_slow()):
-            pace = rates.QUARTER if self.gauge.starved(self.usage) else rates.pace_at(slowness)
+            starved = max(self._starved, self.gauge.starved(self.usage))
+            pace = rates.LIGHTEST if starved >= _OVERLOADS else rates.QUARTER if starved else rates.pace_at(slowness)
             self.outdated = rates.lower(self._run, pace, when, slowness)
         self.outdated |= self._lightened
         return self.outdated
 
     def starves(self) -> bool:
-        """Return whether the machine has been slow and without spare CPU for too long to wait for the next fault."""
+        """Return whether the machine has been slow and without spare CPU for so long that less load is worth a try."""
+        if self.rates.pace == rates.LIGHTEST:
+            return False
         return time.monotonic_ns() - self.usage.since > STARVES_FOR_S * 1e9 and bool(self.gauge.starved(self.usage))
 
     def lighten(self) -> None:
         """Drop the logins to the lightest load, for the rest of this round."""
         self._lightened = True
-        self._note_overload()
         if self._logins:
             self._logins.lighten()
-
-    def _note_overload(self) -> None:
-        """With `--slow-machine` the run goes on, because its user wants the verdicts on data."""
-        if (slowness := self.gauge.starved(self.usage)) < _OVERLOADS:
-            return
-        lower_rates_may_help = self.rates.pace != rates.QUARTER and allowed_cores() > _FEW_CORES
-        if not lower_rates_may_help and not read_object(self._run / RUN, {}).get("options", {}).get("slow_machine"):
-            self.overloaded = slowness
 
     def until_ready(self, writers: Companion, within: float, stop: Callable[[], bool] = bool) -> None:
         """Wait until every client is served normally, and as quickly as before the last fault.
@@ -216,7 +206,7 @@ class Streams:
         """End the recording of this folder's round, and begin that of the next."""
         self._spans[folder] = Span(self._calm_since, injecting)
         self._recovered = self.watch if normal else None
-        self._note_overload()
+        self._starved = self.gauge.starved(self.usage)
         self.count_from_here()
 
     def read_stock_writes(self) -> tuple[list[Operation], list[FinalRead]]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import time
 from pathlib import Path
 from types import SimpleNamespace
@@ -143,24 +142,21 @@ def test_a_round_on_a_slow_machine_starts_again_unless_its_fault_has_hit(
 
 
 @pytest.mark.parametrize(
-    ("cores", "pace", "slowness", "saturated", "options", "stops"),
-    [
-        pytest.param(4, rates.QUARTER, 3.8, True, {}, True, id="starved at the lowest rates"),
-        pytest.param(2, rates.HALF, 3.8, True, {}, True, id="starved on two cores"),
-        pytest.param(4, rates.HALF, 3.8, True, {}, False, id="lower rates may help"),
-        pytest.param(2, rates.QUARTER, 3.8, False, {}, False, id="CPU is left"),
-        pytest.param(2, rates.QUARTER, 2.5, True, {}, False, id="hardly slow"),
-        pytest.param(2, rates.QUARTER, 3.8, True, {"slow_machine": True}, False, id="times are ignored"),
-    ],
+    ("slowness", "saturated", "pace"),
+    [(3.8, True, rates.LIGHTEST), (3.8, False, rates.QUARTER), (2.5, True, rates.QUARTER)],
+    ids=["starved", "CPU is left", "hardly slow"],
 )
-def test_a_starved_machine_is_overloaded_only_if_lower_rates_cannot_help(
-    cores, pace, slowness, saturated, options, stops, tmp_path, monkeypatch
-):
+def test_a_round_that_starves_the_machine_leads_to_the_lightest_load(slowness, saturated, pace, tmp_path, monkeypatch):
     monkeypatch.setattr(Usage, "saturated", lambda _: saturated)
-    monkeypatch.setattr(streams, "allowed_cores", lambda: cores)
-    (tmp_path / "run.json").write_text(json.dumps({"options": options, "rates": {"pace": pace}}))
+    monkeypatch.setattr(rates, "allowed_cores", lambda: 2)
     experiment: Any = SimpleNamespace(component="vault", name="vault-leader-kill")
     clients = streams.Streams(experiment, tmp_path, experiment)
     clients.gauge, clients.usage.since = gauge_of(tmp_path, (slowness, 20)), 0
-    clients.recovered(tmp_path, 0, normal=False)
-    assert bool(clients.overloaded) == stops
+    clients.recovered(tmp_path, 0)
+    assert clients.follow_machine("after round 1")
+    assert rates.of_run(tmp_path).pace == pace
+
+
+def test_the_lightest_load_still_fills_a_window_on_every_path():
+    paths = [PathSpec("postgresql/persistent", usual_ms, 2000) for usual_ms in (10, 40, 100, 200, 400)]
+    assert [each.interval_ms for each in rates.Rates(rates.LIGHTEST).applied(paths)] == [160, 640, 800, 800, 800]

@@ -268,7 +268,7 @@ def test_a_machine_that_cannot_carry_the_lightest_load_stops_the_run(
     tries = starving(rounds, 1, monkeypatch)
     session._target.lighter = lambda: "--set mail.enabled=false"
     first, second = (session.recording(name).verdicts for name in session.experiments[:2])
-    assert tries == [run.rates.FULL, run.rates.QUARTER]
+    assert tries == [run.rates.FULL, run.rates.QUARTER, run.rates.LIGHTEST]
     assert {len(each.measured["rounds"]) for each in first} == {1}
     assert {each.verdict for each in second} == {"not run"}
     [stopped] = [each for each in verdicts.judge(session.folder) if each.verdict == "not timed"]
@@ -276,21 +276,17 @@ def test_a_machine_that_cannot_carry_the_lightest_load_stops_the_run(
     assert "leave out the optional parts (--set mail.enabled=false)" in stopped.why
 
 
-@pytest.mark.parametrize(("after", "stopped"), [(1, True), (4, False)])
-def test_an_overloaded_machine_stops_the_run_unless_it_is_over(
-    session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, after: int, stopped: bool
-) -> None:
-    def overloading(target: Any, folder: Path, chosen: Any, due: list[PlannedRound], *_: Any) -> None:
-        for each in due:
-            rounds(target, folder, chosen, [each])
-            if len(rounds.done) == after:
-                raise run.Overloaded(4.2)
+def test_a_machine_that_carries_only_the_lightest_load_runs_every_round(session, rounds, monkeypatch):
+    def starved(target, folder, *more):
+        if run.rates.of_run(folder).pace != run.rates.LIGHTEST:
+            raise false_start.FalseStart("logins time out", slowness=4.2, starved_s=61)
+        rounds(target, folder, *more)
 
-    monkeypatch.setattr(run, "run_rounds", overloading)
+    monkeypatch.setattr(run, "run_rounds", starved)
     for name in session.experiments:
         session.recording(name)
-    assert len(rounds.done) == after
-    assert any(each.promise == verdicts.MACHINE_CARRIES for each in verdicts.judge(session.folder)) == stopped
+    assert len(rounds.done) == 4
+    assert verdicts.STOPPED not in read_run(session.folder).plan
 
 
 def test_a_run_that_the_machine_stopped_at_once_is_inconclusive_and_counts_no_promise(

@@ -184,6 +184,7 @@ LEFT: dict[str, dict[str, str]] = {
     "report.figures": {"report.recovery": "MEANINGS NO_LEADER STAGES Stage victims_of"},
     "report.likely_settings": {"components.advice": "LOST"},
     "report.terminal": {"blinkchamber.promised": "OUR_SCRIPTS"},
+    "runs.control": {CLIENTS: "Overloaded"},
     "runs.experiment": {"judgement.kinds": "SUFFIXES"},
     "runs.experiment_environment": {RETIRED: "DROPPED"},
     "runs.file_choice": {"runs.refusals": "lacking why_not_shared"},
