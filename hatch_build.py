@@ -22,6 +22,7 @@ IN_WHEELS = {
     "pyproject.toml": "chaosblink/data/pyproject.toml",
     "README.md": "chaosblink/data/README.md",
     "hatch_build.py": "chaosblink/data/hatch_build.py",
+    "constraints.txt": "chaosblink/data/constraints.txt",
 }
 """Not listed as `force-include` in pyproject.toml, because an editable install would then copy them too."""
 

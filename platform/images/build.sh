@@ -120,7 +120,11 @@ export_tree() {
 one() {
   case $1 in
   base) image base "$HERE" -- DEBIAN="$DEBIAN_IMAGE" ;;
-  python) need base && image python "$HERE" -- BASE="${TAG[base]}" ;;
+  python)
+    need base
+    install -D --compare --mode=644 "$ROOT/constraints.txt" "$CACHE/python/constraints.txt"
+    image python "$CACHE/python" "$CACHE/python" -- BASE="${TAG[base]}"
+    ;;
   postgresql | redis | edge) need base && image "$1" "$HERE" -- BASE="${TAG[base]}" ;;
   openbao)
     need python

@@ -4,5 +4,5 @@ FROM ${PYTHON}
 USER root
 COPY pyproject.toml README.md /src/
 COPY eventrelay /src/eventrelay
-RUN pip install /src && rm -rf /src
+RUN PIP_CONSTRAINT=/opt/constraints.txt pip install /src && rm -rf /src
 USER 10001:10001

@@ -10,5 +10,5 @@ USER root
 COPY --from=openbao /usr/local/bin/bao /usr/local/bin/bao
 COPY pyproject.toml /src/
 COPY zitadel_standin /src/zitadel_standin
-RUN pip install /src && rm -rf /src
+RUN PIP_CONSTRAINT=/opt/constraints.txt pip install /src && rm -rf /src
 USER 10001:10001

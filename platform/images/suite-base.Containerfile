@@ -8,7 +8,7 @@ RUN apt-get update \
  && apt-get clean && rm -rf /var/lib/apt/lists/*
 WORKDIR /suite
 COPY requirements.txt /tmp/
-RUN pip install --requirement /tmp/requirements.txt && rm /tmp/requirements.txt
+RUN PIP_CONSTRAINT=/opt/constraints.txt pip install --requirement /tmp/requirements.txt && rm /tmp/requirements.txt
 # the conformance suite renders the chart
 COPY helm /usr/local/bin/helm
 USER 10001:10001

@@ -7,5 +7,5 @@ RUN apt-get update \
  && apt-get clean && rm -rf /var/lib/apt/lists/*
 COPY pyproject.toml README.md /src/
 COPY videoapp /src/videoapp
-RUN pip install /src && rm -rf /src
+RUN PIP_CONSTRAINT=/opt/constraints.txt pip install /src && rm -rf /src
 USER 10001:10001
