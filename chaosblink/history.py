@@ -6,6 +6,7 @@ import json
 from collections.abc import Container, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
+from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, Literal, TypeVar
@@ -64,6 +65,10 @@ MACHINE = "machine"
 """The kind of the events that record the machine's speed and load; earlier releases and clusters have none."""
 STILL_AWAY = "still-away"
 """The event at the end of a fault that took servers away, with the victims on which it still acted."""
+STATES = "states"
+"""The kind of the event that records what every server said when service did not return."""
+LOST_WRITES, WALL_EVENTS = "lost-writes.csv", "events.log"
+"""A round's lost writes and its events with the time of day, for people; no checker reads them."""
 STAGE = "stage"
 """The kind of the event that records at which stage of a failover a fault ended or a second one hit."""
 DETECTED, PROMOTING, FIRST_WRITE, REJOINING = "detected", "promoting", "first-write", "rejoining"
@@ -117,6 +122,8 @@ class Operation:
     """The instance that acknowledged or refused it (`postgresql-1`), or its `identity`; empty when unknown."""
     request: str = ""
     """The kind of request (`POST /pay`) if the path has several, as Locust's have. Each kind is judged by itself."""
+    said: str = ""
+    """The error in the server's own words, without secrets; empty if no server gave one."""
 
     @property
     def writes(self) -> bool:
@@ -141,6 +148,7 @@ class Event:
     machine   work_us (how long a fixed piece of work took)
     tick      late (ns)               (a 10 ms watchdog tick that came more than 50 ms late)
     mark      text; in a storm also waves (how many), wave and faults (at its start), recovered (bool, at its end)
+    states    under_fault (bool), servers (the state of each), obstacles (what the servers say holds up service)
     backup    store                   (it is about to be backed up: all acknowledged before must be in there)
     restored  store, seconds          (until it could be read, from its backup alone)
 
@@ -204,6 +212,29 @@ class EventRead:
     removed: int = 0
     complete: bool = True
     why: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class WallClock:
+    """One moment on both clocks, which turns the times of a recording into times of day."""
+
+    wall: datetime
+    monotonic_ns: int
+
+    @classmethod
+    def of(cls, facts: dict[str, Any]) -> WallClock | None:
+        """Return the clock of a round.json; None if it has none."""
+        with suppress(KeyError, TypeError, ValueError):
+            return cls(datetime.fromisoformat(facts["wall"]), int(facts["monotonic_ns"]))
+        return None
+
+    def at(self, ns: int) -> datetime:
+        """Return a recorded time in UTC."""
+        return self.wall.astimezone(UTC) + timedelta(seconds=(ns - self.monotonic_ns) / 1e9)
+
+    def exactly(self, ns: int) -> str:
+        """Return a recorded time in ISO 8601, to the millisecond."""
+        return self.at(ns).isoformat(timespec="milliseconds")
 
 
 Record = TypeVar("Record", Operation, Event, FinalRead, EventRead, Transfer)

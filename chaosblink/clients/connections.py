@@ -31,6 +31,8 @@ class Attempt:
     step: str = ""
     abort: Callable[[], None] | None = None
     recorded: bool = False
+    said: str = ""
+    """The error in the server's own words. The report quotes it, so a path removes its secrets with `quotes.safe`."""
 
     def __setattr__(self, name: str, value: object) -> None:
         """Refuse to send an operation that was recorded as never sent: a library may swallow its cancellation."""

@@ -185,7 +185,8 @@ class Prober:
         end, path = time.monotonic_ns(), self._spec.path
         server = "" if outcome == "unknown" else attempt.server  # a refusal also shows that the server was reached
         times = attempt.due, attempt.start, end
-        self._recorder.operation(Operation(path, self._path.op, attempt.id, *times, outcome, reason, server))
+        done = Operation(path, self._path.op, attempt.id, *times, outcome, reason, server, said=attempt.said)
+        self._recorder.operation(done)
 
 
 async def watchdog(recorder: Recorder) -> None:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import cache
 from typing import Any, ClassVar
 
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Findings, Server
+from chaosblink.components.waits import Wait
 from chaosblink.instances import Instance
 
 SERVERS = "servers"
@@ -50,6 +52,11 @@ class EveryServer(Server):
         names = list(getattr(self._target, "parts", ()) or dict.fromkeys(each.component for each in self.instances()))
         troubles = [line for name in names for line in self.neighbour(name).troubles()]
         return Findings(troubles, f"{len(self.instances())} in service")
+
+    def waits(self) -> list[Wait]:
+        """Return those of every component, because the victim is not known yet."""
+        names = dict.fromkeys(each.component for each in self.instances())
+        return [replace(wait, component=name) for name in names for wait in self.neighbour(name).waits()]
 
 
 @cache

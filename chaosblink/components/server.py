@@ -307,7 +307,12 @@ class Server:
             behind = self._left_behind(leader, followers)
         except Exception as error:  # client libraries raise their own types
             return [f"it is not known whether the writes of {leader.name} reach the others ({one_line(error)})"]
-        return [f"{one.name} receives no new writes from {leader.name} within {CATCHES_UP_S:g} s" for one in behind]
+        late = f"receives no new writes from {leader.name} within {CATCHES_UP_S:g} s"
+        return [f"{one.name} {self._why_behind(one) or late}" for one in behind]
+
+    def _why_behind(self, follower: Instance) -> str:  # noqa: ARG002
+        """Return a follower's own reason for lagging, as the rest of a sentence about it; empty if it has none."""
+        return ""
 
     def _left_behind(self, leader: Instance, followers: list[Instance]) -> list[Instance]:
         def position(instance: Instance) -> Position | None:
@@ -332,6 +337,10 @@ class Server:
         with suppress(Timeout):
             until(all_arrived, CATCHES_UP_S, f"the writes of {leader.name} reach the others", every=0.3)
         return behind
+
+    def obstacles(self, instance: Instance) -> list[str]:  # noqa: ARG002
+        """Ask a server what holds up writes or a failover now, and return a line for each thing; it may raise."""
+        return []
 
     def hanging(self) -> list[str]:
         """Return what is wrong with the processes that supervise the servers and act when one fails."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 LEADER, WRITES, PROXY = "leader", "writes", "proxy"
 """The stages in which servers wait: until another one leads, it acknowledges a write, and new connections reach it."""
@@ -30,6 +30,14 @@ class Wait:
     """Whether a leader that shuts down in order spares its peers this wait."""
     proxy: str = ""
     """For the stage `PROXY`, the name of what has to follow the new leader."""
+    faults: str = ""
+    """A pattern of the faults after which it occurs; empty for any."""
+    limit: str = ""
+    """A sentence on the lowest value that the product accepts, without a full stop."""
+    values: dict[str, str] = field(default_factory=dict, hash=False)
+    """The live settings behind it, by which two runs are compared."""
+    component: str = ""
+    """Whose wait it is, in a round that may hit any server."""
 
     def accounts_for(self, start_ms: float, end_ms: float) -> bool:
         """Return whether a stage ended within the range, and waited for at least half of its time.

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.history import OWN_PATH
-from chaosblink.instances import Service, Services
-from chaosblink.platforms import Target, path_keys, platform_file
+from chaosblink.instances import Instance, PlatformError, Service, Services
+from chaosblink.platforms import Target, logs, path_keys, platform_file
 from chaosblink.platforms.platform_file import Part, Parts
 
 SUMMARY = "servers.json"
@@ -31,6 +31,24 @@ class FileTarget(Target):
 
     def why_absent(self, component: str) -> str:
         return f"the platform file describes no {component}"
+
+    def log(self, instance: Instance, after: float = 0) -> str:
+        """Return a server's log without the known secrets, or why it cannot be read; nothing if the file says so."""
+        if not self.parts[instance.component].log:
+            return ""
+        secrets = list(logs.secrets_of(self.services()))
+        try:
+            return logs.cleaned(self._raw_log(instance, after), [*secrets, *self._own_secrets(instance)])
+        except PlatformError as error:
+            return logs.cleaned(f"[chaosblink: this log could not be read: {error}]", secrets)
+
+    def _raw_log(self, instance: Instance, after: float) -> str:  # noqa: ARG002
+        """Return the first `logs.READ` bytes that a server has logged since then."""
+        return ""
+
+    def _own_secrets(self, instance: Instance) -> list[str]:  # noqa: ARG002
+        """Return the secrets that a server was started with, as far as its place shows them."""
+        return []
 
     def look_up_services(self, service_of: Callable[[Part], Service]) -> dict[str, Any]:
         """Return the service of each entry and of each of the user's own paths, as JSON."""

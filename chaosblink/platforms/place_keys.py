@@ -14,6 +14,8 @@ FAILOVER, FAILOVER_WITHIN = "failover", "failover_within"
 """The fault of a managed service and the key of its command, and the key of the time in which it must show."""
 AFTER_START = "after_start"
 """The key of the command that helps a server after the suite has started it again."""
+LOG = "log"
+"""The key that names the file with a server's log, or turns the collection of logs off."""
 UNLISTED = "unlisted"
 """The key for the number of members that an entry leaves out on purpose."""
 
@@ -70,6 +72,8 @@ class Place(NamedTuple):
 _OUTSIDE: dict[str, Schema] = {
     "service": text(ADDRESSES, "the host and port that applications use, as in 127.0.0.1:5432, or a list of them"),
     AFTER_START: COMMAND,
+    LOG: text(r"/[^\x00-\x1f]+", "false, or an absolute path, as in /var/log/{name}.log")
+    | {"type": ["string", "boolean"]},
     "sudo": {"type": "boolean", "description": "true or false"},
 }
 _BY_SSH = _OUTSIDE | {"ssh_config": FILE}
@@ -117,6 +121,7 @@ PLACES = {
                 label_selectors.PATTERN, "labels of the pods as for kubectl, as in app=orders,role!=pooler"
             ),
             "service": text(rf"{NAME}:\d{{1,5}}", "a Service and its port, as in orders-rw:5432"),
+            LOG: {"type": "boolean", "description": "true or false"},
         },
     ),
 }

@@ -22,6 +22,7 @@ from chaosblink.platforms.place_keys import (
     CONTAINERS,
     FAILOVER,
     FAILOVER_WITHIN,
+    LOG,
     MACHINES,
     NAME,
     PLACES,
@@ -142,6 +143,7 @@ class Part:
     keys: dict[str, str] = field(default_factory=dict)
     may_lose: str = ""
     hand_over: str = ""
+    log: str | bool = True
 
     @property
     def entry(self) -> type[Entry]:
@@ -267,7 +269,7 @@ def _typed(key: str, value: Any) -> Any:
             return f"{round(1000 * scalars.duration(value))}ms"
         if key in (*FACTS, TLS):
             return "yes" if scalars.switch(value) else "no"
-        if key == "sudo":
+        if key in ("sudo", LOG):
             return scalars.switch(value)
         if key in ("service", ENDPOINT) and isinstance(value, list | str):
             return ",".join(str(each).strip() for each in (value.split(",") if isinstance(value, str) else value))

@@ -8,7 +8,7 @@ import json
 import os
 import re
 import urllib.parse
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from chaosblink.platforms.kubernetes import names
@@ -18,11 +18,12 @@ NAMED = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?
 PATTERNS = (
     re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
     re.compile(r"(?<=://)[^/\s@]+(?=@)"),
+    re.compile(r"(?i)(?<=\bpassword )E?'([^'\n]|'')*'"),
     re.compile(r"\beyJ[\w-]+\.[\w.-]+"),
     re.compile(r"""(?i)(?<=[=:\s])(Bearer|Basic)\s+[^\s'"]+"""),
     re.compile(rf"""(?i)(?<![a-z])({NAMED})["']?\s*[=:]\s*("[^"]*"|'[^']*'|[^\s,;)]+)"""),
 )
-"""Patterns of secrets: private keys, users in URLs, signed tokens, headers, and values with a telling name."""
+"""Patterns of secrets: private keys, users in URLs, passwords in SQL, tokens, headers, and telling names."""
 LEFT_OUT = "[left out]"
 SHORTEST = 6
 """Minimum length in characters; shorter values would match by chance."""
@@ -46,8 +47,10 @@ def _base64_inside(secret: bytes, shift: int) -> bytes:
     return text[(0, 2, 3)[shift] : len(text) - (0, 3, 2)[(len(secret) + shift) % 3]]
 
 
-def without_secrets(text: str) -> str:
-    """Remove the platforms' secrets, the environment's and all that looks like a secret from a text."""
+def without_secrets(text: str, known: Iterable[str] = ()) -> str:
+    """Remove the `known` secrets, the platforms', the environment's and all that looks like a secret from a text."""
+    for form in sorted({form for each in known if each.strip() for form in _forms(each)}, key=len, reverse=True):
+        text = re.sub(re.escape(form) if len(form) >= SHORTEST else rf"(?<!\w){re.escape(form)}(?!\w)", LEFT_OUT, text)
     content = text.encode(errors="replace")
     for secret in sorted(_secrets(), key=len, reverse=True):
         content = content.replace(secret, LEFT_OUT.encode())
@@ -55,6 +58,12 @@ def without_secrets(text: str) -> str:
     for pattern in PATTERNS:
         text = pattern.sub(LEFT_OUT, text)
     return text
+
+
+def _forms(secret: str) -> set[str]:
+    raw = secret.encode(errors="replace")
+    quoted = urllib.parse.quote(raw, safe=""), urllib.parse.quote_plus(raw), json.dumps(secret)[1:-1]
+    return {secret, *quoted, *(form.decode() for form in ways_to_write(raw))}
 
 
 def _secrets() -> Iterator[bytes]:

@@ -37,10 +37,11 @@ class Hold:
         self.ended = 0
         """When the fault was allowed to end; 0 until then, and if the experiment never asks."""
 
-    def tend(self, needs_time: Callable[[], bool] = bool) -> list[str]:
+    def tend(self, needs_time: Callable[[], bool] = bool, giving_up: Callable[[], object] = bool) -> list[str]:
         """Let the fault end if it is time; return what is still wrong with clients if it ends without them.
 
         Before that, `needs_time` may keep the fault, so that a slow machine is tried at the lightest load first.
+        `giving_up` is called while a fault that ends without the clients is still in place.
         """
         now = time.monotonic_ns()
         if self.ended or now < self._next_look or not awaited(self._file).exists():
@@ -51,6 +52,8 @@ class Hold:
         unserved = self._watch.unserved(self._asked, self._victims)
         if unserved and (now < self._deadline or needs_time()):
             return []
+        if unserved:
+            giving_up()
         self.ended = time.monotonic_ns()
         text_files.write_text(self._file, json.dumps({"until": self.ended, "unserved": unserved}, indent=1))
         return unserved

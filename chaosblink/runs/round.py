@@ -29,8 +29,10 @@ from chaosblink.history import (
     OWN_LOAD,
     PATIENT,
     SESSIONS,
+    STATES,
     STOCK_READS,
     Event,
+    WallClock,
     read_events,
     read_operations,
     write_lines,
@@ -46,7 +48,7 @@ from chaosblink.judgement.not_timed import NORMAL_AGAIN
 from chaosblink.judgement.slowness import WATCHED
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
-from chaosblink.runs import false_start, ledger, rates, scratch, storm_plan, wholeness
+from chaosblink.runs import evidence, false_start, ledger, rates, scratch, storm_plan, wholeness
 from chaosblink.runs.control import Control
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
@@ -90,12 +92,14 @@ def run_rounds(
         streams.rates = streams.rates.at(rates.HALF)
     left = list(planned)
     with scratch.removed(target, streams, progress) as written, ExitStack() as running:
+        running.callback(evidence.write_events, [run / each.folder for each in planned])  # the streams add the roles
         with false_start.noticed(run / planned[0].folder / GO_FILE, streams.gauge):
             running.enter_context(streams)
         while left and not streams.outdated:
             this = left.pop(0)
             which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
-            progress(f"{this.experiment}: round {which}")
+            turn = experiment.turn if isinstance(experiment, Without) else ""
+            progress(f"{this.experiment}: {turn if turn and which == '1 of 1' else f'round {which}'}")
             if this is not planned[0] and prepare():
                 streams.count_from_here()
             if experiment.storm_s:
@@ -191,7 +195,7 @@ class RoundUnderWay:
         self._final_reads(since)
         for instance in self._target.instances():  # keep the whole log of a new instance
             if text := self._target.log(instance, log_ends.get(instance.name, 0)):
-                (self._logs / f"{instance.name}.log").write_text(text)
+                (self._logs / f"{instance.name}.log").write_text(text, encoding="utf-8")
         about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
         about |= {WATCHED: True, "pace": self._streams.rates.pace, NORMAL_AGAIN: normal, **self.control.facts(normal)}
         if all(name.partition("-")[2] in ("", "1") for name in stores.written_to(self.told)):
@@ -263,7 +267,7 @@ class RoundUnderWay:
                     self._progress(event["data"]["text"])
             if time.monotonic_ns() > overdue:
                 self.control.look(partial(self._streams.watch.failing, overdue))
-            if unserved := self._hold.tend(self.control.needs_time):
+            if unserved := self._hold.tend(self.control.needs_time, partial(self._note_states, under_fault=True)):
                 self._progress(f"  undoing the fault, although service is not normal: {names(unserved)}")
             return toolkit.ended or bool(self.control.too_slow)
 
@@ -285,9 +289,13 @@ class RoundUnderWay:
             message = f"service was not normal again within {self._settles_within:g} s: {names(left)}"
             self._mark("mark", text=message)
             self._progress(f"  {message}")
+            self._note_states(under_fault=False)
         watch.forget([path.path for path in self._paths])
         self._streams.recovered(self._folder, fault["injecting"], normal=not left)
         return not left
+
+    def _note_states(self, under_fault: bool) -> None:
+        self._mark(STATES, under_fault=under_fault, **evidence.states(self._target))
 
     def _until_succeeded(self, writers: Companion, paths: list[PathSpec]) -> None:
         """Wait for the first successes on these paths; Unwell if they do not come."""
@@ -329,7 +337,8 @@ class RoundUnderWay:
         written, reads = written + stock, merged(reads, stock_reads, stock)
         copies = [copy for store in {read.store for read in reads} for copy in durability(written, reads, store)]
         if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
-            (self._folder / "lost.json").write_text(json.dumps(lost, indent=1))
+            clock = WallClock(datetime.datetime.now(datetime.UTC), time.monotonic_ns())
+            evidence.write_lost(self._folder, written, lost, clock)
 
     def _bounds(self) -> dict[str, Any]:
         component = self._experiment.component

@@ -45,6 +45,8 @@ class Without(Experiment):
     """Why its victims do not allow its fault."""
     patience_s: int = 0
     """How much longer the fault may last after its planned time, until the clients are served."""
+    turn: str = ""
+    """Its place in a run that takes several servers away in turn: `server 2 of 5`."""
 
 
 class _Way(NamedTuple):
@@ -90,6 +92,13 @@ def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> list[Experi
     """Return the experiments with each placeholder expanded, and with their victims looked up on the platform."""
     filled = {one.name: one for each in chosen for one in _filled(each, target)}
     return [_with_victims(each, target) if isinstance(each, Without) else each for each in filled.values()]
+
+
+def numbered(ordered: list[Experiment]) -> list[Experiment]:
+    """Return the experiments of a run in the same order, with the turn of each that takes away one named server."""
+    single = [each for each in ordered if isinstance(each, Without) and each.name.startswith(f"{ONE}-")]
+    turns = {each.name: replace(each, turn=f"server {n} of {len(single)}") for n, each in enumerate(single, 1)}
+    return [turns.get(each.name, each) for each in ordered] if len(single) > 1 else ordered
 
 
 def _filled(chosen: Experiment, target: FileTarget) -> list[Experiment]:

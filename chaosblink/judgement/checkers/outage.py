@@ -194,6 +194,8 @@ def commonest_errors(operations: Iterable[Operation]) -> str:
 
 
 def _reason(op: Operation) -> str:
+    if op.said:
+        return f'"{op.said}"' if op.reason in op.said else f'"{op.said}" ({op.reason})'
     return op.reason if op.reason.startswith(op.request) else f"{op.reason} ({op.request})"
 
 

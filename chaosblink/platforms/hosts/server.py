@@ -10,6 +10,11 @@ from typing import Any, NamedTuple
 from chaosblink.instances import Lifetime, PlatformError
 from chaosblink.platforms.hosts.shared_shells import SharedShell
 from chaosblink.platforms.hosts.shell import ANSWER_S, Host, Shell, assigned, script
+from chaosblink.platforms.logs import READ
+from chaosblink.platforms.place_keys import LOG
+
+_LOG_SIZE = 'if [ -e "$1" ]; then [ -f "$1" ] && wc -c <"$1"; else echo 0; fi'
+"""Fails for a pipe or a device, because reading one would take the lines away from their reader."""
 
 
 class Location(NamedTuple):
@@ -105,6 +110,25 @@ class HostedServer:
     def output_of(self, words: list[str], within: float = ANSWER_S) -> str:
         """Run a command in the container or on the machine of the server."""
         return self.shell.run(f"inside {shlex.join(words)}", within)
+
+    def log_end(self) -> int:
+        """Return the size of the entry's log file or, without one, the time on the server's host."""
+        if self._log_file:
+            return int(self.output_of(["sh", "-c", _LOG_SIZE, "sh", self._log_file]).rpartition("\n")[2])
+        return int(self.shell.run("date +%s"))
+
+    def log(self, after: int) -> str:
+        """Return the first READ bytes that the server has logged after that result of `log_end`."""
+        reader = f"output_since {after}"
+        if self._log_file:
+            start = after if self.log_end() >= after else 0  # it was rotated
+            reader = f"inside tail -c +{start + 1} {shlex.quote(self._log_file)}"
+        return self.shell.run(f"{reader} 2>&1 | head -c {READ}")
+
+    @property
+    def _log_file(self) -> str:
+        named = self.entry.get(LOG)
+        return named.replace("{name}", self.name.rpartition("@")[2]) if isinstance(named, str) else ""
 
     def firewall_tool(self, **way: str) -> str:
         """Return `nft` or `iptables`, whichever may change the server's network in this way; empty if neither."""

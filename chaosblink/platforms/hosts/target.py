@@ -5,12 +5,13 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import re
 import shlex
 import shutil
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import asdict, replace
 from functools import cached_property
 from pathlib import Path
@@ -28,6 +29,7 @@ from chaosblink.platforms.hosts.server import HostedServer, Location
 from chaosblink.platforms.path_keys import without_header_values
 from chaosblink.platforms.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
 from chaosblink.platforms.platform_file import Parts
+from chaosblink.platforms.redaction import NAMED, SHORTEST
 from chaosblink.state import state_root, unwritable, write_private
 
 SERVERS: dict[str, type[HostedServer]] = {
@@ -197,6 +199,26 @@ class HostsTarget(FileTarget):
     def output_of(self, instance: Instance, words: list[str], within: float) -> str:
         """Run a command in the container or on the machine of an instance."""
         return self.server(instance).output_of(words, within)
+
+    def log_end(self, instance: Instance) -> float:
+        with suppress(PlatformError, ValueError):
+            if self.parts[instance.component].log and not self.parts.managed:
+                return self.server(instance).log_end()
+        return -1
+
+    def _raw_log(self, instance: Instance, after: float) -> str:
+        if self.parts.managed:
+            return ""
+        if after < 0:
+            raise PlatformError("its end was not found when the round began; check the entry's `log` and `sudo`")
+        return self.server(instance).log(int(after))
+
+    def _own_secrets(self, instance: Instance) -> list[str]:
+        server = self.server(instance)
+        variables = engine.variables(server.inspected()) if isinstance(server, Container) else {}
+        return [
+            value for name, value in variables.items() if re.search(f"(?i){NAMED}", name) and len(value) >= SHORTEST
+        ]
 
     def _located(self, name: str) -> dict[str, Any]:
         kind, server = self.servers[name]

@@ -17,7 +17,7 @@ from chaosblink.components.other_servers import is_other
 from chaosblink.components.signs import IN_FRONT
 from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import Instance, PlatformError, Service, Services, authority, refuse
-from chaosblink.platforms import path_keys, platform_file
+from chaosblink.platforms import logs, path_keys, platform_file
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
@@ -268,6 +268,9 @@ class DescribedTarget(KubernetesTarget, FileTarget):
 
     def _header_secret(self, key: str, source: str) -> str:
         return _in_header(self.api, self.parts, key, source)
+
+    def _raw_log(self, instance: Instance, after: float) -> str:
+        return self._pod_log(instance, after, limitBytes=logs.READ, timestamps="true")
 
     def _hang_up_cause(self, servers: list[Instance]) -> str:
         specs = [(self.member(each).pod or {}).get("spec", {}) for each in servers]

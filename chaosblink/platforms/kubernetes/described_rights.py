@@ -51,7 +51,9 @@ def needed(api: Api, parts: Parts, image: str, pull_secret: str = "", also: tupl
     _place(api, parts, agent_placement.daemon_set(own))
     # This policy lets a run change nothing of a node but its cordon.
     own += [each for each in suite if nodes and each["metadata"]["name"] == "chaosblink-run-nodes"]
-    return [namespace, *tls, *pulling, *own, *render("described", named=_named(parts), also=sorted(also), nodes=nodes)]
+    logged = [part.namespace for part in parts.values() if part.log]
+    roles = render("described", named=_named(parts), also=sorted(also), nodes=nodes, logged=logged)
+    return [namespace, *tls, *pulling, *own, *roles]
 
 
 def _place(api: Api, parts: Parts, agents: Json) -> None:

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import datetime
+import math
 import platform
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import Any
 
 from chaosblink.instances import Instance, Lifetime, PlatformError
 from chaosblink.platforms.holding import handed_on
@@ -59,6 +62,18 @@ class KubernetesTarget(Target):
         if member.pod is None:
             raise PlatformError(f"{instance.name} is down: it has no pod")
         return output_of(self.api, (member.namespace, instance.name, member.box), command, typed, within)
+
+    def _pod_log(self, instance: Instance, after: float, **options: Any) -> str:
+        """Return the logs of the previous and the current container since `after`."""
+        member = self.member(instance)
+        if (box := member.container) is None:
+            return ""
+        if after:
+            options["sinceSeconds"] = max(1, math.ceil(time.time() - after))
+        restarted = box.get("restartCount") and "terminated" in box["lastState"]
+        queries = [options | {"previous": "true"}, options] if restarted else [options]
+        where = member.namespace, instance.name, member.box
+        return "".join(f"{line}\n" for query in queries for line in self.api.lines(*where, **query))
 
     @contextmanager
     def hold(self) -> Iterator[None]:

@@ -210,6 +210,7 @@ ADVICE = PostgresqlAdvice(
     {
         "password authentication failed|SASL authentication failed|role .* does not exist": WRONG_ACCOUNT,
         "database .* does not exist|no such database": "set dbname",
+        "is delayed on purpose": "a round cannot wait for it, so leave it out of the entry and count it in `unlisted`",
         "no pg_hba.conf entry": "admit {clients} in pg_hba.conf",
         "serializable mode in a hot standby": "use an account whose default_transaction_isolation is 'read committed'",
         "server does not support SSL": "the server speaks no TLS, so leave out ca.crt, tls and sslmode",

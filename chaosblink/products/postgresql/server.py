@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -168,6 +169,20 @@ class Postgresql(Server):
             troubles.append("synchronous_standby_names does not name the standbys")
         return Findings(troubles, f"primary {primary.name}, {len(standbys)} standbys streaming through slots")
 
+    def _why_behind(self, follower: Instance) -> str:
+        with suppress(psycopg.Error), self.client(follower) as asked:
+            if (delay := _value(asked, "SHOW recovery_min_apply_delay")) != "0":
+                return f"is delayed on purpose (recovery_min_apply_delay is {delay})"
+        return ""
+
+    def obstacles(self, instance: Instance) -> list[str]:
+        """Say what the account's hanging writes wait for."""
+        with self.client(instance) as asked:
+            events = [event for (event,) in asked.execute(_WAITING)]
+            standbys = _value(asked, "SHOW synchronous_standby_names")
+        meanings = {"IPC/SyncRep": f"a synchronous standby (SyncRep; synchronous_standby_names is {standbys})"}
+        return [f"writes on {instance.name} waited for {meanings.get(event, event)}" for event in events]
+
     def client(self, instance: Instance | None = None) -> psycopg.Connection[Any]:
         """A connection with the application's account, through the service or to one server."""
         return self._connect(instance, *map(self.service.value, ("username", "dbname", "password")))
@@ -260,6 +275,12 @@ TROUBLE = """
 SELECT CASE WHEN NOT pg_is_in_recovery() THEN ''
     WHEN pg_is_wal_replay_paused() THEN 'has paused its replay'
     WHEN NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming') THEN 'does not stream' END
+"""
+
+_WAITING = """
+SELECT DISTINCT wait_event_type || '/' || wait_event FROM pg_stat_activity
+WHERE state = 'active' AND usename = current_user AND query ~ 'INSERT INTO chaos' AND wait_event IS NOT NULL
+  AND now() - query_start > '1 s'
 """
 
 REPLICATION = """

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import httpx
@@ -28,8 +29,11 @@ SELECT pg_is_in_recovery(), has_function_privilege('pg_read_file(text, bigint, b
 """Patroni and repmgrd keep a session on their server, and every account sees the names of sessions."""
 READ = "SELECT pg_read_file(%s, 0, 1000000, true)"
 
-PATRONI = {"ttl": 30, "loop_wait": 10}
+PATRONI = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "primary_start_timeout": 300}
 """Patroni's defaults, in seconds."""
+_LEAST_TTL = 20
+"""Seconds to which Patroni raises a lower `ttl`, although it still shows the stored one. Version 3.0 does not."""
+_OWN_PID_FILE = re.compile(r"/postmaster\.pid$|/run/postgresql/")
 PATRONI_PORT = 8008
 ASK_PATRONI = (
     "from http.client import HTTPConnection as C; "
@@ -58,7 +62,7 @@ def of_standby(target: Deployment, connect: Callable[[Instance], Connection]) ->
                 continue
             if any(name.startswith("Patroni") for name in filter(None, sessions)):
                 text = (reads_files and _file(link, "patroni.dynamic.json")) or _from_patroni(target, server)
-                return list(of_patroni(text))
+                return list(of_patroni(text, _spares_patroni(target)))
             if "repmgr" in sessions:
                 return list(of_repmgr(_repmgr_conf(target, server, link, reads_files)))
             break
@@ -95,14 +99,44 @@ def _repmgr_conf(target: Deployment, server: Instance, link: Connection, reads_f
     return next((text for text in texts if text and "node_id" in text), "")
 
 
-def of_patroni(configuration: str) -> Iterator[Wait]:
-    """Yield the wait for the leader's key to expire. With etcd 3, it may have been renewed two loops ago."""
-    with suppress(ValueError, TypeError):
-        live = PATRONI | json.loads(configuration)
-        ttl, loop = float(live["ttl"]), float(live["loop_wait"])
-        says = f"Patroni waits up to {ttl:g} s for its leader"
-        least = 1000 * (ttl - 2 * loop - 1)
-        yield Wait(LEADER, least, 1000 * ttl, says, ("ttl",), WORK_MS + PEERS_MS, only_if_sudden=True)
+def _spares_patroni(target: Any) -> bool:
+    """Return whether the entry names only PostgreSQL's own process. A container, pod or unit includes Patroni."""
+    files = target.parts["postgresql"].written.get("pid_file") if hasattr(target, "parts") else None
+    return files is not None and all(map(_OWN_PID_FILE.search, [files] if isinstance(files, str) else files))
+
+
+def of_patroni(configuration: str, spared: bool = False) -> Iterator[Wait]:
+    """Yield the waits until the leader's key is free. A Patroni that is `spared` by a kill keeps it for a while."""
+    with suppress(ValueError, TypeError, AttributeError):
+        stored = json.loads(configuration)
+        live = PATRONI | {name.replace("master_", "primary_"): value for name, value in stored.items()} | stored
+        ttl, loop, retry, start = (float(live[name]) for name in PATRONI)
+        values = {name: str(live[name]) for name in PATRONI}
+        values |= {name: str(live.get(name, False)).lower() for name in ("synchronous_mode", "synchronous_mode_strict")}
+        for wait in _of_ttl(ttl, loop, retry):
+            yield replace(wait, values=values, faults="pause|isolate" if spared else "")
+        if spared:
+            says = f"Patroni outlived PostgreSQL, and tries for up to {start:g} s to start it again"
+            names = ("primary_start_timeout",) if start else ()
+            yield Wait(LEADER, 1000 * start, 1000 * (start + 2 * loop), says, names, faults="kill")
+
+
+def _of_ttl(ttl: float, loop: float, retry: float) -> Iterator[Wait]:
+    """Yield the wait for the key to expire, and name `ttl` only if it can be lowered."""
+
+    def expiry(seconds: float, limit: str, *names: str) -> Wait:
+        says = f"Patroni waits up to {seconds:g} s for its leader"
+        least = 1000 * (seconds - 2 * loop - 1)  # with etcd 3, it may have been renewed two loops ago
+        return Wait(LEADER, least, 1000 * seconds, says, names, WORK_MS + PEERS_MS, only_if_sudden=True, limit=limit)
+
+    if ttl > _LEAST_TTL:
+        rule = f"at least `loop_wait` + 2 x `retry_timeout`, now {loop + 2 * retry:g} s"
+        yield expiry(ttl, f"That must be at least {_LEAST_TTL} s, and {rule}", "ttl")
+    elif ttl == _LEAST_TTL:
+        yield expiry(ttl, "That is the least that it supports")
+    else:
+        yield expiry(_LEAST_TTL, f"Its ttl is {ttl:g} s, but current versions raise that to {_LEAST_TTL} s")
+        yield expiry(ttl, f"Current versions raise that to {_LEAST_TTL} s")
 
 
 def of_repmgr(configuration: str) -> Iterator[Wait]:

@@ -14,6 +14,7 @@ from typing import Any
 
 import psycopg
 
+from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
@@ -76,7 +77,17 @@ def reason(error: BaseException) -> str:
     for name, pattern in _REFUSALS.items():
         if pattern.search(text):
             return name
+    if _own_words(error):
+        return "login-refused"
     return f"{type(error).__name__}: {text.strip().splitlines()[-1][:80] if text.strip() else ''}"
+
+
+def _own_words(error: BaseException) -> str:
+    """Return the message of a server or pooler. For a failed login, libpq has it only within its own text."""
+    if isinstance(error, psycopg.Error) and error.sqlstate:
+        return error.diag.message_primary or ""
+    found = re.search(r"failed: (?:FATAL|ERROR): +(.+)", str(error))
+    return found[1] if found else ""
 
 
 RECONNECT_APART_S = 0.1
@@ -186,6 +197,7 @@ class PostgresqlPath:
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """An autocommit INSERT is its own COMMIT: once sent, only a SQLSTATE on the list proves failure."""
+        attempt.said = quotes.safe(_own_words(error), [self._options.get("password", "")])
         return judge(error, attempt, is_certain(error), reason(error))
 
     async def _take(self) -> Connection:

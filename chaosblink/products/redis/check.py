@@ -87,6 +87,23 @@ def of_failover(watched: Told, replicas: list[Told], needed: str, demand: Demand
         yield Concern(f"min-replicas-to-write is {needed}, but a new master has {len(replicas) - 1} replicas, {cannot}")
 
 
+def no_quorum(sentinel: redis.Redis, master: str) -> str:
+    """Return a Sentinel's words if it could not start a failover now; empty if it could, or if we may not ask."""
+    try:
+        sentinel.execute_command("SENTINEL", "CKQUORUM", master)
+    except redis.ResponseError as error:
+        if str(error).startswith("NOQUORUM"):
+            return f'SENTINEL CKQUORUM {master} answers "{error}"'
+    return ""
+
+
+def of_quorum(sentinel: redis.Redis, master: str, unlisted: int) -> Iterator[Concern]:
+    """Yield a warning if a Sentinel says that no failover is possible. It knows `unlisted` more peers than the file."""
+    if said := no_quorum(sentinel, master):
+        step = f"; it counts {unlisted} more than the file, so start those or run SENTINEL RESET on each Sentinel"
+        yield Concern(f"no failover is possible: {said}{step if unlisted > 0 else ''}")
+
+
 EVICTIONS = "evictions.jsonl"
 """Samples of the servers' counters in a round's folder, because a killed master takes its counter with it."""
 

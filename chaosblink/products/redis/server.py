@@ -315,6 +315,13 @@ class Sentinel(_RedisOrSentinel):
         found = super().examine()
         return self.agreement(self._redis.masters()) if self._redis.has_administrator and not found.troubles else found
 
+    def obstacles(self, instance: Instance) -> list[str]:
+        """Ask whether enough Sentinels are left for a failover."""
+        from chaosblink.products.redis.check import no_quorum  # imports the client library
+
+        with self.client(instance) as asked:
+            return [said for *_, master in self.asks(self.known).commands if (said := no_quorum(asked, master))]
+
     def agreement(self, real: dict[int, list[Instance]]) -> Findings:
         """Check that each Sentinel knows all its peers, and sees the real master of every set as up."""
         everyone, troubles = self.instances(), []

@@ -165,7 +165,10 @@ class Redis(Store):
                 replicas.append(info)
         for sentinel in self.spec.of("sentinel"):
             needed = self._setting(leader, "min-replicas-to-write")
-            yield from redis_check.of_failover(self._watched(sentinel), replicas, needed, demand)
+            yield from redis_check.of_failover(watched := self._watched(sentinel), replicas, needed, demand)
+            unlisted = int(watched["num-other-sentinels"]) + 1 - len(self.spec.of("sentinel"))
+            with self._sentinel(sentinel) as link:
+                yield from redis_check.of_quorum(link, self._route.master, unlisted)
 
     def watch_policy(self) -> None:
         if self.spec.states("redis", "never_evicts"):

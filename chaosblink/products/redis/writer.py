@@ -13,6 +13,7 @@ from redis.asyncio import Connection
 from redis.exceptions import ConnectionError as Lost
 from redis.exceptions import RedisError, ResponseError
 
+from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Kept, Path, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
@@ -214,6 +215,7 @@ class RedisPath(Path):
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """Once sent, only an error reply to the write itself proves that nothing was appended."""
+        attempt.said = quotes.safe(str(error), [self._password]) if code(error) else ""
         if attempt.step:
             return "unknown", f"{attempt.step}:{reason(error)}"
         return judge(error, attempt, is_certain(error), reason(error))
@@ -361,6 +363,7 @@ class RedisReadPath(Path):
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """A read without a result has failed, because a read leaves nothing that could appear later."""
+        attempt.said = quotes.safe(str(error), [self._password]) if code(error) else ""
         return judge(error, attempt, True, reason(error))
 
 

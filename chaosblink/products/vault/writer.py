@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar, Self
 
 import aiohttp
 
+from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge
 from chaosblink.clients.https import session, trust
 from chaosblink.clients.prober import RETRY_AFTER_S
@@ -95,6 +97,14 @@ class Answered(Exception):
     def __init__(self, status: int) -> None:
         super().__init__(f"http-{status}")
         self.status = status
+
+
+def _own_words(body: bytes) -> str:
+    """Return the errors in an answer of Vault; nothing for a proxy's page."""
+    try:
+        return "; ".join(json.loads(body)["errors"])
+    except (ValueError, LookupError, TypeError):
+        return ""
 
 
 def is_certain(error: BaseException) -> bool:
@@ -199,8 +209,9 @@ class VaultPath:
             **_certified(way),
             trace_request_ctx=attempt,
         ) as answer:
-            await answer.read()
+            body = await answer.read()
             if not 200 <= answer.status < 300:
+                attempt.said = quotes.safe(_own_words(body), [headers.get("X-Vault-Token", "")])
                 raise Answered(answer.status)
             attempt.server = answer.headers.get("X-Vault-Raft-Node-ID", answer.headers.get("X-Served-By", ""))
 

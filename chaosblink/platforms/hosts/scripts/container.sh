@@ -59,6 +59,7 @@ left_dependants() {
   done
 }
 
+output_since() { "$engine" logs --timestamps --since "$1" "$container"; }
 last_output() { "$engine" logs --tail 3 "$container"; }
 
 freeze() { "$engine" pause "$container"; }

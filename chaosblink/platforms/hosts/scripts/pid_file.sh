@@ -38,3 +38,6 @@ start_output() {
 dependants() { :; }
 revive() { :; }
 left_dependants() { :; }
+
+# Only the entry's `log` can tell where such a server writes.
+output_since() { :; }

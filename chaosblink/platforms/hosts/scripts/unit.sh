@@ -77,4 +77,5 @@ left_dependants() {
   done
 }
 
+output_since() { journalctl --no-pager --utc --output short-precise --since "@$1" --unit "$unit"; }
 last_output() { journalctl --quiet --no-pager --output cat --lines 3 "_SYSTEMD_UNIT=$unit"; }

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import math
 import os
 import threading
-import time
 from functools import cached_property
 from pathlib import Path
 from typing import Any, NoReturn
@@ -22,7 +20,6 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api
-from chaosblink.platforms.kubernetes.listing import Member
 from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
 from chaosblink.state import state_root, write_private
 
@@ -128,13 +125,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def log(self, instance: Instance, after: float = 0) -> str:
         """Return the logs of the current and the previous container since `after`."""
-        member = self.member(instance)
-        if member.container is None:
-            return ""
-        since: dict[str, Any] = {"sinceSeconds": max(1, math.ceil(time.time() - after))} if after else {}
-        restarted = member.container.get("restartCount") and "terminated" in member.container["lastState"]
-        earlier = self._log_of(member, since | {"previous": "true"}) if restarted else ""
-        return earlier + self._log_of(member, since)
+        return self._pod_log(instance, after)
 
     def cannot(self, fault: str) -> str:
         """Return why a fault is impossible here; empty if it is possible."""
@@ -173,10 +164,6 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     def _edge(self) -> str:
         service = self.api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
         return str(service["spec"]["clusterIP"])
-
-    def _log_of(self, member: Member, options: dict[str, Any]) -> str:
-        where = (member.namespace, member.instance.name, member.box)
-        return "".join(f"{line}\n" for line in self.api.lines(*where, **options))
 
     def _keep_shared_files(self) -> None:
         """Store a copy of the edge's configuration where the edge's component reads it."""

@@ -1,0 +1,83 @@
+"""Records what helps to find the cause of a broken promise: the servers' states, and times that fit their logs."""
+
+from __future__ import annotations
+
+import csv
+import json
+from collections.abc import Collection, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from chaosblink import components
+from chaosblink.components.questions import Answer
+from chaosblink.history import LOST_WRITES, WALL_EVENTS, Event, Operation, WallClock, read_events
+from chaosblink.instances import Instance
+from chaosblink.platforms import Target
+
+
+def states(target: Target) -> dict[str, object]:
+    """Ask every server for its state, and return the data of a STATES event. No error ends the round."""
+    found = []
+    with suppress(Exception), ThreadPoolExecutor() as pool:  # a cluster's API may be away
+        found = list(pool.map(partial(_of_component, target), target.components()))
+    servers = {name: state for each, _ in found for name, state in each.items()}
+    return {"servers": servers, "obstacles": [line for _, lines in found for line in lines]}
+
+
+def _of_component(target: Target, name: str) -> tuple[dict[str, str], list[str]]:
+    found, obstacles = {each.name: "could not be asked" for each in target.instances(name)}, []
+    with suppress(Exception):  # client libraries raise their own types
+        servers = components.of(target, name)
+        answers = servers.answers()
+        found |= {each.name: _state(target, each, answer) for each, answer in answers.items()}
+        for instance in (each for each, answer in answers.items() if answer.role):
+            with suppress(Exception):
+                obstacles += servers.obstacles(instance)
+    return found, obstacles
+
+
+def _state(target: Target, instance: Instance, answer: Answer) -> str:
+    if answer.role:
+        return answer.role if answer.attached else f"{answer.role} without a leader"
+    with suppress(Exception):  # its machine may be cut off
+        if not target.lifetime(instance):
+            return "down"
+    return "no answer"
+
+
+def write_lost(folder: Path, written: Iterable[Operation], lost: dict[str, list[str]], clock: WallClock) -> None:
+    """Write the ids that each server lacks, and a table that says when and how each one was acknowledged."""
+    (folder / "lost.json").write_text(json.dumps(lost, indent=1))
+    lacks = {server: set(ids) for server, ids in lost.items()}
+    with (folder / LOST_WRITES).open("w", encoding="utf-8", newline="") as file:
+        table = csv.writer(file)
+        table.writerow(["acknowledged", "id", "path", "acknowledged by", "missing on"])
+        for op in sorted(written, key=lambda op: op.end):
+            if servers := [server for server, ids in lacks.items() if op.id in ids]:
+                table.writerow([clock.exactly(op.end), op.id, op.path, op.server, " ".join(servers)])
+
+
+def write_events(folders: Collection[Path]) -> None:
+    """Write the faults and changes of each round that was recorded, with the time of day."""
+    for folder in folders:
+        with suppress(OSError, ValueError):
+            if clock := WallClock.of(json.loads((folder / "round.json").read_text(encoding="utf-8"))):
+                changes = _changes(read_events(folder / "timeline.jsonl"))
+                lines = "".join(f"{clock.exactly(at)} {what}\n" for at, what in changes)
+                (folder / WALL_EVENTS).write_text(lines, encoding="utf-8")
+
+
+def _changes(events: Iterable[Event]) -> Iterator[tuple[int, str]]:
+    roles: dict[str, str] = {}
+    for event in events:
+        data = event.data
+        if event.kind == "fault":
+            step = "took effect" if data.get("event") == "bitten" else data.get("event")
+            yield event.at, f"{data.get('fault', 'fault')} {' '.join(data.get('victims') or ())}: {step}"
+        elif event.kind == "mark" and "text" in data:
+            yield event.at, data["text"]
+        elif event.kind == "role" and roles.get(data["instance"]) != data["role"]:
+            roles[data["instance"]] = data["role"]
+            yield event.at, f"{data['instance']}: {data['role'] or 'no answer'}"
