@@ -23,6 +23,8 @@ class Failure:
     measured: Mapping[str, Any]
     bound: Any
     experiment: str = ""
+    failed_over: bool = False
+    """Whether another server was seen to take over in that round."""
 
     @property
     def lost_writes(self) -> bool:

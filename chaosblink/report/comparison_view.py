@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from statistics import median
 
+from chaosblink.judgement.checkers.finding import names
 from chaosblink.report.conditions import moment
 from chaosblink.report.verdict_view import FAIL, NO_FIGURE, PASS, Row, amount, counted
 from chaosblink.signoff.comparison import (
@@ -162,9 +163,15 @@ def lines(compared: Comparison, everything: bool = False) -> Iterator[str]:
     differences = [f"  {name}: {old} -> {new}" for name, old, new in compared.differences()]
     if len(differences) > LISTED and not everything:
         differences[LISTED:] = [f"  and {len(differences) - LISTED} more: --all lists them"]
-    yield from ("", "differences:" if differences else "Versions and configuration are the same.", *differences)
+    yield from ("", "differences:" if differences else _same(compared), *differences)
     if compared.tested:
         yield from ("", method(compared))
+
+
+def _same(compared: Comparison) -> str:
+    if only_one := compared.old.live_settings.keys() ^ compared.new.live_settings.keys():
+        return f"No difference was found, but only one run recorded {names(sorted(only_one))}."
+    return "Versions and configuration are the same, as far as the runs recorded them."
 
 
 def trend_view(own: Snapshot, runs: Sequence[Entry]) -> Row | None:

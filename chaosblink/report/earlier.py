@@ -35,9 +35,6 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
     """Return the snapshot of a judged and measured run."""
     faults = {fault.experiment: fault for fault in summary.faults}
     sampled = {promise.id for promise in promises.of_run(run.folder) if promise.checker not in NOT_SAMPLED}
-    bounds = (
-        pair for each in experiments for one in each.rounds for pair in pairs(one.recorded.settings.get("bounds"))
-    )
     return Snapshot(
         name=run.folder.resolve().name,
         wall=text(run.facts.get("wall")),
@@ -46,7 +43,7 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         commit=summary.commit,
         versions=dict(pairs(run.facts.get("versions"))),
         values={name: value for name, value in pairs(run.facts.get("values")) if value != text(None)},
-        live_settings={name.replace(".inputs.", "."): value for name, value in bounds if ".inputs." in name},
+        live_settings=_live_settings(run, experiments),
         machine=dict(pairs(run.facts.get("machine"))),
         experiments={each.name: _experiment(each, faults[each.name]) for each in experiments},
         figures={
@@ -58,6 +55,20 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         logins_through=summary.logins_through,
         rates=load(run),
     )
+
+
+def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
+    """Return what the servers said about their settings: in the check, and before each round."""
+    found = dict(pairs(run.facts.get("settings") or {}))
+    for one in (one for each in experiments for one in each.rounds):
+        bounds = pairs(one.recorded.settings.get("bounds"))
+        found |= {name.replace(".inputs.", "."): value for name, value in bounds if ".inputs." in name}
+        for wait in one.course.waits:
+            prefix = f"{one.course.component}."
+            found |= {prefix + name: value for name, value in wait.values.items()}
+            if unknown := [name for name in wait.settings if prefix + name not in found]:
+                found[f"{prefix}{', '.join(unknown)} in words"] = wait.says
+    return found
 
 
 def _figure(row: Row, sampled: bool) -> Figure:
@@ -90,7 +101,9 @@ def snapshot_of(folder: Path) -> Snapshot:
         signer = statement.decision.by if statement.decision.accepted else ""
         return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by=signer)
     if (folder / FIGURES).exists():
-        return replace(snapshot.read(folder / FIGURES, Snapshot), signed_by="")
+        taken = snapshot.read(folder / FIGURES, Snapshot)
+        checked = read_object(folder / "run.json", {}).get("settings") or {}  # earlier releases left these out
+        return replace(taken, signed_by="", live_settings=dict(pairs(checked)) | taken.live_settings)
     check_folder(folder)
     stored = read_rows(folder, []) if (folder / "verdicts.json").exists() else []
     verdicts = stored or [asdict(verdict) for verdict in judge(folder)]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from dataclasses import dataclass, field, replace
 
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, WRITES, Wait
@@ -17,6 +18,7 @@ CLIENTS, FAULT, OTHER = "clients", "fault", "other"
 SHORTEST_MS = 150.0
 """A shorter stage counts to the one before it, because the probers are hardly more precise."""
 PRICE = "Shorter timeouts make false failovers more likely."
+_RETURNING = "to recover from it"
 NOT_READ = "The failover's settings could not be read."
 
 
@@ -31,6 +33,8 @@ class Spent:
     cause: str = ""
     settings: list[str] = field(default_factory=list)
     unexplained: bool = False
+    limit: str = ""
+    """How far the product lets those settings be lowered."""
 
     @property
     def ms(self) -> float:
@@ -48,7 +52,7 @@ def explained(downtime: Downtime) -> tuple[str, list[Spent]]:
         return f"{_total(away)}, from several faults in a row; they are not divided into stages.", []
     stages = [_with_cause(each, course) for each in _stages(away)]
     said = [f"{_total(away)}: {', then '.join(_parts(stages, away.ms))}."]
-    said += [f"{each.cause}{_names(each.settings)}." for each in stages if each.cause]
+    said += [f"{part}." for each in stages for part in (each.cause + _names(each.settings), each.limit) if part]
     if any(each.settings for each in stages):
         said.append(PRICE)
     if any(each.unexplained and each.stage == LEADER for each in stages) and not _waits(course, LEADER):
@@ -85,7 +89,7 @@ def _stages(away: Away) -> list[Spent]:
     start, back = outage.spans[0] if outage.ms == 0 else (0.0, outage.at_least_ms)
     never = outage.ms is None
     later = away.ms - (back - start)
-    for stage, at, words in _moments(away):
+    for stage, at, words in _moments(away, back):
         if at is None or (never and at >= back):
             continue
         end = min(at, back)
@@ -96,22 +100,27 @@ def _stages(away: Away) -> list[Spent]:
         found.append(Spent(OTHER, start, back, _rest(away, found)))
     else:
         found[-1] = replace(found[-1], end_ms=back)
+    undone = away.round.course.undone_ms or 0.0
+    held = sum(undone - begin for begin, end in outage.spans if back <= begin < undone <= end)
+    if SHORTEST_MS <= held <= later:
+        found.append(Spent(FAULT, back, back + held, "in a later interruption until the fault ended"))
+        back, later = back + held, later - held
     if later >= 1:
         found.append(Spent(OTHER, back, back + later, "in later interruptions"))
     return found
 
 
-def _moments(away: Away) -> list[tuple[str, float | None, str]]:
+def _moments(away: Away, back_ms: float) -> list[tuple[str, float | None, str]]:
     """Return each stage with its end and its words, in their order."""
     course, path = away.round.course, away.outage.path
     is_own = path.startswith(OWN_PATH)
-    led_ms = course.leader_ms if is_own or store_of(path) == away.round.recorded.store else None
-    outlasted = course.undone_ms is not None and course.undone_ms < min(led_ms or math.inf, away.outage.at_least_ms)
+    led_ms = course.leader_ms if is_own or store_of(path) == course.store else None
+    outlasted = course.undone_ms is not None and course.undone_ms < min(led_ms or math.inf, back_ms)
     words = f"until the fault ended{' without a failover' if course.leader_was_hit else ''}"
     held = (FAULT, course.undone_ms if outlasted else None, words)
     if led_ms is None:
         return [held]
-    working = class_of(away.round.recorded.led).working
+    working = class_of(course.component).working
     follower = f"a {working[-1]}" if len(working) == 2 else "another server"
     led = "until the old leader led again" if course.restarted else f"until {follower} led"
     proxy = next((wait.proxy for wait in _waits(course, PROXY) if wait.proxy), "the service")
@@ -129,20 +138,30 @@ def _rest(away: Away, before: list[Spent]) -> str:
     if away.outage.ms is None:
         no_leader = away.round.course.leader_was_hit and not before
         return "in which no server took over" if no_leader else "in which writes did not return"
-    return "until writes succeeded again"
+    return _RETURNING if before and before[-1].stage == FAULT else "until writes succeeded again"
 
 
 def _waits(course: Course, stage: str) -> list[Wait]:
-    return [wait for wait in course.waits if wait.stage == stage]
+    return [wait for wait in course.waits if wait.stage == stage and re.search(wait.faults, course.fault)]
+
+
+def _outlasting(spent: Spent, course: Course) -> Wait | None:
+    """Return the wait that allowed no failover before we gave up on one."""
+    waits = _waits(course, LEADER)
+    if spent.stage != FAULT or not (course.leader_was_hit and course.sudden and course.held and waits):
+        return None
+    return waits[0] if all(wait.least_ms > (course.undone_ms or 0) for wait in waits) else None
 
 
 def _with_cause(spent: Spent, course: Course) -> Spent:
     """Add the wait that accounts for a stage, or else mark it as unexplained unless it is brief."""
     for wait in _waits(course, spent.stage):
         if _applies(wait, spent, course) and wait.accounts_for(spent.start_ms, spent.end_ms):
-            return replace(spent, cause=wait.says, settings=list(wait.settings))
+            return replace(spent, cause=wait.says, settings=list(wait.settings), limit=wait.limit)
+    if wait_ahead := _outlasting(spent, course):
+        return replace(spent, cause=wait_ahead.says, settings=list(wait_ahead.settings), limit=wait_ahead.limit)
     usual_ms = WORK_MS if course.planned and spent.stage == LEADER else BRIEF_MS
-    return replace(spent, unexplained=spent.stage != FAULT and spent.ms >= usual_ms)
+    return replace(spent, unexplained=spent.stage != FAULT and spent.ms >= usual_ms and spent.words != _RETURNING)
 
 
 def _applies(wait: Wait, spent: Spent, course: Course) -> bool:

@@ -19,6 +19,7 @@ from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
+from chaosblink.report.evidence import Evidence, evidence
 from chaosblink.report.recovery import Blame, Course, blame, course, has_leader
 from chaosblink.report.served import Served, served
 from chaosblink.report.staged import Hit, hits
@@ -80,6 +81,7 @@ class RoundFigures:
     served: Served = field(default_factory=Served)
     overlaps: list[TwoLeaders] = field(default_factory=list)
     course: Course = field(default_factory=Course)
+    evidence: Evidence = field(default_factory=Evidence)
 
     @property
     def name(self) -> str:
@@ -178,8 +180,9 @@ def figures(recorded: Round) -> RoundFigures:
     redundant = recorded.settings.get("redundant_ms")
     up = next((one.outage.recovered_at for one in paths if one.path == "login" and one.outage), None)
     operations = [*shown.operations, *(load.operations if load else ())]
-    errors = Counter((one.path, one.outcome, one.reason) for one in operations if one.outcome != "ok")
+    errors = Counter((one.path, one.outcome, one.said or one.reason) for one in operations if one.outcome != "ok")
     stages = blame(recorded, None if up is None or t0 is None else (up - t0) / 1e6)
+    way_back = course(recorded, stages)
     return RoundFigures(
         shown,
         journal,
@@ -198,7 +201,8 @@ def figures(recorded: Round) -> RoundFigures:
         *class_of(recorded.led).kinds_of_writes(recorded),
         served(recorded),
         two_leaders(recorded),
-        course(recorded, stages),
+        way_back,
+        evidence(recorded, way_back),
     )
 
 

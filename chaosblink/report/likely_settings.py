@@ -1,21 +1,58 @@
-"""Names the setting that probably broke a promise, where the run's evidence supports it."""
+"""Chooses the evidence for a broken promise, and names a setting as its cause only where that evidence supports it."""
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.advice import Failure
-from chaosblink.report.verdict_view import class_of
+from chaosblink.report.downtime import Judged
+from chaosblink.report.figures import RoundFigures
+from chaosblink.report.verdict_view import FAIL, NOT_TIMED, ORDER, UNKNOWN, Row, class_of, word_of
+
+
+def evidence_of(judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> str:
+    """Return the evidence of the worst round that did not keep a promise; nothing if all were kept."""
+    red = [row for row, _ in judged if word_of(row) in (FAIL, UNKNOWN, NOT_TIMED)]
+    worst = min(map(word_of, red), key=ORDER.index, default="")
+    named = [one for row in red if word_of(row) == worst for one in _named(row, rounds) if one.evidence.sentences]
+    one = max(named, key=lambda one: (bool(one.evidence.losses), one.worst_ms()), default=None)
+    return f"Round {one.recorded.number}: {' '.join(one.evidence.sentences)}" if one else ""
+
+
+def advice_for(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[str]:
+    """Return a sentence for each setting that explains a failure; `settings` is that key of run.json."""
+    found: list[str] = []
+    for row, promise in (each for each in judged if word_of(each[0]) == FAIL):
+        for one in _named(row, rounds):
+            failure = replace(_failure(row), failed_over=bool(one.course.leader) and not one.course.restarted)
+            kinds = one.evidence.components
+            if failure.lost_writes:
+                stores = one.recorded.stores(str(promise.arguments.get("stores", "all")))
+                kinds = [kind for loss in one.evidence.losses if loss.store in stores for kind in loss.unreplicated]
+            found += [sentence for kind in sorted(kinds) for sentence in _of_product(settings, kind, failure)]
+    return list(dict.fromkeys(found))
 
 
 def sentences(settings: Any, verdicts: list[dict[str, Any]]) -> list[str]:
-    """Return a sentence for each setting that explains a failure; `settings` is that key of run.json."""
-    if not isinstance(settings, dict):
-        return []
-    found: list[str] = []
-    for row in verdicts:
-        kind = row["experiment"].partition("-")[0]
-        if row["verdict"] == "fail" and isinstance(settings.get(kind), dict):
-            failure = Failure(row["promise"], row["why"], row["measured"], row.get("bound"), row["experiment"])
-            found += class_of(kind).advice().likely_settings(settings[kind], failure)
+    """Return what each experiment's product says about its failures. Only `advice_for` checks that against a round."""
+    failures = [_failure(row) for row in verdicts if row["verdict"] == FAIL]
+    found = (said for each in failures for said in _of_product(settings, each.experiment.partition("-")[0], each))
     return list(dict.fromkeys(found))
+
+
+def _named(row: Row, rounds: Sequence[RoundFigures]) -> Sequence[RoundFigures]:
+    """Return the rounds that a verdict's reason names, or else all."""
+    numbers = re.findall(r"\bround (\d+):", str(row.get("why")))
+    return [one for one in rounds if str(one.recorded.number) in numbers] or rounds
+
+
+def _failure(row: Row) -> Failure:
+    return Failure(row["promise"], row["why"], row["measured"], row.get("bound"), row["experiment"])
+
+
+def _of_product(settings: Any, kind: str, failure: Failure) -> Iterator[str]:
+    if isinstance(settings, dict) and isinstance(settings.get(kind), dict):
+        yield from class_of(kind).advice().likely_settings(settings[kind], failure)

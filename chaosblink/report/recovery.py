@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import msgspec
 
 from chaosblink.components import LEADING
+from chaosblink.components.other_servers import SERVERS
 from chaosblink.components.waits import Wait
 from chaosblink.history import DIRECT, Event, Operation, kind_of, store_of
 from chaosblink.instances import ENDPOINT
-from chaosblink.judgement.checkers.failover import leadership, roles_under_fault
-from chaosblink.judgement.checkers.leaders import peers
+from chaosblink.judgement.checkers.failover import Failover, leadership, roles_under_fault
+from chaosblink.judgement.checkers.leaders import peers, roles_by_store
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 
@@ -73,7 +74,7 @@ def blame(recorded: Round, login_ms: float | None) -> Blame | None:
     changes = leadership(recorded, returns=True)
     roles = sorted(roles_under_fault(recorded), key=_when)
     led = any(map(_leads, roles))
-    leader = _new_leader(roles, t0, changes.new_leader) if led else None
+    leader = _new_leader(roles, t0, _first_to_serve(recorded, changes)) if led else None
     noticed = _noticed(recorded, t0)
     if leader and (noticed is None or _when(leader) < _when(noticed)):
         noticed = leader
@@ -107,12 +108,23 @@ class Course:
     undone_ms: float | None = None
     slowest_stock_client: tuple[str, float] = ("", 0.0)
     waits: tuple[Wait, ...] = ()
+    fault: str = ""
+    held: bool = False
+    """Whether the fault was to last until the clients were served."""
+    leader: str = ""
+    """The server that led at `leader_ms`."""
+    component: str = ""
+    store: str = ""
+    """The store that all this is about."""
 
 
 def course(recorded: Round, stages: Blame | None) -> Course:
     """Return the course of a round that has these stages."""
     if stages is None:
         return Course()
+    if recorded.led == SERVERS and len(hit := _led_by_victims(recorded)) == 1:
+        aimed = replace(recorded, settings=recorded.settings | {"led": hit[0]})
+        return course(aimed, blame(aimed, None))
     t0, faults, leader = recorded.hit_at, recorded.faults("bitten"), stages.stage("new leader")
     fault, old = str(faults[0].data.get("fault")), peers(recorded).leader_at(t0)
     visible, undone = ENDPOINT not in recorded.proof, recorded.undone_at or recorded.reverted
@@ -135,8 +147,35 @@ def course(recorded: Round, stages: Blame | None) -> Course:
         followed_ms=stages.stage("proxy follows").ms if followed_ms == 0 else followed_ms,
         undone_ms=None if undone is None else _ms(undone, t0),
         slowest_stock_client=max(waited, key=lambda each: each[1], default=("", 0.0)),
-        waits=waits,
+        waits=tuple(wait for wait in waits if wait.component in ("", recorded.led)),
+        fault=fault,
+        held=recorded.undone_at is not None,
+        leader=leader.who,
+        component=recorded.led,
+        store=recorded.store,
     )
+
+
+def hit_stores(recorded: Round) -> dict[str, str]:
+    """Return the store under fault and every other one that has a victim, each with its component."""
+    victims, found = victims_of(recorded), {recorded.store: recorded.led}
+    for store, roles in roles_by_store(recorded).items():
+        if any(_instance(event) in victims for event in roles):
+            found[store] = str(roles[0].data["component"])
+    return found
+
+
+def _led_by_victims(recorded: Round) -> list[str]:
+    """Return the components whose leader the fault has hit."""
+    victims = victims_of(recorded)
+    before = {_instance(each): each for each in recorded.events if each.kind == "role" and each.at < recorded.hit_at}
+    return [str(event.data["component"]) for name, event in before.items() if name in victims and _leads(event)]
+
+
+def _first_to_serve(recorded: Round, changes: Failover) -> str:
+    """Return the leader that ended the outage. After several failovers, that need not be the last one."""
+    terms = peers(recorded).watched if len(changes.promotions) > 1 else []
+    return next((term.server for term in terms if term.since > recorded.hit_at and term.writes), changes.new_leader)
 
 
 def _accepted_ms(recorded: Round, leader: Stage) -> float | None:
@@ -157,8 +196,8 @@ def has_leader(recorded: Round) -> bool:
     return any(map(_leads, roles_under_fault(recorded)))
 
 
-def _new_leader(roles: list[Event], t0: int, last: str) -> Event | None:
-    """Return the first "I lead" after t0 from the instance that led `last`, unless it never stopped leading."""
+def _new_leader(roles: list[Event], t0: int, server: str) -> Event | None:
+    """Return the first "I lead" after t0 from this server, or from any, unless it never stopped leading."""
     led_before = {_instance(event) for event in roles if _when(event) < t0 and _leads(event)}
     stepped_down: set[str] = set()
     for event in roles:
@@ -167,7 +206,7 @@ def _new_leader(roles: list[Event], t0: int, last: str) -> Event | None:
         name = _instance(event)
         if not _leads(event):
             stepped_down.add(name)
-        elif last in ("", name) and (name not in led_before or name in stepped_down):
+        elif server in ("", name) and (name not in led_before or name in stepped_down):
             return event
     return None
 

@@ -13,7 +13,7 @@ from typing import Any
 
 from chaoslib.experiment import ensure_experiment_is_valid
 
-from chaosblink import components, faults, methods, scalars, text_files, yaml_files
+from chaosblink import actions, components, faults, methods, scalars, text_files, yaml_files
 from chaosblink.clients.workload import usable_paths
 from chaosblink.faults.effect import whole_number
 from chaosblink.injection.staged import REVERT, Staging
@@ -36,6 +36,11 @@ STORM = "chaosblink.runs.storm"
 STORM_IS_LOCAL = "a storm needs a local platform"
 ANY_STATE = {"title": "The platform may be in any state", "probes": []}
 """The steady state of an experiment that has none and does not use our control."""
+_OF_BLINKCHAMBER = re.compile(
+    "clock_jump|delay|disk_loss|full_disk|injector_down|kill_mid_batch|node_(isolate|kill|pause)|packet_loss|"
+    "replace_ca|scale|token_revoke|upgrade"
+)
+"""The actions that its plug-in adds. The manual lists them, so users of the engine alone try them too."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -246,11 +251,23 @@ def find(
     found = read(file, variables, var_files, description)
     if found.broken:
         raise PlatformError(found.broken)
+    _check_actions(found)
     try:
         ensure_experiment_is_valid(found.content)
     except Exception as error:  # from the toolkit, its modules or its store of secrets
         raise PlatformError(f"{file} cannot be run: {' '.join(str(error).split()) or type(error).__name__}") from None
     return found
+
+
+def _check_actions(found: Experiment) -> None:
+    """Raise PlatformError for an action that is not installed; the toolkit's own words would not say what to do."""
+    for provider in (step["provider"] for step in experiment_parts.steps(found.file, found.content)):
+        if provider.get("module") == actions.__name__ and not hasattr(actions, name := str(provider.get("func"))):
+            every = vars(actions)["__all__"]
+            hint = did_you_mean(name, every) or f"; there are {', '.join(every)}"
+            if _OF_BLINKCHAMBER.fullmatch(name):
+                hint = f", because it is for BlinkChamber only; use one of {', '.join(every)}"
+            raise PlatformError(f"{found.file} cannot be run: there is no action {name!r}{hint}")
 
 
 def chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment]:

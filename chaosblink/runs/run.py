@@ -20,7 +20,7 @@ from chaosblink.report.earlier import Earlier
 from chaosblink.report.junit import add_failure, excuse_failures
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import costs, false_start, plan, rates, resolver, run_folder, wholeness
+from chaosblink.runs import costs, false_start, plan, rates, resolver, run_folder, wholeness, without
 from chaosblink.runs.control import CONTROL_S, TooSlow
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
@@ -169,7 +169,7 @@ class Session:
     ) -> None:
         self._target, self._weakened, self._progress = target, options.weakened, progress
         self._repeats = 0 if options.slow_machine else verdicts.TIMING_REPEATS  # repeats only serve the times
-        self._chosen = {each.name: each for each in chosen}
+        self._chosen = {each.name: each for each in without.numbered(plan.ordered(chosen, options.seed))}
         resolved = resolver.on(target, chosen, options)
         self._not_run, possible = resolved.refusals, resolved.possible
         self._plan = plan.make(possible, options, target.options)

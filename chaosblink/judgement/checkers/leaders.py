@@ -143,6 +143,8 @@ class Peers:
         for event in sorted(roles, key=lambda event: event.at):
             self.answers.setdefault(event.data["instance"], []).append(event)
             known[event.data.get("identity")] = event.data["instance"]
+        self.named = known
+        """The server behind each identity."""
         written = defaultdict(list)
         for op in self.writes:
             written[known.get(op.server, op.server)].append(op)

@@ -182,7 +182,8 @@ class RedisAdvice(Advice):
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name a restart without data, or else the asynchronous replication."""
-        if failure.lost_writes and settings.get("appendonly") == "no" and RETURNS_AS_MASTER.search(failure.experiment):
+        restarted = RETURNS_AS_MASTER.search(failure.experiment) and not failure.failed_over
+        if failure.lost_writes and settings.get("appendonly") == "no" and restarted:
             yield (
                 "Redis probably lost writes because its master restarted without them before any failover, and the "
                 "replicas copied it: appendonly is no. Turn it on, or keep a dead master down until it is replaced."

@@ -5,7 +5,8 @@
 pid_in() {
   { read -r pid _ <"$1" || [ -n "$pid" ]; } 2>/dev/null || return
   case $pid in '' | 0* | 1 | *[!0-9]*) return 1 ;; esac
-  look_at "$pid" && [ "$(started_at)" -le $(($(date -r "$1" +%s) + 2)) ] && echo "$pid"
+  written=$(date -r "$1" +%s 2>/dev/null) || return # a server that ends removes its file at any moment
+  look_at "$pid" && [ "$(started_at)" -le $((written + 2)) ] && echo "$pid"
 }
 
 main_pid() { (pid= && pid_in "$(echo "$pid_files" | head -n 1)"); }

@@ -1,0 +1,89 @@
+"""Words what a round has recorded about the cause of a broken promise. It quotes the servers, and guesses nothing."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from chaosblink.history import LOST_WRITES, STATES, WALL_EVENTS, WallClock, kind_of, store_of
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report.losses import Loss, losses
+from chaosblink.report.recovery import Course, hit_stores, victims_of
+
+_STUCK_MS = 5000.0
+"""A write that still waits this long after new connections work again is not just late."""
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    """One round's sentences for the report, its losses, and the components that its fault hit."""
+
+    sentences: list[str] = field(default_factory=list)
+    losses: list[Loss] = field(default_factory=list)
+    components: list[str] = field(default_factory=list)
+
+
+def evidence(recorded: Round, course: Course) -> Evidence:
+    """Return the evidence of a round; none if its fault was not recorded."""
+    if recorded.t0 is None:
+        return Evidence()
+    lost = losses(recorded)
+    sentences = [*_times(recorded, course), *(each.sentence for each in lost), *_commonest_error(recorded)]
+    sentences += [*_open_connections(recorded, course), *_states(recorded), *_files(recorded)]
+    return Evidence(sentences, lost, sorted({recorded.component, *hit_stores(recorded).values()}))
+
+
+def _times(recorded: Round, course: Course) -> Iterator[str]:
+    if clock := WallClock.of(recorded.settings):
+        later = {f"{course.leader} led": course.leader_ms, "we ended the fault": course.undone_ms}
+        moments = sorted((recorded.hit_at + int(ms * 1e6), what) for what, ms in later.items() if ms is not None)
+        hit = f"The fault hit {names(victims_of(recorded))} at {clock.at(recorded.hit_at):%H:%M:%S} UTC"
+        yield "; ".join([hit, *(f"{what} at {clock.at(at):%H:%M:%S}" for at, what in moments)]) + "."
+
+
+def _commonest_error(recorded: Round) -> Iterator[str]:
+    bad = (op for op in (*recorded.operations, *recorded.patient) if op.said and op.end > recorded.hit_at)
+    for said, count in Counter(op.said for op in bad).most_common(1):
+        yield f'The servers\' most frequent error ({count:,} x) was "{said}".'
+
+
+def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
+    """Name the stock clients whose write began before the failover, and hung for as long as the old leader did."""
+    led, followed, undone = course.leader_ms, course.followed_ms, course.undone_ms
+    if led is None or followed is None or undone is None or undone - followed < _STUCK_MS:
+        return
+    if not course.leader_was_hit or course.restarted or not ("pause" in course.fault or "isolate" in course.fault):
+        return
+    since, until = (recorded.hit_at + ms * 1e6 for ms in (min(led, _STUCK_MS), undone))
+    hung = {op.path for op in recorded.applications if op.start < since and op.end > until}
+    if clients := sorted(kind_of(path) for path in hung if store_of(path) == course.store):
+        yield (
+            f"New connections reached {course.leader}, but the open connections of {names(clients)} waited for the old "
+            "leader until we ended the fault. Give the clients a timeout, or let the proxy close such connections "
+            "(in HAProxy: on-marked-down shutdown-sessions)."
+        )
+
+
+def _states(recorded: Round) -> Iterator[str]:
+    victims = victims_of(recorded)
+    for data in (event.data for event in recorded.events if event.kind == STATES and event.data["servers"]):
+        alike: dict[str, list[str]] = {}
+        for name, state in data["servers"].items():
+            ours = (
+                ", by our fault" if data["under_fault"] and name in victims and state in ("down", "no answer") else ""
+            )
+            alike.setdefault(state + ours, []).append(name)
+        when = "at the end of the fault" if data["under_fault"] else "at the end of the round"
+        yield f"The servers {when}: {'; '.join(f'{names(each)} ({state})' for state, each in alike.items())}."
+        yield from (f"{line[0].upper()}{line[1:]}." for line in list(dict.fromkeys(data["obstacles"]))[:3])
+
+
+def _files(recorded: Round) -> Iterator[str]:
+    folder = recorded.folder
+    found = [name for name in (LOST_WRITES, WALL_EVENTS) if (folder / name).exists()]
+    if any((folder / "logs" / f"{name}.log").exists() for name in victims_of(recorded)):
+        found.append("the servers' logs")
+    if found:
+        yield f"In {recorded.experiment}/{folder.name}: {', '.join(found)}."
