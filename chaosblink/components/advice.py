@@ -23,8 +23,8 @@ class Failure:
     measured: Mapping[str, Any]
     bound: Any
     experiment: str = ""
-    failed_over: bool = False
-    """Whether another server was seen to take over in that round."""
+    restarted: bool | None = None
+    """Whether the old leader led again before any other did; None if the round shows no new leader."""
 
     @property
     def lost_writes(self) -> bool:

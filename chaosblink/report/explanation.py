@@ -84,7 +84,7 @@ def _parts(stages: list[Spent], total_ms: float) -> list[str]:
 
 
 def _stages(away: Away) -> list[Spent]:
-    """Divide the first outage at the moments that the round has recorded; later ones are one more stage."""
+    """Divide the first outage at the moments that the round has recorded, and add the later ones."""
     outage, found = away.outage, list[Spent]()
     start, back = outage.spans[0] if outage.ms == 0 else (0.0, outage.at_least_ms)
     never = outage.ms is None
@@ -100,11 +100,20 @@ def _stages(away: Away) -> list[Spent]:
         found.append(Spent(OTHER, start, back, _rest(away, found)))
     else:
         found[-1] = replace(found[-1], end_ms=back)
+    return found + _later(away, back, later)
+
+
+def _later(away: Away, back: float, later: float) -> list[Spent]:
+    """Divide the ms of `later` interruptions, which are shown from `back` on. One may have lasted until our undo."""
+    outage, found = away.outage, []
     undone = away.round.course.undone_ms or 0.0
     held = sum(undone - begin for begin, end in outage.spans if back <= begin < undone <= end)
     if SHORTEST_MS <= held <= later:
         found.append(Spent(FAULT, back, back + held, "in a later interruption until the fault ended"))
         back, later = back + held, later - held
+        if (rest := min(later, next(end for _, end in outage.spans if end >= undone) - undone)) >= 1:
+            found.append(Spent(OTHER, back, back + rest, _RETURNING))
+            back, later = back + rest, later - rest
     if later >= 1:
         found.append(Spent(OTHER, back, back + later, "in later interruptions"))
     return found

@@ -27,7 +27,10 @@ def advice_for(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFi
     found: list[str] = []
     for row, promise in (each for each in judged if word_of(each[0]) == FAIL):
         for one in _named(row, rounds):
-            failure = replace(_failure(row), failed_over=bool(one.course.leader) and not one.course.restarted)
+            failure = replace(
+                _failure(row),
+                restarted=one.course.restarted if one.course.leader and one.course.leader_was_hit else None,
+            )
             kinds = one.evidence.components
             if failure.lost_writes:
                 stores = one.recorded.stores(str(promise.arguments.get("stores", "all")))

@@ -6,6 +6,7 @@ import shlex
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -23,7 +24,7 @@ PATH = f"{BIN}:/usr/sbin:/usr/bin:/bin"
 MISSING = [name for name in ("postgres", "patroni", "etcd", "pgpool") if not shutil.which(name, path=PATH)]
 AS_POSTGRES = "" if os.geteuid() else "setpriv --reuid postgres --regid postgres --init-groups"
 START = f"""cd "$(dirname "$0")"; echo $$ >"$1.pid"; log=$1.log; shift
-HOME=. PATH={PATH} exec {AS_POSTGRES} "$@" >>"$log" 2>&1
+HOME=. PYTHONPATH=$PWD/packages PATH={PATH} exec {AS_POSTGRES} "$@" >>"$log" 2>&1
 """
 
 
@@ -40,16 +41,21 @@ class Servers:
         return {
             "processes": {name: f"127.0.0.1:{port}" for name, port in self.ports.items()},
             "pid_file": [f"{self.folder}/{{name}}.pid", f"{self.folder}/{{name}}/postmaster.pid"],
-            "start": f"sh {self.folder}/start.sh {{name}} patroni {{name}}.yaml",
+            "start": f"sh {self.folder}/start.sh {{name}} python3 -m patroni {{name}}.yaml",
             "service": f"127.0.0.1:{self.service}",
             "username": "postgres",
             "dbname": "postgres",
             "account": {"password": f"file:{self.folder}/password"},
             "back_within": "90s",
             "may_lose": "5s",
+            "log": f"{self.folder}/{{name}}.log",
         }
 
-    def start(self):
+    def start(self, version="", **dynamic):
+        """A `version` of Patroni comes from PyPI, and uses the libraries of the installed one."""
+        if version:
+            into = ["--quiet", "--no-deps", "--target", str(self.folder / "packages")]
+            subprocess.run([sys.executable, "-m", "pip", "install", *into, f"patroni=={version}"], check=True)
         etcd, peers = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
         urls = f"--listen-client-urls={etcd} --advertise-client-urls={etcd} --listen-peer-urls={peers}"
         self._start("etcd", f"etcd {urls} --initial-advertise-peer-urls={peers} --initial-cluster=default={peers}")
@@ -62,7 +68,7 @@ class Servers:
                 "restapi": {"listen": api, "connect_address": api},
                 "etcd3": {"hosts": etcd.removeprefix("http://")},
                 "bootstrap": {
-                    "dcs": {"loop_wait": 2, "retry_timeout": 8, "postgresql": servers},
+                    "dcs": {"loop_wait": 2, "retry_timeout": 8, "postgresql": servers, **dynamic},
                     "initdb": ["data-checksums", "no-sync"],
                 },
                 "postgresql": {
@@ -74,7 +80,14 @@ class Servers:
                 },
             }
             (self.folder / f"{name}.yaml").write_text(json.dumps(settings))
-            self._start(name, f"patroni {name}.yaml")
+            self._start(name, f"python3 -m patroni {name}.yaml")
+
+    def until_synchronous(self):
+        def is_synchronous():
+            with suppress(httpx.HTTPError):
+                return "sync_standby" in httpx.get(f"http://127.0.0.1:{self.apis['db1']}/cluster", trust_env=False).text
+
+        until(is_synchronous, 180, "a standby is synchronous", every=1)
 
     def configure(self, ttl, retries):
         """Set Patroni's `ttl`, and start a PgPool that gives up on a server after so many seconds."""
@@ -125,13 +138,13 @@ class Servers:
 
 
 @contextmanager
-def on_loopback():
+def on_loopback(version="", **dynamic):
     with tempfile.TemporaryDirectory() as folder:
         if AS_POSTGRES:
             shutil.chown(folder, "postgres")
         servers = Servers(Path(folder))
         try:
-            servers.start()
+            servers.start(version, **dynamic)
             yield servers
         finally:
             for name in NAMES:

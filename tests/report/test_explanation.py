@@ -7,11 +7,14 @@ import pytest
 
 from chaosblink.components.waits import LEADER, PROXY, Wait
 from chaosblink.history import Event, Operation
+from chaosblink.products.postgresql.waits import of_patroni
 from chaosblink.report import render, summary
 from chaosblink.report.downtime import downtimes
+from chaosblink.report.earlier import snapshot_of
 from chaosblink.report.explanation import NOT_READ, PRICE, explained
 from chaosblink.report.figures import figures
 from chaosblink.report.terminal import markdown
+from chaosblink.signoff.comparison import compare
 from tests.synthetic_history import MS, SECOND, T0, a_round, around, role
 from tests.synthetic_run import build
 
@@ -103,3 +106,53 @@ def test_a_recording_alone_gives_the_sentence_and_one_without_waits_still_opens(
     page = render(run).read_text()
     assert "It &lt;b&gt;waits (<code>a&lt;b</code>)" in page
     assert PRICE[:-1] in "".join(markdown(summary.read(run)))
+
+
+def test_patronis_ttl_is_named_with_its_limits_and_only_if_it_can_be_lowered():
+    usual = said(leader=24, waits=of_patroni("{}"))
+    assert "(`ttl`). That must be at least 20 s, and at least `loop_wait` + 2 x `retry_timeout`, now 30 s." in usual
+    for ttl in (10, 20):
+        sentence = said(leader=19, fresh=19, waits=of_patroni(json.dumps({"ttl": ttl, "loop_wait": 2})))
+        assert "Patroni waits up to 20 s for its leader." in sentence
+        assert PRICE not in sentence
+
+
+@pytest.mark.parametrize(
+    ("spared", "fault", "name"),
+    [(True, "kill", "primary_start_timeout"), (True, "pause", "ttl"), (False, "kill", "ttl")],
+)
+def test_patronis_start_timeout_counts_only_if_it_outlives_a_kill(spared, fault, name):
+    assert f"(`{name}`)" in said(leader=24, fault=fault, waits=of_patroni('{"master_start_timeout": 20}', spared))
+
+
+def test_a_wait_that_outlasts_the_fault_is_named():
+    held = {"leader": 0, "undone": 20, "settings": {"held_until": T0 + 20 * SECOND}}
+    assert "300 s to start it again (`primary_start_timeout`)" in said(waits=of_patroni("{}", spared=True), **held)
+    assert "`" not in said(waits=of_patroni("{}"), **held)
+
+
+@pytest.mark.parametrize("at_once", [0, 0.5])
+def test_a_delayed_outage_that_ends_with_the_fault_is_not_unexplained(at_once):
+    etcd = {"component": "servers", "victims": ["etcd"]}
+    sentence = said(leader=0, fresh=at_once, then=[("ok", 10), ("fail", 23), ("ok", 8)], undone=30, settings=etcd)
+    assert "until the fault ended, then 3" in sentence
+    assert "unexplained" not in sentence
+
+
+def test_a_comparison_lists_the_live_settings_that_changed(tmp_path):
+    def taken(name, replication, configuration):
+        run = build(tmp_path / name, ["postgresql-primary-kill"], rounds=1)
+        more = {
+            "settings": {"postgresql": {"replication": replication}},
+            "waits": [*map(asdict, of_patroni(configuration))],
+        }
+        for file in (run / "run.json", *run.glob("*/round-01/round.json")):
+            file.write_text(json.dumps(json.loads(file.read_text()) | more))
+        return snapshot_of(run)
+
+    compared = compare(taken("a", "async", "{}"), taken("b", "sync", '{"ttl": 20, "synchronous_mode": true}'))
+    assert compared.differences() == [
+        ("live setting postgresql.replication", "async", "sync"),
+        ("live setting postgresql.synchronous_mode", "false", "true"),
+        ("live setting postgresql.ttl", "30", "20"),
+    ]

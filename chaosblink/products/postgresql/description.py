@@ -197,7 +197,7 @@ class PostgresqlAdvice(Advice):
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name what lets a commit end before a standby has it."""
-        if not failure.lost_writes or settings.get("replication") != "asynchronous":
+        if not failure.lost_writes or failure.restarted or settings.get("replication") != "asynchronous":
             return
         name = STANDBYS if settings.get(STANDBYS) == "empty" else "synchronous_commit"
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."

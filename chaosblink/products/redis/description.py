@@ -182,13 +182,13 @@ class RedisAdvice(Advice):
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name a restart without data, or else the asynchronous replication."""
-        restarted = RETURNS_AS_MASTER.search(failure.experiment) and not failure.failed_over
+        restarted = RETURNS_AS_MASTER.search(failure.experiment) if failure.restarted is None else failure.restarted
         if failure.lost_writes and settings.get("appendonly") == "no" and restarted:
             yield (
                 "Redis probably lost writes because its master restarted without them before any failover, and the "
                 "replicas copied it: appendonly is no. Turn it on, or keep a dead master down until it is replaced."
             )
-        elif failure.lost_writes and settings.get("replication") == "asynchronous":
+        elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
             yield (
                 "Redis probably lost writes because its master acknowledges them before a replica has them; "
                 f"min-replicas-to-write ({settings.get('min-replicas-to-write')}) can only limit that loss."

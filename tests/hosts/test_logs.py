@@ -1,0 +1,78 @@
+"""The logs of a platform file's servers: only the round's part, bounded, without secrets, and optional."""
+
+import json
+import os
+
+import pytest
+
+from chaosblink.instances import Service
+from chaosblink.platforms import logs
+from chaosblink.runs import evidence
+from chaosblink.text_files import FileError
+from tests.hosts.support import in_use, written
+
+SECRET = "s3/cr et"
+
+
+def entry(folder, **keys):
+    (folder / "password").write_text(SECRET)
+    found = {} if "unit" in keys else {"pid_file": f"{folder}/pid", "start": "true"}
+    usual = {"processes": {"a": "127.0.0.1:1"}, "account": {"password": "file:password"}}
+    return written(folder, {"sentinel": usual | found | keys})
+
+
+def test_a_file_gives_what_was_added_also_after_a_rotation(tmp_path):
+    (file := tmp_path / "a $(x).log").write_text("before the round\n")
+    with in_use(entry(tmp_path, log=f"{tmp_path}/{{name}} $(x).log")) as target:
+        [server] = target.instances()
+        end = target.log_end(server)
+        file.write_text(f"before the round\nAUTH {SECRET} s3%2Fcr%20et\nALTER ROLE b PASSWORD 'it''s'\n")
+        assert target.log(server, end) == "AUTH [left out] [left out]\nALTER ROLE b PASSWORD [left out]\n"
+        file.write_text("rotated\n")
+        assert target.log(server, end) == "rotated\n"
+
+
+@pytest.mark.parametrize("wanted", [True, False])
+def test_a_unit_gives_its_journal_unless_logs_are_off(tmp_path, caller, wanted):
+    (tmp_path / "journalctl").write_text('#!/bin/sh\necho "$@"')
+    (tmp_path / "journalctl").chmod(0o755)
+    caller("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    with in_use(entry(tmp_path, unit="db@{name}", log=wanted)) as target:
+        [server] = target.instances()
+        log = target.log(server, end := target.log_end(server))
+    assert log.endswith(f"--since @{end} --unit db@a.service\n") if wanted else not log
+
+
+def test_a_pipe_is_not_read_and_the_log_says_so(tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    with in_use(entry(tmp_path, log=f"{tmp_path}/pipe")) as target:
+        [server] = target.instances()
+        assert "could not be read" in target.log(server, target.log_end(server))
+
+
+def test_a_relative_path_is_refused(tmp_path):
+    with pytest.raises(FileError, match="absolute path"):
+        in_use(entry(tmp_path, log="a.log"))
+
+
+def test_a_flood_keeps_its_beginning_and_its_end_but_no_part_of_a_secret(monkeypatch):
+    monkeypatch.setattr(logs, "KEPT", 1000)
+    kept = logs.cleaned("first\n" + "0123456789\n" * 999 + "last\n01234", ["0123456789"])
+    assert (kept.split()[0], kept.split()[-1]) == ("first", "last")
+    assert len(kept) < 1100
+    assert not any(map(str.isdigit, kept))
+
+
+def test_the_secret_within_a_header_is_known(tmp_path):
+    (file := tmp_path / "headers").write_text(
+        json.dumps({"": {"Authorization": "Token abc123", "Cookie": "id=xyz789"}})
+    )
+    secrets = logs.secrets_of({"http-a": Service(files={"headers": str(file)})})
+    assert logs.cleaned("abc123 and xyz789", secrets) == "[left out] and [left out]\n"
+
+
+def test_a_server_that_is_down_is_told_from_one_that_does_not_answer(tmp_path):
+    with in_use(entry(tmp_path)) as target:
+        assert evidence.states(target)["servers"] == {"a": "down"}
+        (tmp_path / "pid").write_text(str(os.getpid()))
+        assert evidence.states(target)["servers"] == {"a": "no answer"}

@@ -1,0 +1,110 @@
+"""What the report says about the cause of a broken promise, and when it must give no advice."""
+
+import json
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from chaosblink.components.advice import Failure
+from chaosblink.history import STATES, Event, FinalRead, Operation, WallClock, write_lines
+from chaosblink.products.redis.description import ADVICE
+from chaosblink.report.figures import figures
+from chaosblink.report.likely_settings import advice_for, evidence_of
+from chaosblink.runs import evidence
+from tests.synthetic_history import MS, SECOND, T0, a_round, around, role
+
+OLD, NEW = "postgresql-0", "postgresql-1"
+CLOCK = {"wall": "2030-01-01T13:00:00+01:00", "monotonic_ns": T0}
+SETTINGS = {"postgresql": {"replication": "asynchronous", "synchronous_standby_names": "empty"}}
+ORDERS = "http-orders/write"
+
+
+def says(server, what, start, end):
+    answers = [role(1000 * second + 5, server, what) for second in range(start, end)]
+    return [replace(each, data=each.data | {"down": not what}) for each in answers]
+
+
+BEFORE = [*says(OLD, "primary", -2, 0), *says(OLD, "", 0, 20), *says(NEW, "standby", -2, 5)]
+FAILOVER = [*BEFORE, *says(NEW, "primary", 5, 40), *says(OLD, "standby", 25, 40)]
+RETURNS = [*FAILOVER, *says(OLD, "primary", 20, 25)]
+TAKES_BACK = [*BEFORE, *says(NEW, "primary", 5, 20), *says(NEW, "standby", 20, 40), *says(OLD, "primary", 21, 40)]
+
+
+def write(second, server="", path="postgresql/persistent"):
+    end = T0 + int(second * SECOND)
+    return Operation(path, "insert", f"{path}@{second}", end - MS, end - MS, end, "ok", server=server)
+
+
+def losing(writes, events, **settings):
+    stores = {op.path.partition("/")[0] for op in writes}
+    reads = [FinalRead(store, NEW, "primary", 9, []) for store in stores]
+    return a_round(writes, events, reads, **CLOCK, **settings)
+
+
+def told(recorded, stores="all", verdict="fail"):
+    row = {"experiment": "any", "promise": "a", "verdict": verdict, "why": "round 1: 1 lost", "measured": {}}
+    judged, rounds = [(row, SimpleNamespace(arguments={"stores": stores}))], [figures(recorded)]
+    return " ".join([evidence_of(judged, rounds), *advice_for(SETTINGS, judged, rounds)])
+
+
+@pytest.mark.parametrize("component", ["postgresql", "servers"])
+@pytest.mark.parametrize("stores", ["all", "http-orders"])
+def test_writes_that_went_with_the_victim_point_to_its_replication(component, stores):
+    recorded = losing([write(-1.5, OLD), write(-0.1, OLD), write(-0.2, path=ORDERS)], FAILOVER, component=component)
+    said = told(recorded, stores)
+    assert f"The fault hit {OLD} at 12:00:00 UTC; {NEW} led at 12:00:05." in said
+    assert "Lost: 2 writes to postgresql, acknowledged from 11:59:58 to 11:59:59." in said
+    assert "synchronous_standby_names is empty" in said
+    assert not told(recorded, stores, "pass")
+
+
+@pytest.mark.parametrize(
+    ("writes", "events", "stores", "instead"),
+    [
+        ([write(-0.1, path=ORDERS)], FAILOVER, "http-orders", "Lost: 1 write to orders"),
+        ([write(-0.1, OLD), write(22, path=ORDERS)], RETURNS, "http-orders", f"after {OLD} had returned as a leader"),
+        ([write(22, OLD)], RETURNS, "all", f"after {OLD} had returned as a leader"),
+        ([write(9, NEW)], TAKES_BACK, "all", f"{NEW} acknowledged 1 of them, and then {OLD} took the lead back"),
+    ],
+)
+def test_replication_is_not_blamed_for_other_losses(writes, events, stores, instead):
+    said = told(losing(writes, events), stores)
+    assert instead in said
+    assert f"{NEW} led at 12:00:05" in said
+    assert "synchronous" not in said
+
+
+@pytest.mark.parametrize(("fault", "waited", "named"), [("pause", 21, True), ("pause", 9, False), ("kill", 21, False)])
+def test_open_connections_are_named_only_if_they_hung_as_long_as_the_old_leader(fault, waited, named):
+    recorded = a_round(around([("fail", 6), ("ok", 20)], "postgresql/fresh", 50), FAILOVER, held_until=T0 + 20 * SECOND)
+    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD])
+    recorded.applications = [replace(write(waited, path="postgresql/pool"), start=T0, outcome="fail")]
+    assert ("open connections of pool waited for the old leader" in told(recorded)) == named
+
+
+def test_the_servers_are_quoted():
+    states = {"under_fault": True, "servers": {OLD: "down", NEW: "primary", "etcd": "down"}, "obstacles": ["it waits"]}
+    errors = [replace(write(n), outcome="fail", said=said) for n, said in enumerate(["rare", "often", "often"], 1)]
+    said = told(a_round(errors, [Event(T0 + SECOND, STATES, states)]))
+    assert 'most frequent error (2 x) was "often"' in said
+    assert f"{OLD} (down, by our fault); {NEW} (primary); etcd (down). It waits." in said
+
+
+def test_the_rounds_files_have_the_time_of_day(tmp_path):
+    lost = write(1.25, OLD)
+    evidence.write_lost(tmp_path, [write(1), lost], {NEW: [lost.id]}, WallClock.of(CLOCK))
+    rows = (tmp_path / "lost-writes.csv").read_text().splitlines()
+    assert rows[1:] == [f"2030-01-01T12:00:01.250+00:00,{lost.id},{lost.path},{OLD},{NEW}"]
+    (tmp_path / "round.json").write_text(json.dumps(CLOCK))
+    write_lines(tmp_path / "timeline.jsonl", says(NEW, "primary", 5, 9))
+    evidence.write_events([tmp_path, tmp_path / "never-run"])
+    assert (tmp_path / "events.log").read_text() == f"2030-01-01T12:00:05.005+00:00 {NEW}: primary\n"
+
+
+def test_a_leader_that_restarted_without_its_writes_is_no_matter_of_replication():
+    assert "synchronous" not in told(losing([write(-1, OLD)], [*BEFORE, *says(OLD, "primary", 20, 30)]))
+    settings = {"replication": "asynchronous", "appendonly": "no"}
+    for experiment, restarted in (("server-a-kill", True), ("redis-master-restart", False)):
+        [said] = ADVICE.likely_settings(settings, Failure("a", "9 lost", {}, 0, experiment, restarted))
+        assert ("appendonly is no" in said) == restarted
