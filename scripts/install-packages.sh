@@ -2,15 +2,38 @@
 # Installs or removes the Debian packages that a platform needs, and changes nothing else on the machine.
 #
 #   install-packages.sh [--kind] [--dry-run] [PACKAGE...]    --kind: also the packages for a kind cluster
+#   install-packages.sh --kind-only [--dry-run]              only those for a kind cluster: with Docker, none
 #   install-packages.sh --remove [--dry-run]                 only packages that this script added and nothing else needs
 #
 # It never removes or downgrades other packages, starts or enables services, or lets PostgreSQL create a cluster.
 set -euo pipefail
-if ! command -v apt-get >/dev/null; then # checked first, because the bash of macOS cannot run the rest
-  echo "there is no apt-get here: the local platform needs Debian 12 or 13" >&2
-  exit 2
-fi
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+
+# Print one line with cause and next step, and exit with code 2.
+refuse() {
+  printf '%s\n' "$*" >&2
+  exit 2
+}
+
+# Return whether Docker has, or can pull, the stock node image; a kind cluster then needs no package.
+has_stock_image() {
+  local image
+  # shellcheck source=platform/kind/versions.env
+  image=$(source "$here/../platform/kind/versions.env" && echo "${CHAOSBLINK_NODE_IMAGE:-$STOCK_NODE_IMAGE}")
+  {
+    timeout 10 docker info && { docker image inspect "$image" || timeout 30 docker manifest inspect "$image"; }
+  } >/dev/null 2>&1
+}
+
+# These checks come first, because the bash of macOS cannot run the rest.
+elsewhere="with Docker or Podman, \`make chaos-container\` runs the local platform in a privileged Debian container"
+if [[ " $* " == *" --kind-only "* ]]; then
+  [[ $(uname) == Linux ]] || refuse "a run on a kind cluster needs Linux; $elsewhere"
+  ! has_stock_image || exit 0
+  command -v apt-get >/dev/null ||
+    refuse "without apt-get, a kind cluster needs a Docker that this user may use and that can pull images: try docker info"
+fi
+command -v apt-get >/dev/null || refuse "there is no apt-get here, and the packages are Debian's; $elsewhere"
 # Let needrestart only list the machine's services instead of restarting them.
 export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l
 umask 022
@@ -27,12 +50,6 @@ wanted=(pgpool2 pgbackrest redis-server haproxy nftables iproute2 util-linux mou
 mapfile -t -O "${#wanted[@]}" wanted < <(
   sed -n 's/^# Debian packages: //p' "$here"/../platform/chart/files/*/start.sh | tr ' ' '\n'
 )
-
-# Print one line with cause and next step, and exit with code 2.
-refuse() {
-  printf '%s\n' "$*" >&2
-  exit 2
-}
 
 # become_root ARGUMENT...: restart this command as root, then wait until no other installer runs.
 become_root() {
@@ -57,28 +74,16 @@ quietly() {
   "$@" >"$WORK/log" 2>&1 </dev/null || { tail -n 20 "$WORK/log" >&2 && return 1; }
 }
 
-# Print the packages for a kind cluster: none if Docker has, or can pull, the stock node image.
-wanted_for_kind() {
-  local STOCK_NODE_IMAGE
-  # shellcheck source=platform/kind/versions.env
-  source "$here/../platform/kind/versions.env"
-  if timeout 10 docker info >/dev/null 2>&1 && { docker image inspect "$STOCK_NODE_IMAGE" ||
-    timeout 30 docker manifest inspect "$STOCK_NODE_IMAGE"; } >/dev/null 2>&1; then
-    return
-  fi
-  cat "$here/../platform/kind/packages.txt"
-}
-
-has_repmgr() { compgen -G "$MACHINE/usr/lib/postgresql/*/bin/repmgr" >/dev/null; }
+lacks_repmgr() { [[ -z $kind_only ]] && ! compgen -G "$MACHINE/usr/lib/postgresql/*/bin/repmgr" >/dev/null; }
 
 all_there() {
-  has_repmgr && [[ ! -e $OLD_SETTING ]] &&
+  ! lacks_repmgr && [[ ! -e $OLD_SETTING ]] &&
     ! grep -qvx installed < <(dpkg-query --show --showformat='${db:Status-Status}\n' "${wanted[@]}" 2>&1)
 }
 
 # Print the wanted packages as dependencies. repmgr depends on a PostgreSQL version: choose this Debian's.
 dependencies() {
-  has_repmgr || apt-cache depends postgresql 2>/dev/null |
+  ! lacks_repmgr || apt-cache depends postgresql 2>/dev/null |
     sed -n 's/.*Depends: \(postgresql-[0-9]*\)$/\1-repmgr, /p' | tr -d '\n'
   printf '%s, ' "${wanted[@]:1}"
   echo "${wanted[0]}"
@@ -206,13 +211,18 @@ End them (a platform: chaosblink down), or keep them for yourself: apt-mark manu
   [[ ! -e $RECORD ]] || echo "kept, since you or other packages need them: $(cut -d' ' -f1 "$RECORD" | paste -sd' ')"
 }
 
-dry_run='' action=install
+dry_run='' kind_only='' action=install
 for argument in "$@"; do
   case $argument in
   --dry-run) dry_run=yes ;;
   --remove) action=remove ;;
-  --kind) mapfile -t -O "${#wanted[@]}" wanted < <(wanted_for_kind) ;;
-  -*) refuse "usage: install-packages.sh [--kind] [--dry-run] [PACKAGE...], or --remove [--dry-run]" ;;
+  --kind) has_stock_image || mapfile -t -O "${#wanted[@]}" wanted <"$here/../platform/kind/packages.txt" ;;
+  --kind-only)
+    kind_only=yes
+    mapfile -t wanted <"$here/../platform/kind/packages.txt"
+    wanted+=(util-linux mount procps python3-venv)
+    ;;
+  -*) refuse "usage: install-packages.sh [--kind | --kind-only] [--dry-run] [PACKAGE...], or --remove [--dry-run]" ;;
   *) wanted+=("$argument") ;;
   esac
 done

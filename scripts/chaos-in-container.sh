@@ -1,0 +1,72 @@
+#!/usr/bin/env bash
+# Runs `make chaos` in a privileged Debian container, on a copy of the checkout. Only reports/ is written.
+#
+#   chaos-in-container.sh [--build-only]
+#
+# ENGINE is docker or podman (default: the first that answers), and BASE_IMAGE replaces debian:12.
+# ROUNDS, OPTIONS and ZITADEL are passed on. The part outside the container must work with macOS's bash 3 and BSD's tools.
+set -euo pipefail
+IMAGE=localhost/chaosblink-chaos
+
+refuse() {
+  printf '%s\n' "$*" >&2
+  exit 2
+}
+
+choose_engine() {
+  for engine in ${ENGINE:-docker podman}; do
+    if "$engine" info >/dev/null 2>&1; then return; fi
+  done
+  refuse "no container engine answers (tried: ${ENGINE:-docker, podman}): install or start one, or use sudo"
+}
+
+# The context has only the lists of packages, so that a changed start script installs nothing again.
+build() (
+  context=$(mktemp -d)
+  trap 'rm -rf "$context"' EXIT
+  mkdir -p "$context"/packages/{scripts,platform/chart/files/all}
+  cp -p scripts/install-packages.sh "$context/packages/scripts"
+  grep -h '^# Debian packages: ' platform/chart/files/*/start.sh >"$context/packages/platform/chart/files/all/start.sh"
+  cp constraints.txt "$context"
+  cp scripts/chaos.Containerfile "$context/Dockerfile"
+  echo "building the image $IMAGE, which takes minutes the first time"
+  "$engine" build --quiet --tag $IMAGE --build-arg "BASE=${BASE_IMAGE:-debian:12}" "$context" >/dev/null ||
+    refuse "the image could not be built; behind a mirror or a proxy, name a Debian image that knows it: BASE_IMAGE=NAME"
+)
+
+# The copy has the checkout's own path, so that the paths which a run prints are right outside too.
+run() {
+  mkdir -p reports
+  exec "$engine" run --rm --init --privileged --env ROUNDS --env OPTIONS --env ZITADEL --env LANG=C.UTF-8 \
+    --volume "$PWD:/mnt/.checkout:ro" --volume "$PWD/reports:$PWD/reports" --workdir "$PWD" \
+    $IMAGE bash /mnt/.checkout/scripts/chaos-in-container.sh --inside /mnt/.checkout
+}
+
+# inside CHECKOUT: copy it into the current folder, run there, and give the reports to the checkout's owner.
+inside() {
+  local status=0
+  tar -C "$1" --exclude=./{.venv,.tox,reports} --exclude={__pycache__,'.*_cache'} -c . | tar -x --no-same-owner
+  # An engine signals only this script, but tox and the run must get Ctrl-C too: they get a process group.
+  set -m
+  make chaos &
+  set +m
+  trap 'kill -INT -- -$!' INT TERM HUP
+  until wait $!; do
+    status=$?
+    kill -0 $! 2>/dev/null || break
+  done
+  # Without root, the engine shows the user as root, so this is right there too.
+  chown --recursive --no-dereference --from=0 --reference="$1" reports
+  exit $status
+}
+
+case ${1:-} in
+--inside) inside "$2" ;;
+'' | --build-only) ;;
+*) refuse "usage: chaos-in-container.sh [--build-only]" ;;
+esac
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+[[ $PWD != *:* ]] || refuse "a container cannot mount a path with a colon: move the checkout"
+choose_engine
+build
+[[ ${1:-} == --build-only ]] || run
