@@ -51,6 +51,11 @@ def test_a_cluster_on_kind_needs_nothing_that_displaces_docker(machine: Machine)
     assert machine.packages() == DOCKER
 
 
+def test_a_cluster_alone_gets_no_package_of_the_local_platform(machine: Machine) -> None:
+    assert machine.install("--kind-only").returncode == 0
+    assert machine.packages() & {"podman", "haproxy", "ffmpeg", "postgresql-17-repmgr"} == {"podman"}
+
+
 def test_a_conflict_is_named_and_nothing_is_done(machine: Machine) -> None:
     machine.apt("install", "my-ingress")
     done = machine.install()

@@ -53,6 +53,10 @@ class Check:
 
 def examine() -> list[Check]:
     """Return all checks in the order in which a person would make them; none changes the machine."""
+    try:
+        preflight.check_system()
+    except PlatformError as error:
+        return [Check("Linux", False, str(error), tuple(PURPOSES))]
     groups: tuple[Callable[[], list[Check]], ...] = (_machine, _user, _programs, _vault, _platforms, _kind)
     return [check for group in groups for check in group()]
 
@@ -159,12 +163,14 @@ def _programs() -> list[Check]:
         place = _which(name)
         found = _version(place, FLAGS.get(name, "--version")) if place else "not installed"
         needed = PARTITIONS if name in preflight.FOR_NAMESPACES else LOCAL
-        remedy = f"as root: apt-get install {package} (or `chaosblink packages`)"
+        remedy = f"package {package}: {preflight.how_to_install()}"
         checks.append(Check(name, bool(place), found, (needed,), remedy))
     servers = pg_bin()
     found = ", ".join(_version(f"{servers}/{program}", "--version") for program in ("postgres", "repmgr") if servers)
-    remedy = "as root: apt-get install postgresql postgresql-15-repmgr (or `chaosblink packages`)"
+    remedy = preflight.how_to_install()
     checks.append(Check("PostgreSQL with repmgr", bool(servers), found, (LOCAL,), remedy))
+    missing = " ".join(preflight.missing_packages(namespaces=False))
+    checks.append(Check("packages of all parts", not missing, f"missing: {missing or 'none'}", (), remedy))
     try:
         bao = _version(str(preflight.bao()), "version")
         return [*checks, Check("OpenBao", bool(bao), bao or "it does not run", (LOCAL,))]

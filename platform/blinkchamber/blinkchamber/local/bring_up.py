@@ -63,11 +63,11 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
     """
     if not name.replace("-", "").isalnum() or len(name) > 30:
         raise PlatformError(f"--name {name!r}: use up to 30 letters, digits and hyphens")
-    namespaces = preflight.check(network_kind, name)
-    vault, identity = vault_program.chosen(values), zitadel.program(values, namespaces)
     if values["storage"]["enabled"] and (why := preflight.cannot_mount()):
         progress(f"storage is left out: {why}")
         values = laid_over(values, {"storage": {"enabled": False}})
+    namespaces = preflight.check(network_kind, name, values)
+    vault, identity = vault_program.chosen(values), zitadel.program(values, namespaces)
     with usual_umask(), contextlib.ExitStack() as stack:
         layout, state = _claim(name, values, namespaces, stack)
         try:

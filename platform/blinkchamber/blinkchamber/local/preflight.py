@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import os
+import platform
 import pwd
 import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Collection
 from importlib.util import find_spec
 from pathlib import Path
+from typing import Any
 
 import psutil
 
@@ -21,6 +24,7 @@ from blinkchamber.locations import CHART
 from chaosblink import text_files
 from chaosblink.environment import minimal
 from chaosblink.instances import PlatformError
+from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms.interface import DEFAULT_NAME
 from chaosblink.state import nearest, state_root, unwritable, user_name
 
@@ -29,15 +33,19 @@ PACKAGES = {
     "redis-cli": "redis-server",
     "pgpool": "pgpool2",
     "haproxy": "haproxy",
+    "curl": "curl",
     "jq": "jq",
     "nft": "nftables",
     "ip": "iproute2",
     "nsenter": "util-linux",
+    "sysctl": "procps",
 }
 """Program -> Debian package. PostgreSQL and repmgr are looked for by their versioned directory."""
 
-FOR_NAMESPACES = ("nft", "ip", "nsenter")
+FOR_NAMESPACES = ("nft", "ip", "nsenter", "sysctl")
 """Programs that a platform on loopback addresses does not need."""
+
+_ELSEWHERE = "in a checkout, `make chaos-container` runs it in a privileged Debian container"
 
 LONGEST_PATH = 107 - len("/instances/pgpool-0/data/run/.s.PGSQL.9898")
 """Characters of a platform's folder: the kernel limits the paths of the sockets in it."""
@@ -48,37 +56,68 @@ LEAST_MIB = 300
 """MiB that a platform writes until it is up, without optional parts."""
 
 
-def missing_packages(namespaces: bool) -> list[str]:
-    """Return the Debian packages still needed, in order of name."""
+def missing_packages(namespaces: bool, components: Collection[str] = tuple(ALL)) -> list[str]:
+    """Return the Debian packages that a platform with these components still needs, in order of name."""
     path = minimal()["PATH"]
     needed = {program: package for program, package in PACKAGES.items() if namespaces or program not in FOR_NAMESPACES}
+    needed |= {"pgbackrest": "pgbackrest"} if "backup" in components else {}
+    needed |= {package: package for package in _not_installed(servers_packages(components))}
     missing = {package for program, package in needed.items() if not shutil.which(program, path=path)}
-    missing |= set() if pg_bin() else {"postgresql", "postgresql-15-repmgr"}
-    return sorted(missing | {package for package in servers_packages() if not _installed(package)})
+    return sorted(missing | (set() if pg_bin() else _postgresql_packages()))
 
 
-def servers_packages() -> set[str]:
+def servers_packages(components: Collection[str] = ("*",)) -> set[str]:
     """Return the Debian packages that start scripts name in a line of their own."""
-    scripts = CHART.glob("files/*/start.sh")
+    scripts = [script for component in components for script in CHART.glob(f"files/{component}/start.sh")]
     lines = [line for script in scripts for line in re.findall(r"^# Debian packages: (.*)", script.read_text(), re.M)]
     return {package for line in lines for package in line.split()}
 
 
-def _installed(package: str) -> bool:
-    return any(Path("/var/lib/dpkg/info").glob(f"{package}{kind}.list") for kind in ("", ":*"))
+def _not_installed(packages: set[str]) -> set[str]:
+    """Return those that dpkg lacks; none without dpkg, where packages have other names."""
+    if not packages or not shutil.which("dpkg-query"):
+        return set()
+    listed = _output("dpkg-query", "--show", "--showformat=${db:Status-Status} ${Package}\\n", *packages)
+    return packages - set(re.findall(r"(?m)^installed (.+)", listed))
 
 
-def check(network_kind: str, name: str = DEFAULT_NAME) -> bool:
+def _postgresql_packages() -> set[str]:
+    """Return PostgreSQL and repmgr in this release's version; without apt's lists, the packages that depend on them."""
+    found = re.search(r"(?m) (postgresql-\d+)$", _output("apt-cache", "depends", "postgresql"))
+    return {found[1], f"{found[1]}-repmgr"} if found else {"postgresql", "repmgr"}
+
+
+def _output(*command: str) -> str:
+    try:
+        return subprocess.run(command, env=minimal(), capture_output=True, text=True, check=False).stdout
+    except FileNotFoundError:
+        return ""
+
+
+def how_to_install() -> str:
+    """Return the next step if packages are missing. Unlike apt-get, our installer starts none of their services."""
+    if not shutil.which("apt-get"):
+        return f"the local platform needs Debian's packages; {_ELSEWHERE}"
+    return f"run `{'make' if IN_CHECKOUT else 'chaosblink'} packages`"
+
+
+def check_system() -> None:
+    """Raise PlatformError unless this is Linux."""
+    if (system := platform.system()) != "Linux":
+        raise PlatformError(f"BlinkChamber needs Linux, and this is {system}; {_ELSEWHERE}")
+
+
+def check(network_kind: str, name: str = DEFAULT_NAME, values: dict[str, Any] | None = None) -> bool:
     """Return whether to use namespaces (auto, namespaces or loopback); PlatformError says why no platform can run here.
 
-    Everything is checked before anything starts.
+    Everything is checked before anything starts. An optional part needs its packages only if `values` enable it.
     """
+    check_system()
     text_files.check_names(state_of(name), sys.prefix, CHART)
     namespaces = _namespaces(network_kind)
-    if missing := missing_packages(namespaces):
-        raise PlatformError(
-            f"missing packages: as root, apt-get install {' '.join(missing)} (or run `chaosblink packages`)"
-        )
+    planned = Layout(name, values, "", namespaces).instances() if values else []
+    if missing := missing_packages(namespaces, {each.component for each in planned}):
+        raise PlatformError(f"missing packages: {' '.join(missing)}; {how_to_install()}")
     if why := next(filter(None, obstacles(name, namespaces).values()), ""):
         raise PlatformError(why)
     bao()
@@ -91,7 +130,7 @@ def _namespaces(network_kind: str) -> bool:
     refusal = "only root can make them"
     if os.geteuid() == 0:
         # nothing can be tried without its programs: report those first
-        refusal = network.refusal() if not missing_packages(True) or not network.namespaces_possible() else ""
+        refusal = network.refusal() if not missing_packages(True, ()) or not network.namespaces_possible() else ""
     if network_kind == "namespaces" and refusal:
         raise PlatformError(f"--network namespaces: {refusal}; `--network loopback` needs none")
     return not refusal

@@ -1,0 +1,88 @@
+"""On a machine that lacks something, one line says what to type."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from blinkchamber.local import preflight
+from blinkchamber.local.layout import load_values
+from chaosblink.instances import PlatformError
+from chaosblink.locations import ROOT
+
+OPTIONAL = {"prometheus", "prometheus-alertmanager", "qemu-utils", "nbdkit", "ffmpeg", "pgbackrest"}
+
+
+@pytest.fixture
+def program(tmp_path, monkeypatch):
+    """Leave only a few tools on the PATH, and return a function that adds a shell script."""
+    for name in ("bash", "cp", "dirname", "grep", "make", "mkdir", "mktemp", "rm", "timeout"):
+        (tmp_path / name).symlink_to(shutil.which(name))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(preflight, "minimal", lambda: {"PATH": str(tmp_path)})
+    monkeypatch.setattr(preflight, "pg_bin", lambda: "")
+
+    def add(name, script):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+
+    add("uname", "echo Linux")
+    return add
+
+
+@pytest.fixture
+def ubuntu(program):
+    program("apt-get", "exit 1")
+    program("apt-cache", "echo postgresql; echo '  Depends: postgresql-16'; echo '  Suggests: postgresql-doc'")
+    program("dpkg-query", "echo installed e2fsprogs; echo config-files ffmpeg")
+
+
+def refusal(parts="true"):
+    values = load_values(tuple(f"{part}.enabled={parts}" for part in ("monitoring", "backup", "mail", "storage")))
+    with pytest.raises(PlatformError) as refused:
+        preflight.check("loopback", values=values)
+    packages, _, step = str(refused.value).removeprefix("missing packages: ").partition("; ")
+    return set(packages.split()), step
+
+
+def make(*arguments):
+    command = ["make", "--silent", *arguments]
+    return subprocess.run(command, cwd=ROOT, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)
+
+
+@pytest.mark.usefixtures("ubuntu")
+def test_every_missing_package_is_named_in_the_version_of_the_release():
+    packages, step = refusal()
+    assert packages >= {"postgresql-16", "postgresql-16-repmgr", "curl", "haproxy", *OPTIONAL}
+    assert "e2fsprogs" not in packages
+    assert step == "run `make packages`"
+
+
+@pytest.mark.usefixtures("ubuntu")
+def test_a_part_that_is_left_out_needs_no_package():
+    assert not refusal(parts="false")[0] & OPTIONAL
+
+
+@pytest.mark.usefixtures("program")
+def test_without_apt_tox_and_make_name_the_container():
+    assert "`make chaos-container`" in refusal()[1]
+    assert "`make chaos-container`" in make("packages").stderr.splitlines()[0]
+
+
+def test_with_docker_a_cluster_needs_neither_apt_nor_sudo(program):
+    without_tox = ("kind", f"TOX={shutil.which('uname')}")
+    assert "needs a Docker" in make(*without_tox).stderr
+    program("docker", "exit 0")
+    assert make(*without_tox).returncode == 0
+    program("uname", "echo Darwin")
+    assert "needs Linux" in make(*without_tox).stderr
+
+
+def test_the_container_uses_the_engine_that_answers_and_fails_with_its_run(program):
+    program("docker", "exit 1")
+    assert "no container engine answers" in make("chaos-container").stderr
+    program("podman", '[ "$1" != run ] || { echo "$ROUNDS rounds: $*"; exit 7; }')
+    done = make("chaos-container", "ROUNDS=3")
+    assert "3 rounds: run --rm --init --privileged --env ROUNDS" in done.stdout
+    assert "Error 7" in done.stderr
