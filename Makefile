@@ -8,11 +8,11 @@ KIND_OPTIONS := --slow-machine
 # ZITADEL=PATH runs `chaos` and `kind` on ZITADEL itself (docs/guides/zitadel.md).
 WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
 
-.PHONY: help help-all chaos defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean
+.PHONY: help help-all chaos chaos-container lock packages-kind-only defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean
 .NOTPARALLEL: # tox needs the packages
 
 help: ## List the targets that most people need
-	@grep -hE '^(chaos|kind|check|test|clean):' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 19
+	@grep -hE '^(chaos|chaos-container|kind|check|test|clean):' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 19
 	@printf '\n%s\n' '`make help-all` lists every target.'
 
 help-all: ## List every target
@@ -20,6 +20,9 @@ help-all: ## List every target
 
 chaos: packages $(TOX) ## Platform up, leaders killed under login load, report, platform down
 	$(TOX) run -q -e chaos -- $(ROUNDS:%=--rounds %) $(WITH_ZITADEL) $(OPTIONS)
+
+chaos-container: ## The same in a privileged Debian container, for other systems with Docker or Podman
+	scripts/chaos-in-container.sh
 
 defects: packages $(TOX) ## Broken platforms, each of which the suite must notice
 	$(TOX) run -q -e defects -- $(OPTIONS)
@@ -37,10 +40,10 @@ test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on 
 	scripts/install-packages.sh etcd-server keepalived mmdebstrap patroni python3-etcd
 	$(TOX) run -q -e tests-hosts
 
-kind: packages-kind $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
+kind: packages-kind-only $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
 	$(if $(ZITADEL),KIND_VALUES="$$KIND_VALUES --set 'zitadel.program=$$ZITADEL'" )$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
 
-test-kind: packages-kind $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
+test-kind: packages-kind-only $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
 	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm $(KIND_OPTIONS) $(KIND_TESTS:%=--experiment %)
 
 test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs vault, mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
@@ -61,6 +64,9 @@ packages: ## Install what Debian provides (root or sudo); removes nothing, leave
 packages-kind: ## What `packages` installs, and what a kind cluster needs
 	scripts/install-packages.sh --kind
 
+packages-kind-only: ## Only what a kind cluster needs: with Docker, nothing
+	scripts/install-packages.sh --kind-only
+
 packages-hosts: ## What `packages` installs, and the SSH server, sudo and iptables that tests/hosts needs
 	scripts/install-packages.sh iptables openssh-client openssh-server sudo
 
@@ -72,6 +78,10 @@ browser: ## What `packages` installs, and the browser, ssh-keygen and PgBouncer 
 
 helm: ## Unless Helm 4 is on PATH, put the pinned one into kind's cache for the chart's tests; needs micromamba or Go
 	@helm version --short 2>/dev/null | grep -q '^v[4-9]' || platform/kind/helm.sh || echo "the chart's tests will be skipped" >&2
+
+lock: $(TOX) ## Write constraints.txt after a dependency has changed; OPTIONS=--upgrade takes the newest versions
+	scripts/uv.sh pip compile --universal --python-version 3.11 --no-annotate --custom-compile-command 'make lock' \
+	  --all-extras pyproject.toml examples/mongodb/pyproject.toml scripts/tools.txt --output-file constraints.txt $(OPTIONS)
 
 $(TOX):
 	$(PYTHON) -E scripts/install_tox.py $(VENV)

@@ -17,8 +17,8 @@ fail() {
 folder=$(mktemp --directory)
 trap 'rm -rf "$folder"' EXIT
 chmod 755 "$folder" # some tests run programs as other users
-# toxfile.py gives uv the package index that pip uses here.
-uv() { .venv/bin/python -c 'import os, sys, toxfile; os.execv(sys.argv[1], sys.argv[1:])' .venv/bin/uv --quiet "$@"; }
+lock=${CHAOSBLINK_CONSTRAINTS:-constraints.txt}
+uv() { UV_CONSTRAINT=$lock UV_BUILD_CONSTRAINT=$lock scripts/uv.sh "$@"; }
 
 uv build --out-dir "$folder" chaosblink # the wheel is made from the source distribution, so both are tested
 uv venv --no-project --python .venv/bin/python "$folder/venv"

@@ -16,12 +16,13 @@ folder=$(mktemp --directory --suffix=" für Gäste")
 trap 'rm -rf "$folder"' EXIT
 /usr/bin/python3 -m venv "$folder/venv"
 export PATH="$folder/venv/bin:$PATH" PIP_DISABLE_PIP_VERSION_CHECK=1
-pip wheel --quiet --no-deps --wheel-dir "$folder" .
+lock=${CHAOSBLINK_CONSTRAINTS:-constraints.txt}
+PIP_CONSTRAINT=$lock pip wheel --quiet --no-deps --wheel-dir "$folder" .
 wheel=("$folder"/chaosblink-*.whl)
 found=$(python -m zipfile --list "${wheel[0]}" | sed -n '2,$ s|[/ ].*||p' | sort -u | grep -v '\.dist-info$' | xargs)
 [[ $found == "blinkchamber chaosblink eventrelay videoapp zitadel_standin" ]] ||
   fail "the wheel puts other names into site-packages: $found"
-pip install --quiet "${wheel[0]}"
+pip install --quiet --constraint "$lock" "${wheel[0]}"
 .ci/install-vault.sh "$folder/vault"
 PATH=$folder/vault/bin:$PATH
 

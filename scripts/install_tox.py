@@ -6,10 +6,12 @@ import contextlib
 import os
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-TOX = ("tox>=4.20,<5", "tox-uv>=1.20,<2")
+TOX = ("tox>=4.28,<5", "tox-uv>=1.20,<2")
+OLDEST_PYTHON = (3, 11)
 
 
 def runs_programs(folder: Path) -> bool:
@@ -27,6 +29,10 @@ def runs_programs(folder: Path) -> bool:
 
 def main(folder: Path) -> None:
     """Create the environment; print one line and exit with code 2 if that is impossible."""
+    if sys.version_info < OLDEST_PYTHON:
+        refuse("this needs Python 3.11 or later: name one with `make PYTHON=python3.11`, or use `make chaos-container`")
+    if not find_spec("ensurepip"):
+        refuse("this Python cannot create a virtual environment: as root, apt-get install python3-venv")
     sys.path.insert(0, str(ROOT))
     from chaosblink.pip_settings import for_pip
 
@@ -41,7 +47,9 @@ def main(folder: Path) -> None:
     python = folder / "bin" / "python"
     made = subprocess.run([sys.executable, "-E", "-m", "venv", folder], check=False)
     if made.returncode == 0:
-        made = subprocess.run([python, "-m", "pip", "install", "-q", *TOX], env=for_pip(python), check=False)
+        lock = ROOT / os.environ.get("CHAOSBLINK_CONSTRAINTS", "constraints.txt")
+        install = [str(python), "-m", "pip", "install", "-q", "--constraint", str(lock), *TOX]
+        made = subprocess.run(install, env=for_pip(python), check=False)
     sys.exit(made.returncode)
 
 

@@ -8,6 +8,7 @@ from functools import cache
 from importlib.metadata import packages_distributions
 
 import pytest
+from packaging.requirements import Requirement
 
 from chaosblink.locations import PLATFORM, ROOT
 from tests import engine_tests
@@ -46,6 +47,31 @@ def test_the_suites_image_gets_every_dependency():
     listed = subprocess.check_output([PLATFORM / "images/requirements.sh"], text=True).split()
     build = tomllib.loads((ROOT / "pyproject.toml").read_text())["build-system"]["requires"]
     assert set(listed) == requirements(*PACKAGES) | set(build)
+
+
+def locked():
+    lines = (ROOT / "constraints.txt").read_text().splitlines()
+    return [line.partition(" ;")[0] for line in lines if not line.startswith("#")]
+
+
+def test_the_lock_has_only_exact_versions_and_names_no_host():
+    assert [line for line in locked() if not re.fullmatch(r"[\w-]+==[\w.]+", line)] == []
+    assert "://" not in (ROOT / "constraints.txt").read_text()
+
+
+def test_the_lock_has_a_version_within_every_range():
+    wanted = requirements(*PACKAGES, ROOT / "examples/mongodb")
+    for folder in (ROOT, *PACKAGES):
+        project = tomllib.loads((folder / "pyproject.toml").read_text())
+        wanted.update(
+            project["build-system"]["requires"], *project["project"].get("optional-dependencies", {}).values()
+        )
+    for file in ("tox.ini", "scripts/tools.txt", "scripts/install_tox.py"):
+        wanted.update(re.findall(r"[\w-]+>=[\d.,<]+", (ROOT / file).read_text()))
+    versions = dict(line.split("==") for line in locked())
+    unlocked = {each for each in wanted if normal(each) not in versions}
+    outdated = {each for each in wanted - unlocked if versions[normal(each)] not in Requirement(each).specifier}
+    assert unlocked | outdated == set(), "run `make lock`"
 
 
 def test_both_targets_run_the_same_openbao():

@@ -95,6 +95,28 @@ jobs:
       - run: make ${{ matrix.target }}
       - run: .ci/newer-debian.sh
         if: ${{ !cancelled() && matrix.target == 'test' }}
+  newest-libraries: # without the lock, as `pipx install` gets them
+    if: inputs.everything || github.event.schedule == '17 2 * * 0'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      CHAOSBLINK_CONSTRAINTS: /dev/null
+    container:
+      image: debian:12
+      options: --init --privileged
+    steps:
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make test
+  chaos-container:
+    if: inputs.everything || github.event.schedule == '17 2 * * 0'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@v4
+      - run: make chaos-container ROUNDS=1
+      - run: test -z "$(find reports ! -user "$USER")"
   hosts:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
