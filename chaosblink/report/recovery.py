@@ -174,10 +174,10 @@ def _led_by_victims(recorded: Round) -> list[str]:
 
 def _first_to_serve(recorded: Round, changes: Failover) -> str:
     """Return the leader that ended the outage. After several failovers, that need not be the last one."""
-    terms = peers(recorded).watched if len(changes.promotions) > 1 else []
-    served = (
-        term for term in terms if term.since > recorded.hit_at and (term.writes or term.server == changes.new_leader)
-    )
+    if len(changes.promotions) < 2:
+        return changes.new_leader
+    group = peers(recorded)
+    served = (term for term in group.watched if term.since > recorded.hit_at and (term.writes or group.lasts(term)))
     return next((term.server for term in served), changes.new_leader)
 
 

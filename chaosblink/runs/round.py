@@ -195,7 +195,8 @@ class RoundUnderWay:
         self._final_reads(since)
         for instance in self._target.instances():  # keep the whole log of a new instance
             if text := self._target.log(instance, log_ends.get(instance.name, 0)):
-                (self._logs / f"{instance.name}.log").write_text(text, encoding="utf-8")
+                with (self._logs / f"{instance.name}.log").open("a", encoding="utf-8") as file:  # a pod may have two
+                    file.write(text)
         about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
         about |= {WATCHED: True, "pace": self._streams.rates.pace, NORMAL_AGAIN: normal, **self.control.facts(normal)}
         if all(name.partition("-")[2] in ("", "1") for name in stores.written_to(self.told)):

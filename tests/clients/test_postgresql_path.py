@@ -92,6 +92,7 @@ def test_a_write_to_a_read_only_server_is_a_certain_failure(spec: Spec, administ
         administrator.execute("SET default_transaction_read_only = off")
         administrator.execute("ALTER ROLE chaos RESET default_transaction_read_only")
     assert {(op.outcome, op.reason) for op in operations} == {("fail", "25006")}
+    assert all(op.said.endswith("in a read-only transaction") for op in operations)
 
 
 @pytest.mark.measures_time

@@ -164,3 +164,11 @@ def test_only_on_openshift_agents_and_runs_may_use_the_privileged_constraint(clu
     for account in ("run", "agent"):
         rules = cluster.applied[f"Role/chaosblink/chaosblink-{account}"]["rules"]
         assert any(rule.get("resourceNames") == ["privileged"] for rule in rules) == openshift
+
+
+@pytest.mark.parametrize("wanted", [True, False])
+def test_the_right_to_read_logs_is_granted_only_if_they_are_wanted(cluster, wanted):
+    cluster.shop.file.write_text(f"redis: {{namespace: shop, selector: first, log: {wanted}}}")
+    words = ["allow", "--context", CONTEXT, "--platform", str(cluster.shop.file), "--image", "suite", "--yes"]
+    done = CliRunner().invoke(main, words)
+    assert (done.exit_code, "in shop: get pods/log" in done.output) == (0, wanted)

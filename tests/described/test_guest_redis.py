@@ -20,7 +20,7 @@ from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.redis.writer import RedisPath, key
-from chaosblink.runs import from_file, ledger, scratch
+from chaosblink.runs import evidence, from_file, ledger, scratch
 from chaosblink.waiting import until
 from tests.clients.conftest import free_port
 from tests.described.shop import box
@@ -87,6 +87,17 @@ def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve, s
     assert f"warning: {warning}" in check(0, "run", **entries)
     assert runs[0].checked["warnings"][0].startswith(warning)
     assert "warning" not in check(0, **entries | {"redis": entries["redis"] | {"back_within": "90s"}})
+
+
+def test_dead_sentinels_that_leave_no_majority_are_a_warning(check, serve, shop, tmp_path):
+    dead = f"sentinel known-sentinel mymaster {LEADER} {free_port()} {'a' * 40}"
+    _, entries = serve(watching=f"{dead}\nsentinel down-after-milliseconds mymaster 1000")
+    with redis.Redis(LEADER, entries["sentinel"]["port"]) as sentinel:
+        until(lambda: sentinel.sentinel_sentinels("mymaster")[0]["is_sdown"], 60, "it misses its peer")
+    said = check(0, **entries)
+    assert 'no failover is possible: SENTINEL CKQUORUM mymaster answers "NOQUORUM' in said
+    assert "SENTINEL RESET" in said
+    assert "NOQUORUM" in evidence.states(target_of(shop, tmp_path))["obstacles"][0]
 
 
 def test_a_replica_that_cannot_take_over_is_a_warning(check, serve, shop, tmp_path):

@@ -210,3 +210,17 @@ def test_describe_proposes_the_other_workloads_as_comments(shop):
         "etcd": {"namespace": "shop", "selector": "app=etcd", "container": "etcd"},
         "proxy": {"namespace": "shop", "selector": "app=proxy"},
     }
+
+
+def test_servers_are_counted_in_the_order_of_their_turns(opened):
+    every = without.numbered(chosen(opened(), "each-server-kill")[::-1])
+    assert [each.turn for each in every] == [f"server {n} of 4" for n in range(1, 5)]
+
+
+def test_a_pods_log_is_cleaned_and_one_that_cannot_be_read_says_so(opened, shop, monkeypatch):
+    target = opened()
+    monkeypatch.setattr(target, "services", dict)
+    shop.api.objects["/api/v1/namespaces/shop/pods/cache-0/log"] = lambda query: f"{query['container'][0]} token=a\n"
+    first, second, _ = target.instances("sentinel")
+    assert target.log(first, target.log_end(first)) == "sentinel [left out]\n"
+    assert "could not be read" in target.log(second)
