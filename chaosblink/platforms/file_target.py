@@ -23,6 +23,8 @@ class FileTarget(Target):
     parts: Parts
     _private: Path
     """The folder for the files with secrets."""
+    _directory = ""
+    """The folder of the platform file, if it is on this machine."""
 
     @property
     def copies(self) -> dict[str, int]:
@@ -54,7 +56,9 @@ class FileTarget(Target):
         """Return the service of each entry and of each of the user's own paths, as JSON."""
         found = platform_file.with_shared_accounts({kind: service_of(part) for kind, part in self.parts.items()})
         for name, path in self.parts.paths.items():
-            found[OWN_PATH + name] = path_keys.service_of(name, path, self._header_secret, self._private)
+            found[OWN_PATH + name] = path_keys.service_of(
+                name, path, self._header_secret, self._private, self._directory
+            )
         return {name: asdict(service) for name, service in found.items()}
 
     def _header_secret(self, key: str, source: str) -> str:

@@ -267,7 +267,7 @@ def _typed(key: str, value: Any) -> Any:
             return f"{scalars.whole_duration(value)}s"
         if key == "limit":
             return f"{round(1000 * scalars.duration(value))}ms"
-        if key in (*FACTS, TLS):
+        if key in (*FACTS, TLS, path_keys.FINDS_OLD):
             return "yes" if scalars.switch(value) else "no"
         if key in ("sudo", LOG):
             return scalars.switch(value)

@@ -16,7 +16,7 @@ from chaosblink import components
 from chaosblink.clients import stores, workload
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https import read_back
-from chaosblink.clients.https.own_path import HttpPath
+from chaosblink.clients.https.own_path import LOGINS_APART_S, HttpPath
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.quotes import unanswered
 from chaosblink.clients.spec import PathSpec, Spec
@@ -28,6 +28,7 @@ from chaosblink.instances import Instance, PlatformError, one_line, refuse
 from chaosblink.platforms import Target, in_cluster
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import only_leader
+from chaosblink.platforms.path_keys import LOGIN
 from chaosblink.platforms.platform_file import seconds
 from chaosblink.runs import agreement, ledger, locustfiles, scratch, taking_away
 from chaosblink.runs.streams import own_locustfile
@@ -35,6 +36,9 @@ from chaosblink.waiting import Timeout
 
 STEADY_WITHIN_S = 20.0
 CONNECTS_WITHIN_S = 3.0
+STALE_CONNECTIONS = 10
+"""How many server errors in a row a path may answer at first: each stale connection of its pool fails once."""
+PRIVATE_CA = "to trust a private CA, add `account: {ca.crt: file:PATH}` to the path (in a cluster, secret:NAME/KEY)"
 REMEDIES = {
     "certificate verify failed": "check ca.crt",
     "certificate required": "add tls.crt and tls.key",
@@ -237,19 +241,31 @@ def _application(target: FileTarget, progress: Callable[[str], None]) -> list[st
     return problems
 
 
+async def _past_stale_connections(client: HttpPath, attempt: Attempt) -> None:
+    for left in reversed(range(STALE_CONNECTIONS + 1)):
+        try:
+            return await asyncio.wait_for(client.operate(attempt), attempt.deadline_s)
+        except Refused as refusal:
+            if not left or "status:5" not in str(refusal):
+                raise
+            if str(refusal).startswith(LOGIN):
+                await asyncio.sleep(LOGINS_APART_S)  # the pace of logins
+    return None
+
+
 async def _path(spec: Spec, path: PathSpec, advice: PlaceAdvice) -> str:
     client = HttpPath(spec, path)
     for _ in range(2):  # one slow answer decides nothing
         attempt = Attempt("check", 0, 0, path.deadline_ms / 1000)
         try:
-            await asyncio.wait_for(client.operate(attempt), attempt.deadline_s)
+            await _past_stale_connections(client, attempt)
         except TimeoutError:
             continue
         except Refused:
             return client.last_refusal
         except (aiohttp.ClientError, OSError, ValueError) as error:
-            return unanswered(error, "use http, or a certificate of a public CA")
+            return unanswered(error, PRIVATE_CA)
         return await read_back.problem(client, path)
-    if attempt.step == "connect":
+    if attempt.step != "answer":
         return f"no connection within {attempt.deadline_s:g} s; check url, and {advice.if_unreachable}"
     return f"the server accepts the connection, but does not answer within {attempt.deadline_s:g} s"

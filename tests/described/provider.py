@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import ssl
 import threading
 import time
 import uuid
@@ -19,7 +20,7 @@ Reply = tuple[int, Any] | tuple[int, Any, list[tuple[str, str]]]
 
 
 @contextmanager
-def serving(answer: Callable[[BaseHTTPRequestHandler, str], Reply]) -> Iterator[int]:
+def serving(answer: Callable[[BaseHTTPRequestHandler, str], Reply], tls: ssl.SSLContext | None = None) -> Iterator[int]:
     """Serve on loopback, and yield the port. `answer` returns status, text or JSON, and possibly headers."""
 
     class Handler(BaseHTTPRequestHandler):
@@ -38,6 +39,8 @@ def serving(answer: Callable[[BaseHTTPRequestHandler, str], Reply]) -> Iterator[
             pass
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         try:
             yield server.server_port

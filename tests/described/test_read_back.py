@@ -69,7 +69,7 @@ def judged(folder, shop, then, patience_s=60):
     client, attempts = HttpPath(spec, path), [Attempt("", 0, 0, 5) for _ in range(3)]
     for attempt in attempts:
         asyncio.run(client.operate(attempt))
-    writes = [Operation(path.path, client.op, each.id, 0, 0, 1, "ok") for each in attempts]
+    writes = [Operation(path.path, client.op, each.id, at, at, at + 1, "ok") for at, each in enumerate(attempts)]
     write_lines(folder / "history.jsonl", writes)
     then(attempts[1].id)
     reads = read_all(replace(spec, final_read_deadline_s=patience_s))
@@ -143,7 +143,7 @@ def test_check_tries_the_read_back_and_shows_no_secret(tmp_path, shop):
 def test_headers_go_only_to_their_own_server_and_into_no_record(tmp_path):
     text = GUIDE.replace("env:SHOP_TOKEN", TOKEN)
     spec, path = client_of(tmp_path, text.replace("web.shop/orders/", "other.shop/orders/"))
-    assert HttpPath(spec, path).read_back.headers == {}
+    assert HttpPath(spec, path)._prepared("read_back", {}).headers == {}
     content = platform_file.read(tmp_path / "shop.yaml").content
     assert TOKEN not in spec.write(tmp_path / "spec.json").read_text() + str(path_keys.without_header_values(content))
 
@@ -169,6 +169,12 @@ def test_a_path_may_tolerate_the_loss_of_its_last_writes(tmp_path):
         (SERVERS, "body: '{id}', read_back: 'http://a/all'", 'paths.a.read_back.url: write "{id}"'),
         (SERVERS, "body: '{id}', read_back: {url: 'http://a/{id}', missing: 200}", "must differ"),
         (SERVERS, "read_back: [a]", "it takes a URL or a mapping"),
+        (SERVERS, "read_back: 'http://a/{answer.id}'", "may give a lost write's number to another"),
+        (SERVERS, "body: '{id}', read_back: 'http://a/{location}'", "must be the whole URL"),
+        (SERVERS, "headers: {Key: '{login.token}'}", "paths.a.login: add the request"),
+        (SERVERS, "login: {url: 'http://a', body: {password: 'secret:a/b'}}", "a secret in the body comes from env:"),
+        (SERVERS, f"account: {{ca.crt: {TOKEN}}}", "a secret in ca.crt comes from env:"),
+        (SERVERS, "account: {tls.crt: 'file:a'}", "together with tls.key"),
         (SERVERS, "may_lose: 1s", "it needs a `read_back`"),
         (SERVERS, f"headers: ['Authorization: {TOKEN}']", "paths.a.headers: it takes a mapping"),
         (SERVERS, f'headers: {{Key: "{TOKEN}\\nHost: b"}}', "Key takes one line of text"),

@@ -1,25 +1,29 @@
-"""A path of the user's own application: one HTTP request and its expected answer."""
+"""A path of the user's own application: one HTTP request, its expected answer, and the login before it."""
 
 from __future__ import annotations
 
+import asyncio
 import json
 import re
 import ssl
+import time
 import uuid
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field, replace
+from math import inf
 from typing import NamedTuple
-from urllib.parse import parse_qsl, urlsplit
+from urllib.parse import parse_qsl, quote, urljoin, urlsplit
 
 import aiohttp
 
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Path, Refused
+from chaosblink.clients.https.account import Account
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.history import READ_BACK, FinalRead, Outcome, store_of
 from chaosblink.instances import Service
-from chaosblink.platforms.path_keys import HEADERS, ID
+from chaosblink.platforms.path_keys import ASSIGNED, FROM_LOGIN, HEADERS, ID, LOCATION, LOGIN
 
 LONGEST_ANSWER = 2**20
 """Bytes of an answer in which the expected text is searched."""
@@ -27,6 +31,12 @@ ID_PREFIX = "cb11cb11"
 """The start of every id, by which users find our writes in their application."""
 CONNECT, ANSWER = "connect", "answer"
 """The steps of a request. The application cannot have seen one that ends in the first."""
+LOGGED_OUT = (302, 303, 307, 401, 403)
+"""The statuses with which applications ask for a new login."""
+LOGINS_APART_S, AFTER_REFUSAL_S = 1.0, 10.0
+"""Seconds before the next login, and before that after a refused one, which may count towards a lockout."""
+_PLACEHOLDER = re.compile("|".join([re.escape(ID), ASSIGNED.pattern, FROM_LOGIN.pattern]))
+_COOKIE = "{cookie."
 
 
 def new_id() -> str:
@@ -41,6 +51,23 @@ class Reply(NamedTuple):
     text: bytes
     content_type: str
     location: str
+    cookies: tuple[tuple[str, str], ...] = ()
+
+    def value(self, placeholder: str) -> str:
+        """Return the text or number that a placeholder such as `{answer.data.id}` stands for, or nothing."""
+        keys = placeholder.strip("{}").split(".")[1:]
+        try:
+            found = json.loads(self.text) if keys else self.text.decode().strip().strip('"')
+            for key in keys:
+                found = found[int(key) if isinstance(found, list) else key]
+        except (ValueError, LookupError, TypeError, RecursionError):
+            return ""
+        return str(found) if type(found) in (str, int) and str(found).isprintable() else ""
+
+    def words(self) -> list[str]:
+        """Return its first words, by which an error with the status of a success differs from an acknowledgement."""
+        text = f"{self.content_type} {self.location} {self.text[:2000].decode(errors='replace').strip() or 'empty'}"
+        return sorted({*re.findall(r"\b[^\W\d]+\b", text)})
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +77,8 @@ class Request:
     told: Mapping[str, str]
     headers: Mapping[str, str]
     trust: ssl.SSLContext
+    values: Mapping[str, str] = field(default_factory=dict)
+    """What its placeholders other than `{id}` stand for."""
 
     @property
     def status(self) -> int:
@@ -64,11 +93,13 @@ class Request:
 
         spec, attempt.sent, attempt.step, trace = self.told, True, CONNECT, aiohttp.TraceConfig()
         trace.on_connection_create_end.append(connected)
-        method, url = spec.get("method", "POST" if "body" in spec else "GET"), spec["url"].replace(ID, attempt.id)
-        body = spec["body"].replace(ID, attempt.id) if "body" in spec else None
-        headers = {name: value.replace(ID, attempt.id) for name, value in self.headers.items()}
-        if body and _is_json(body) and "content-type" not in map(str.lower, headers):
-            headers["Content-Type"] = "application/json"
+        method, url = spec.get("method", "POST" if "body" in spec else "GET"), spec["url"]
+        url = self._filled(url, attempt.id, str if url == LOCATION else lambda value: quote(value, safe=""))
+        headers = {name: self._filled(value, attempt.id, str) for name, value in self.headers.items()}
+        if body := spec.get("body"):
+            body = self._filled(body, attempt.id, (lambda value: json.dumps(value)[1:-1]) if _is_json(body) else quote)
+        if body and _is_json(body):
+            headers = _merged({"Content-Type": "application/json"}, headers)
         async with (
             aiohttp.ClientSession(trace_configs=[trace]) as client,
             client.request(method, url, data=body, headers=headers, ssl=self.trust, allow_redirects=False) as answer,
@@ -76,17 +107,27 @@ class Request:
             text = b""
             while len(text) < LONGEST_ANSWER and (part := await answer.content.readany()):
                 text += part
-        return Reply(answer.status, text, answer.content_type, answer.headers.get("location", ""))
+        cookies = tuple((name, each.coded_value) for name, each in answer.cookies.items() if each.value)
+        return Reply(answer.status, text, answer.content_type, answer.headers.get("location", ""), cookies)
+
+    def _filled(self, text: str, identity: str, escaped: Callable[[str], str]) -> str:
+        values = {**self.values, ID: identity}
+        return _PLACEHOLDER.sub(lambda found: escaped(values[found[0]]) if found[0] in values else found[0], text)
+
+    def uses(self, placeholders: re.Pattern[str]) -> list[str]:
+        """Return those of its placeholders that match a pattern."""
+        return placeholders.findall(" ".join([self.told["url"], self.told.get("body", ""), *self.headers.values()]))
 
     def has_text(self, reply: Reply, identity: str) -> bool:
         """Return whether the answer has the text of `contains`."""
-        return self.told.get("contains", "").replace(ID, identity).encode() in reply.text
+        return self._filled(self.told.get("contains", ""), identity, str).encode() in reply.text
 
-    def wrong_status(self, reply: Reply) -> str:
+    def wrong_status(self, reply: Reply, secrets: Iterable[str] = ()) -> str:
         """Return what is wrong with an answer's status, in the server's words and without anything that was sent."""
         wrong = f"status {reply.status} instead of {self.status}"
         body = self.told.get("body", "")
         of_headers = [word for value in self.headers.values() for word in (value, *re.split("[ =;]", value))]
+        of_headers += secrets
         if place := re.sub(r"[?#;].*|(?<=//)[^/]*@", "", reply.location):
             return (
                 f"{wrong}, to {quotes.safe(place, of_headers)}; redirects are not followed, so change url or set status"
@@ -103,17 +144,22 @@ def _is_json(body: str) -> bool:
         return False
 
 
-def _requests(service: Service) -> tuple[Request, Request | None]:
-    """Return a path's request and its `read_back`, which shares the headers if it goes to the same server."""
-    headers, trust = json.loads(service.value(HEADERS, "{}")), ssl.create_default_context()
-    first = Request(service.settings, headers.get("", {}), trust)
-    if not service.has(READ_BACK):
-        return first, None
-    spec, own = json.loads(service.value(READ_BACK)), headers.get(READ_BACK, {})
-    same_server = urlsplit(spec["url"])[:2] == urlsplit(first.told["url"])[:2]
-    replaced = {"content-type", *map(str.lower, own)}
-    shared = {name: value for name, value in first.headers.items() if same_server and name.lower() not in replaced}
-    return first, Request(spec, shared | own, trust)
+def _merged(*headers: Mapping[str, str]) -> dict[str, str]:
+    """Return the last header of each name, whatever its case."""
+    return dict({name.lower(): (name, value) for each in headers for name, value in each.items()}.values())
+
+
+def _requests(service: Service, trust: ssl.SSLContext) -> dict[str, Request]:
+    """Return a path's requests by their key, each with its own headers only. The key of the main one is empty."""
+    headers = json.loads(service.value(HEADERS, "{}"))
+    told = {"": service.settings} | {
+        key: json.loads(service.value(key)) for key in (READ_BACK, LOGIN) if service.has(key)
+    }
+    if body := service.value(f"{LOGIN}.body"):
+        told[LOGIN]["body"] = body
+        if not _is_json(body):
+            headers[LOGIN] = _merged({"Content-Type": "application/x-www-form-urlencoded"}, headers[LOGIN])
+    return {key: Request(each, headers.get(key, {}), trust) for key, each in told.items()}
 
 
 class HttpPath(Path):
@@ -125,7 +171,15 @@ class HttpPath(Path):
         """ValueError when the platform file has no such path."""
         if store_of(path.path) not in spec.services:
             raise ValueError(f"{path.path} needs an entry in `paths`")
-        self._request, self.read_back = _requests(spec.services[store_of(path.path)])
+        service = spec.services[store_of(path.path)]
+        self.account = Account(service)
+        self._requests = _requests(service, self.account.trust)
+        self._request, self.read_back = self._requests[""], self._requests.get(READ_BACK)
+        self.assigned = self.read_back.uses(ASSIGNED) if self.read_back else []
+        """The placeholders of `read_back` that the answer to a write fills in."""
+        self._session: dict[str, str] = self.account.notes().get(LOGIN, {}) if LOGIN in self._requests else {}
+        self._logging_in, self._next_login = asyncio.Lock(), -inf
+        self._login_refusal = f"{LOGIN}:no answer", f"{LOGIN}: it got no answer"
         self.op = "write" if self.read_back else "read"
         self.last_refusal = ""
         """What was wrong with the last unexpected answer, in the server's words."""
@@ -133,14 +187,96 @@ class HttpPath(Path):
     async def operate(self, attempt: Attempt) -> None:
         """Send the request with a new id; Refused unless the answer has the expected status and text."""
         attempt.id = new_id()
-        reply = await self._request.send(attempt)
-        if reply.status != self._request.status:
-            self.last_refusal = self._request.wrong_status(reply)
-            raise Refused(f"status:{reply.status}")
-        if not self._request.has_text(reply, attempt.id):
+        reply = await self.ask("", attempt)
+        if wrong := self._wrong(self._request, reply, attempt.id):
+            raise self._refused(attempt, *wrong)
+        values = {each: self._location(reply) if each == LOCATION else reply.value(each) for each in self.assigned}
+        for lacking in (each for each in values if not values[each]):
+            raise self._refused(attempt, "the id is missing", f"the answer has no {lacking}, which `{READ_BACK}` needs")
+        if self.read_back:
+            words = [] if "contains" in self._request.told else reply.words()
+            self.account.note(attempt.id, {"values": values, "words": words})
+
+    async def ask(self, key: str, attempt: Attempt, values: Mapping[str, str] | None = None) -> Reply:
+        """Send the request of this key, and once more after a new login if the application asks for one."""
+        if LOGIN in self._requests and not self._session:
+            await self._renew(self._session, attempt)
+        session, request = self._session, self._prepared(key, values or {})
+        reply = await request.send(attempt)
+        if session and reply.status in LOGGED_OUT and reply.status != request.status:
+            await self._renew(session, attempt)
+            if self._session is not session:
+                return await self._prepared(key, values or {}).send(attempt)
+        return reply
+
+    def _prepared(self, key: str, values: Mapping[str, str]) -> Request:
+        """Return a request with the current secrets. The path's headers and cookies go only to its own server."""
+        request, shared = self._requests[key], {}
+        url = request.told["url"]
+        if key != LOGIN and (url == LOCATION or urlsplit(url)[:2] == urlsplit(self._request.told["url"])[:2]):
+            shared = _merged(self._cookies(), self._request.headers, self.account.from_files(""))
+            shared = {name: value for name, value in shared.items() if name.lower() != "content-type"}
+        headers = _merged(shared, request.headers, self.account.from_files(key))
+        return replace(request, headers=headers, values={**self._session, **values})
+
+    def _cookies(self) -> dict[str, str]:
+        pairs = [f"{key[len(_COOKIE) : -1]}={value}" for key, value in self._session.items() if key.startswith(_COOKIE)]
+        at_home = pairs and len({urlsplit(self._requests[key].told["url"]).hostname for key in ("", LOGIN)}) == 1
+        return {"Cookie": "; ".join(pairs)} if at_home else {}
+
+    async def _renew(self, expired: dict[str, str], attempt: Attempt) -> None:
+        """Log in, unless another request has just done so; Refused if the last login has failed."""
+        async with self._logging_in:
+            if self._session is expired and time.monotonic() >= self._next_login:
+                self._next_login = time.monotonic() + LOGINS_APART_S
+                await self._log_in()
+        if self._login_refusal[0]:
+            raise self._refused(attempt, *self._login_refusal)
+
+    async def _log_in(self) -> None:
+        request = self._prepared(LOGIN, {})
+        reply = await request.send(Attempt(new_id(), 0, 0, 0))
+        used = [each for one in self._requests.values() for each in one.uses(FROM_LOGIN)]
+        session = {each: "" if each.startswith(_COOKIE) else reply.value(each) for each in used}
+        session |= {f"{_COOKIE}{name}}}": value for name, value in reply.cookies}
+        self.account.hide(filter(None, session.values()))
+        wrong = self._wrong(request, reply, "")
+        if not wrong and not session:
+            wrong = "no session", 'it sets no cookie; use its answer in a header, as in "Bearer {login.token}"'
+        elif not wrong and (lacking := [each for each in session if not session[each]]):
+            wrong = "no session", f"the answer has no {lacking[0]}"
+        if wrong:
+            self._login_refusal = f"{LOGIN}:{wrong[0]}", f"{LOGIN}: {wrong[1]}"
+            self._next_login += AFTER_REFUSAL_S if reply.status < 500 else 0
+        else:
+            self._session, self._login_refusal = session, ("", "")
+            self.account.note(LOGIN, session)
+
+    def _wrong(self, request: Request, reply: Reply, identity: str) -> tuple[str, str] | None:
+        """Return a short and a long reason why an answer is not the expected one."""
+        if reply.status != request.status:
+            return f"status:{reply.status}", self.wrong_status(request, reply)
+        if not request.has_text(reply, identity):
             answer = f"the answer ({len(reply.text)} bytes of {reply.content_type})"
-            self.last_refusal = f"{answer} lacks the text of `contains`"
-            raise Refused("the expected text is missing")
+            return "the expected text is missing", f"{answer} lacks the text of `contains`"
+        return None
+
+    def wrong_status(self, request: Request, reply: Reply) -> str:
+        """Return what is wrong with an answer's status, without any secret of the path."""
+        sent = {f"{key} {name}": value for key, each in self._requests.items() for name, value in each.headers.items()}
+        return replace(request, headers=sent).wrong_status(reply, self.account.secrets)
+
+    def _refused(self, attempt: Attempt, reason: str, why: str) -> Refused:
+        self.last_refusal, attempt.said = why, why.partition(' "')[2][:-1] if "status:" in reason else ""
+        return Refused(reason)
+
+    def _location(self, reply: Reply) -> str:
+        """Return the answer's `Location` on the path's own server, so that no answer can send our secrets elsewhere."""
+        own = urlsplit(url := self._request.told["url"])
+        return (
+            reply.location
+            and urlsplit(urljoin(url, reply.location))._replace(scheme=own.scheme, netloc=own.netloc).geturl()
+        )
 
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """A request without its expected answer has failed, but a write that was sent may be stored all the same."""

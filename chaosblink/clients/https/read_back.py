@@ -2,13 +2,15 @@
 
 An answer counts only if the application is shown to tell the truth, because a proxy may answer 404 for a server that
 is down, and a front page may answer 200 to anything. So before and after each pass over the ids, a new write must be
-found, and an id that was never written must be missing.
+found, and an id that was never written must be missing. A list may show only its first page, and entries may expire.
+So a missing write is lost only if an older one is still found.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
+from dataclasses import replace
 from pathlib import Path
 
 import aiohttp
@@ -17,8 +19,8 @@ import tenacity
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https.own_path import LONGEST_ANSWER, HttpPath, new_id
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.history import OWN_PATH, READ_BACK, FinalRead, read_operations, store_of
-from chaosblink.platforms.path_keys import GONE
+from chaosblink.history import OWN_PATH, READ_BACK, FinalRead, Operation, read_operations, store_of
+from chaosblink.platforms.path_keys import FINDS_OLD, GONE
 
 AT_ONCE = 4
 """Requests that may be open at the same time."""
@@ -27,6 +29,15 @@ AGAIN_S = 0.5
 LATE_S = 5.0
 """A missing write is lost only after this many seconds in which no other has turned up: a queue may still hold it."""
 NO_ANSWER = (aiohttp.ClientError, OSError, ValueError)
+BY_SERVER = 'if the server assigns the id, write "{answer.id}" or "{location}" as in docs/guides/your-application.md'
+TOO_OLD = (
+    "but so are all older ones, as in a paged list or after an expiry. Let `read_back` ask for one write, perhaps by "
+    f'"{{answer.id}}"; if it does, and nothing expires, add `{FINDS_OLD}: true` to it'
+)
+OTHER_ANSWER = (
+    "but their answers differed from those of all stored writes, and may have been errors. Add `contains` to the path, "
+    "with a text that only a success has"
+)
 
 
 class Unreadable(Exception):
@@ -40,6 +51,7 @@ class ReadBack:
         assert client.read_back
         self._client, self._request, self._deadline_s = client, client.read_back, path.deadline_ms / 1000
         self._gone = [int(self._request.told["missing"])] if "missing" in self._request.told else GONE
+        self._notes = client.account.notes()
         self._patiently = tenacity.AsyncRetrying(
             retry=tenacity.retry_if_exception_type(Unreadable),
             stop=tenacity.stop_after_delay(patience_s),
@@ -50,8 +62,10 @@ class ReadBack:
     async def prove(self) -> None:
         """Raise Unreadable unless it finds a new write, and no write that was never made."""
         written: str = await self._patiently.copy()(self._write)
+        self._notes, never = self._client.account.notes(), new_id()
+        self._notes[never] = self._notes.get(written, {})
         await self._patiently.copy()(self._expect, written, True)
-        await self._patiently.copy()(self._expect, new_id(), False)
+        await self._patiently.copy()(self._expect, never, False)
 
     async def held(self, ids: list[str]) -> list[str]:
         """Return those of the ids that the application has; Unreadable if that is unclear for any."""
@@ -67,6 +81,19 @@ class ReadBack:
                 lost = set(missing)
                 return [each for each in ids if each not in lost]
             await asyncio.sleep(LATE_S / 2)  # the pace of the passes
+
+    async def unproven(self, writes: list[Operation], held: set[str]) -> dict[str, list[str]]:
+        """Return the missing writes that need not be lost, by the reason."""
+        found, missing = [op for op in writes if op.id in held], [op for op in writes if op.id not in held]
+        oldest, too_old = min(found, key=lambda op: op.end, default=None), []
+        if missing and self._request.told.get(FINDS_OLD) != "yes":
+            if oldest and await self._missing([oldest.id]):  # it has left the list while we were reading
+                oldest = None
+            too_old = [op.id for op in missing if not oldest or op.start < oldest.end]
+        words = {op.id: {*self._notes.get(op.id, {}).get("words", ())} for op in writes}
+        usual = set.intersection(*(words[op.id] for op in found)) if found else set()
+        unusual = [op.id for op in missing if not usual <= words[op.id] and op.id not in too_old]
+        return {why: ids for why, ids in ((TOO_OLD, too_old), (OTHER_ANSWER, unusual)) if ids}
 
     async def _missing(self, ids: list[str]) -> list[str]:
         waiting, missing = iter(ids), list[str]()
@@ -98,19 +125,30 @@ class ReadBack:
         if await self._has(identity) == there:
             return
         if there:
-            raise Unreadable("it does not find a write that was just acknowledged; check its url and `contains`")
+            hint = 'its answer must show the field with "{id}"' if self._client.assigned else BY_SERVER
+            raise Unreadable(
+                f"it does not find a write that was just acknowledged; check its url and `contains`; {hint}"
+            )
         raise Unreadable("it finds an id that was never written; set `contains` to a text that only a stored write has")
 
     async def _has(self, identity: str) -> bool:
+        values = self._notes.get(identity, {}).get("values", {})
+        if self._client.assigned and not values:
+            raise Unreadable("the id that the server gave a write was not recorded")
         try:
-            reply = await asyncio.wait_for(self._request.send(Attempt(identity, 0, 0, 0)), self._deadline_s)
+            reply = await asyncio.wait_for(
+                self._client.ask(READ_BACK, Attempt(identity, 0, 0, 0), values), self._deadline_s
+            )
+        except Refused:
+            raise Unreadable(self._client.last_refusal) from None
         except NO_ANSWER as error:  # its text may have the URL, and with it a secret
             raise Unreadable(f"it got no answer ({type(error).__name__})") from None
         if reply.status in self._gone:
             return False
         if reply.status != self._request.status:
-            raise Unreadable(self._request.wrong_status(reply))
-        found = self._request.has_text(reply, identity)
+            raise Unreadable(self._client.wrong_status(self._request, reply))
+        is_ours = not values or identity.encode() in reply.text.lower()  # a new leader assigns a lost write's id again
+        found = is_ours and replace(self._request, values=values).has_text(reply, identity)
         if not found and len(reply.text) >= LONGEST_ANSWER:
             raise Unreadable("its answer is too long to be searched; ask for one write only")
         return found
@@ -132,9 +170,16 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
     if not client.read_back:
         return []
     written = read_operations(Path(spec.folder, "history.jsonl"))
-    acknowledged = [op.id for op in written if op.path == path.path and op.outcome == "ok"]
+    acknowledged = [op for op in written if op.path == path.path and op.outcome == "ok"]
+    reader = ReadBack(client, path, spec.final_read_deadline_s)
     try:
-        ids, why = asyncio.run(ReadBack(client, path, spec.final_read_deadline_s).held(acknowledged)), ""
+        with asyncio.Runner() as loop:
+            ids, why = loop.run(reader.held([op.id for op in acknowledged])), ""
+            unproven = loop.run(reader.unproven(acknowledged, {*ids}))
     except Unreadable as error:
-        ids, why = [], f"{READ_BACK}: {error}"
-    return [FinalRead(store, store.removeprefix(OWN_PATH), "active", time.monotonic_ns(), ids, not why, why)]
+        ids, why, unproven = [], f"{READ_BACK}: {error}", {}
+    read = FinalRead(store, store.removeprefix(OWN_PATH), "active", time.monotonic_ns(), ids, not why, why)
+    doubts = "; ".join(
+        f"{len(some)} of {len(acknowledged)} writes are missing, {but}" for but, some in unproven.items()
+    )
+    return [replace(read, removed=[each for some in unproven.values() for each in some], removed_why=doubts)]

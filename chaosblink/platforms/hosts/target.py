@@ -65,6 +65,7 @@ class HostsTarget(FileTarget):
         self.name, self.state, self.options, self.settings = name, state, options, without_header_values(content)
         self.parts, self._entries = Parts(content), entries
         self._shared, self._private = state / "run", state / "accounts"
+        self._directory = next((entry.get("directory", "") for entry in entries.values()), "")
         self._in_use = self._holds = False
         self._known: dict[str, Any] = {}
 
