@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ssl
-from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
 from typing import Any, ClassVar, Self
@@ -12,6 +11,7 @@ from redis.asyncio import Connection as RedisConnection
 from redis.asyncio import SSLConnection
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
+from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import NoPermissionError, ResponseError
 
 from chaosblink.clients.spec import Route, Spec
@@ -107,7 +107,12 @@ def endpoint_connection(
     address: str, port: int, password: str, timeout_s: float, username: str = "", *, db: int = 0
 ) -> RedisConnection:
     """Return such a client of a managed service, whose name may move."""
-    return _ToEndpoint(**_options(address, port, password, timeout_s, username), db=db)
+    options, secured = _options(address, port, password, timeout_s, username), for_redis()
+    if not secured.pop("ssl", False):
+        return _ToEndpoint(**options, db=db)
+    link = _ToEndpointWithTls(**options, **secured, db=db)
+    link.ssl_context.context = _context(address, **secured)
+    return link
 
 
 def _options(address: str, port: int, password: str, timeout_s: float, username: str) -> dict[str, Any]:
@@ -126,28 +131,36 @@ def _options(address: str, port: int, password: str, timeout_s: float, username:
 
 
 class _ToEndpoint(RedisConnection):
-    """Connects to its name's latest address. redis-py would ask the resolver and read all CAs for each connection."""
+    """Connects to its name's latest address. redis-py would ask the resolver for each connection."""
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self._address, secured = "", for_redis()
-        wanted = secured.pop("ssl", False)
-        self._tls = {"ssl": _context(**secured), "server_hostname": self.host} if wanted else {}
+        self._host_name = self.host
 
     def has_moved(self) -> bool:
-        return self._address not in names.addresses(self.host)
+        return self.host not in names.addresses(self._host_name)
 
-    def _connection_arguments(self) -> Mapping[str, Any]:
-        self._address = names.address(self.host)
-        return {"host": self._address, "port": self.port, **self._tls}
+    async def connect_check_health(self, *arguments: Any, **options: Any) -> None:
+        if not self.is_connected:
+            try:
+                self.host = names.address(self._host_name)
+            except OSError as error:
+                raise RedisConnectionError(f"Error connecting to {self._host_name}:{self.port}. {error}") from error
+        await super().connect_check_health(*arguments, **options)
+
+
+class _ToEndpointWithTls(_ToEndpoint, SSLConnection):
+    """The same with TLS."""
 
 
 @cache
 def _context(
-    ssl_ca_certs: str, ssl_check_hostname: bool, ssl_certfile: str = "", ssl_cert_reqs: str = "required"
+    name: str, ssl_ca_certs: str, ssl_check_hostname: bool, ssl_certfile: str = "", ssl_cert_reqs: str = "required"
 ) -> ssl.SSLContext:
-    """Return the context that redis-py makes of these arguments."""
+    """Return the context that redis-py makes of these arguments, which sends and verifies `name` at every address."""
     context = ssl.create_default_context()
+    wrap = context.wrap_bio
+    context.wrap_bio = lambda read, written, **_: wrap(read, written, server_hostname=name)  # type: ignore[assignment,misc,method-assign]
     context.load_verify_locations(ssl_ca_certs)
     context.check_hostname = ssl_check_hostname
     context.verify_mode = ssl.CERT_NONE if ssl_cert_reqs == "none" else ssl.CERT_REQUIRED
