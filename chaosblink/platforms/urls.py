@@ -22,7 +22,7 @@ URL = re.compile(
 )
 """Also with the driver's name, as SQLAlchemy and JDBC write it. `urlsplit` knows only one host."""
 LINE = re.compile(r"""(?m)^[ \t]*(?:(?:export[ \t]+)?\w+[ \t]*=[ \t]*)?(["']?)([\w:+]+://.*?)\1(?:[ \t]+#.*)?\s*$""")
-"""A URL alone, or as a variable's value in a `.env` file."""
+"""A URL alone, or as a variable's value in a `.env` file. python-dotenv would cut a URL alone at its first = or #."""
 MALFORMED = "its URL is not understood; percent-encode the characters @ / ? and % in a user or password"
 
 
@@ -88,6 +88,8 @@ def _read(kind: type[Entry], written: str, directory: str | Path) -> Url:
     if any("@" in name + value and name not in ("user", "username", "password") for name, _, value in pairs):
         raise ValueError(MALFORMED)  # the password has a question mark, and its first part would pass for a host
     options = {unquote(name): unquote(value) for name, _, value in pairs}
+    for key in options.keys() & {"host", "port"}:  # SQLAlchemy repeats them for a list of hosts
+        options[key] = ",".join(unquote(value) for name, _, value in pairs if unquote(name) == key)
     user, _, secret = map(unquote, (parts["account"] or "").partition(":"))
     scheme = parts["scheme"].lower()
     hosts = _hosts(options.get("host") or unquote(parts["hosts"]), options.get("port") or str(kind.schemes[scheme]))

@@ -14,12 +14,12 @@ from chaosblink.components import server as base
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql.store import Postgresql
 from chaosblink.waiting import until
-from tests.clients.conftest import free_port
 from tests.described.shop import box
 from tests.described.test_check import FOLLOWER, LEADER, SERVICE, start
 from tests.described.test_check import check as check
 from tests.described.test_check import orders as orders
 from tests.described.test_check import postgresql as postgresql
+from tests.hosts.claims import free_port
 
 TRIGGER = """
 CREATE FUNCTION public.react() RETURNS event_trigger SECURITY DEFINER LANGUAGE plpgsql AS $$ BEGIN {}; END $$;
@@ -97,6 +97,17 @@ def test_postgresql_is_refused_before_the_first_write(check, own, postgresql, mo
     assert not written
 
 
+@pytest.mark.parametrize(
+    ("publication", "cause"),
+    [("FOR TABLES IN SCHEMA app", "IN SCHEMA app"), (f"; {TRIGGER.format(PUBLISH, CREATED)}", "adds new tables")],
+    ids=["whole schema", "trigger"],
+)
+def test_a_publication_of_the_named_schema_is_refused(check, own, postgresql, publication, cause):
+    own[0]["schema"] = "app"
+    statement = f"CREATE SCHEMA app AUTHORIZATION guest; CREATE PUBLICATION feed {publication}"
+    assert cause in checked_after(statement, 2, check, own, postgresql)
+
+
 def test_what_does_not_touch_the_scratch_tables_is_no_obstacle(check, own, postgresql):
     own[1]("SELECT pg_create_logical_replication_slot('subscriber', 'pgoutput')")
     statement = f"""
@@ -115,9 +126,11 @@ def test_what_does_not_touch_the_scratch_tables_is_no_obstacle(check, own, postg
         ("pool_mode = transaction\nmax_client_conn = 8", 2, "no more connections allowed"),
     ],
 )
-def test_a_pooler_must_take_the_clients(check, own, shop, monkeypatch, settings, code, said):
+def test_a_pooler_must_take_the_clients(check, own, postgresql, shop, monkeypatch, settings, code, said):
     monkeypatch.setattr(postgresql_check, "ANSWER_WITHIN_S", 5 if "no answer" in said else 30)
-    entry, port = own[0], free_port()
+    entry, port = own[0] | {"schema": "My-shop"}, free_port()  # PgBouncer would refuse it as a search path
+    own[1]('CREATE SCHEMA "My-shop" AUTHORIZATION guest; ALTER SCHEMA public OWNER TO clerk')
+    until_replayed(postgresql[0])
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
         folder.chmod(0o755)

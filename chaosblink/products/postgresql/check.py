@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from typing import Any
 
 import psycopg
@@ -92,7 +92,7 @@ def concerns(route: PostgresqlRoute, leader: Instance, servers: list[Instance], 
     with route.connect(leader) as link:
         found += _if_allowed("the account's timeouts", _timeouts(link))
         link.execute("SET statement_timeout = 0")
-        found += [*_if_allowed("publications", _publications(link)), *_transactions(link)]
+        found += [*_if_allowed("publications", _publications(link, route)), *_transactions(link)]
         found += _if_allowed("the password's expiry", _password(link, demand))
         found += _if_allowed("free connections", _free_sessions(link))
         found += _if_allowed("abandoned writes, which cannot be cancelled", _tried(link, SWEEPING))
@@ -130,13 +130,22 @@ def _names(link: Link, query: str, *values: object) -> str:
     return ", ".join(row[0] for row in link.execute(query.encode(), values or None))
 
 
-def _publications(link: Link) -> Iterator[Concern]:
+def _enter_schema(link: Link, route: PostgresqlRoute) -> None:
+    """Make the tables' schema the current one until this transaction ends."""
+    if route.schema:
+        link.execute("SELECT set_config('search_path', quote_ident(%s), true)", [route.schema])
+
+
+def _publications(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
     harm = "would publish the scratch tables, and a subscriber that lacks them stops"
     if names := _names(link, WHOLE_DATABASE):
         yield Obstacle(f"the publication {names} is FOR ALL TABLES: it {harm}; {ELSEWHERE}")
-    if link.info.server_version >= 150000 and (names := _names(link, WHOLE_SCHEMA)):
-        schema = _names(link, "SELECT current_schema()")
-        remedy = "put another schema first in the account's search_path"
+    with link.transaction() if route.schema else nullcontext():
+        _enter_schema(link, route)
+        names = _names(link, WHOLE_SCHEMA) if link.info.server_version >= 150000 else ""
+        schema = names and _names(link, "SELECT current_schema()")
+    if names:
+        remedy = "name another `schema`" if route.schema else "put another schema first in the account's search_path"
         yield Obstacle(f"the publication {names} is FOR TABLES IN SCHEMA {schema}: it {harm}; {remedy}")
 
 
@@ -186,6 +195,7 @@ def _rehearsal(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:
             link.execute("SET LOCAL lock_timeout = '5s'")
             for statement in (TABLE, ACCOUNTS, OPEN_ACCOUNTS):
                 link.execute(route.sql(statement).encode(), {"run": "check"})
+            _enter_schema(link, route)
             published = _optional(link, PUBLICATIONS, route.tables)
             link.execute(route.sql("DROP TABLE chaos_ops, chaos_accounts").encode())
             changed = _optional(link, CHANGED_TABLES, route.tables)
@@ -205,7 +215,9 @@ def _cure(error: psycopg.Error, triggers: str) -> str:
         return f"; the event trigger {triggers} runs for these statements, so {ELSEWHERE}"
     no_schema = isinstance(error, psycopg.errors.InvalidSchemaName)
     if no_schema or "permission denied for schema" in str(error):
-        return "; grant the account CREATE on the first schema of its search_path, or give it a schema of its own"
+        return (
+            "; grant the account CREATE on `schema` or the first of its search_path, or give it its own schema"
+        )
     return ""
 
 

@@ -5,6 +5,8 @@ To support another operator, add it to PRODUCTS.
 
 from __future__ import annotations
 
+import os
+import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
@@ -30,6 +32,9 @@ LIBPQ_SETTINGS = {
     "options": Setting("a session's options, as in -c search_path=shop", in_cluster=False),
 }
 """They mean what they mean in libpq. `connect_timeout` applies only to the stock clients."""
+_SCHEMA = r"[\w$.-]{1,63}"
+_USUAL_KEY = "~/.postgresql/postgresql.key"
+"""Where libpq looks for the key of a client certificate."""
 OTHER_DRIVERS = {
     ("ssl", "true"): {"sslmode": "verify-full"},
     ("ssl", "require"): {"sslmode": "require"},
@@ -50,6 +55,7 @@ class PostgresqlEntry(Entry):
     settings: ClassVar = {
         "username": USERNAME,
         "dbname": Setting("a name", from_account=True),
+        "schema": Setting("a name of letters, digits and _ $ . -", _SCHEMA),
         "standbys": Setting("streaming or synchronous", "streaming|synchronous"),
         TLS: TLS_SETTING,
         **LIBPQ_SETTINGS,
@@ -67,7 +73,8 @@ class PostgresqlEntry(Entry):
         said |= {"dbname": options.get("dbname") or url.path or url.username, CA: options.get("sslrootcert", "")}
         said |= {"target_session_attrs": "any"} if len(url.hosts) > 1 else {}
         if (schema := options.get("currentSchema") or options.get("schema") or "public") != "public":
-            said["options"] = f"-c search_path={schema}"
+            as_prisma = "currentSchema" not in options and re.fullmatch(_SCHEMA, schema)
+            said |= {"schema": schema} if as_prisma else {"options": f"-c search_path={schema}"}
         own = {name: value for name, value in options.items() if (name, value) not in OTHER_DRIVERS}
         for pair in options.items():
             said |= OTHER_DRIVERS.get(pair, {})
@@ -77,10 +84,18 @@ class PostgresqlEntry(Entry):
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
         """Verify the servers if there is a CA, and mark the run's tables as scratch."""
+        values = _with_prismas_ca(values)
         by_ca = "verify-ca" if CA in values else "prefer"
         mode = {"yes": "verify-full", "no": "disable"}.get(values.get(TLS, "")) or values.get("sslmode", by_ca)
         settings, secrets = super().for_clients(with_system_ca(values, mode.startswith("verify")), host)
         return settings | {"tables": TABLES, "sslmode": mode}, secrets
+
+
+def _with_prismas_ca(values: Values) -> Values:
+    """Take an `sslcert` without a key for the servers' CA, as Prisma does; libpq would refuse it."""
+    if values.keys() & {"sslkey", CA} or os.path.exists(os.path.expanduser(_USUAL_KEY)):  # noqa: PTH110, PTH111 - never raise
+        return values
+    return {CA if name == "sslcert" else name: value for name, value in values.items()}
 
 
 class PoolerEntry(Entry):

@@ -176,10 +176,12 @@ class PostgresqlRoute(Route):
     """Other parameters of libpq, such as `target_session_attrs`."""
     listed: bool = False
     """Whether `address` is a list of hosts that a client searches; otherwise it uses all its addresses in turn."""
+    schema: str = ""
+    """The tables' schema, or else the search path decides. Statements name it, because PgBouncer refuses a path."""
 
     def sql(self, statement: str) -> str:
         """Return a statement with this route's tables."""
-        return statement.replace("chaos_", self.tables)
+        return statement.replace("chaos_", f'"{self.schema}".{self.tables}' if self.schema else self.tables)
 
     def options(self, address: str, port: int) -> dict[str, Any]:
         """Return the connection parameters for one server; OSError when the password cannot be read."""
@@ -203,7 +205,8 @@ class PostgresqlRoute(Route):
             return None
         user, database, tables, sslmode = map(service.value, ("username", "dbname", "tables", "sslmode"))
         account = (service.files["password"], user, database)
-        further = (_of_service(service), service.has(LISTED))
+        schema = "" if "search_path" in service.value("options") else service.value("schema")
+        further = (_of_service(service), service.has(LISTED), schema)
         return cls(service.address, service.port, *account, tables, sslmode, service.ca_file, *further)
 
 
