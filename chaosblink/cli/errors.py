@@ -5,12 +5,14 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import platform
 import shutil
 import signal
 import stat
 import sys
 import tempfile
 import threading
+import time
 import traceback
 from collections.abc import Callable, Container
 from pathlib import Path
@@ -115,6 +117,8 @@ def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
         return f"{error}; {survey} says what is missing"
     if SILENT & {kind.__name__ for kind in type(error).__mro__}:
         return f"a server does not answer ({_said(error)}): {survey} says which"
+    if platform.system() != "Linux" and _is_only_on_linux(error):
+        return f"this command needs Linux, and this is {platform.system()}: run it on a Linux machine"
     if limit := _limit(error):
         shown = "; `chaosblink doctor` shows it" if "doctor" in commands else ""
         return f"{_said(error)}: raise the limit for {limit}{shown}"
@@ -128,6 +132,13 @@ def foreseen(error: BaseException, commands: Container[str] = DIAGNOSES) -> str:
     if error.errno in FULL:  # this error names no file
         return str(unwritten(error.filename or _full(), error))
     return str(unwritten(error.filename, error)) if error.filename and error.errno in REMEDIES else ""
+
+
+def _is_only_on_linux(error: BaseException) -> bool:
+    """Return whether a system call or one of the kernel's files is missing."""
+    if isinstance(error, AttributeError):
+        return any(error.obj is module for module in (os, signal, time))
+    return isinstance(error, FileNotFoundError) and str(error.filename).startswith(("/proc", "/sys/"))
 
 
 def _limit(error: BaseException) -> str:

@@ -6,6 +6,7 @@ is imported on demand, because a cluster's client takes half a second of CPU.
 
 from __future__ import annotations
 
+import platform
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
@@ -88,6 +89,8 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
         return from_job.run(name, file, parts, chosen, options, progress, earlier)
     if parts.in_cluster:
         return _tried_and_run(_of_this_pod(name), chosen, options, progress, earlier)
+    if (system := platform.system()) != "Linux":
+        raise PlatformError(f"a run outside a cluster needs Linux, and this is {system}: run it on a Linux machine")
     run_folder.check_parent()
     with _in_use(file, parts, progress) as target:
         consent.obtain(target, yes, _longest_ttl(chosen))

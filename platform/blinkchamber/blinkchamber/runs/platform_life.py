@@ -19,6 +19,7 @@ from blinkchamber.components import ALL
 from blinkchamber.local import bring_up as local
 from blinkchamber.local.layout import Layout, load_values
 from blinkchamber.local.network import host as host_address
+from blinkchamber.local.preflight import check_system
 from blinkchamber.local.target import LocalTarget, refuse_while_held, state_of
 from chaosblink import components
 from chaosblink.interrupts import undisturbed
@@ -33,6 +34,7 @@ REDUNDANT_WITHIN = 60.0
 
 def bring_up(name: str, overrides: tuple[str, ...], network: str, progress: Callable[[str], None]) -> LocalTarget:
     """Bring a local platform up and wait until every component is redundant; a failure leaves only the logs."""
+    check_system()
     began = time.monotonic()
     machine = capacity.here()
     values = load_values((json.dumps(capacity.fitting("local", machine)), *overrides))
