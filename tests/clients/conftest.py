@@ -4,16 +4,12 @@ from __future__ import annotations
 
 import datetime
 import ipaddress
-import itertools
 import os
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -26,13 +22,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from chaosblink.platforms import Instance
 from chaosblink.waiting import until
+from tests.hosts.claims import free_port
 
 HERE = "127.0.0.1"
 PASSWORD = "only-for-this-test"
-WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-PORTS = range(21000 + WORKER, 26000, int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")))
-"""This worker's ports. They are below those that the kernel gives to connections and to listeners on port 0."""
-_ports = itertools.cycle(random.sample(PORTS, len(PORTS)))  # shuffled, because two test runs may share a machine
 
 
 @dataclass
@@ -60,15 +53,6 @@ class Server:
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait(timeout=5)
-
-
-def free_port() -> int:
-    """Return a port that is free on every address, and that neither another worker nor the next call gets."""
-    for port in itertools.islice(_ports, len(PORTS)):
-        with suppress(OSError), socket.socket() as probe:
-            probe.bind(("", port))
-            return port
-    raise OSError(f"no port in {PORTS} is free")
 
 
 @pytest.fixture(scope="session")

@@ -27,7 +27,8 @@ from chaosblink.companions.companion import Companion
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, cut, parameters
 from chaosblink.waiting import until
-from tests.clients.conftest import HERE, PASSWORD, Server, free_port
+from tests.clients.conftest import HERE, PASSWORD, Server
+from tests.hosts.claims import free_port
 
 FILES = CHART / "files" / "pgpool"
 USERS = ("postgres", "zitadel", "chaos", "mail", "videoapp", "pgpool")

@@ -28,7 +28,8 @@ from chaosblink.products.postgresql.applications import sqlalchemy_client
 from chaosblink.products.postgresql.libpq import PostgresqlRoute
 from chaosblink.products.postgresql.writer import PostgresqlPath
 from chaosblink.waiting import until
-from tests.clients.conftest import _as_postgres, free_port
+from tests.clients.conftest import _as_postgres
+from tests.hosts.claims import free_port
 
 LEADER, FOLLOWER, OTHER = "127.0.0.21", "127.0.0.22", "127.0.0.23"
 

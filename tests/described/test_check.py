@@ -38,9 +38,10 @@ from chaosblink.products.vault.server import Vault
 from chaosblink.runs import from_file, refusals, scratch
 from chaosblink.runs import preflight as tried
 from chaosblink.waiting import until
-from tests.clients.conftest import _as_postgres, free_port
+from tests.clients.conftest import _as_postgres
 from tests.described.guide import blocks
 from tests.described.shop import box
+from tests.hosts.claims import free_port
 from tests.kubernetes.fake_api import CONTEXT
 
 LEADER, FOLLOWER, SERVICE = "127.0.0.11", "127.0.0.12", "127.0.0.13"

@@ -17,12 +17,12 @@ from chaosblink.products.vault.store import Vault
 from chaosblink.products.vault.writer import VaultPath
 from chaosblink.runs import scratch
 from chaosblink.waiting import until
-from tests.clients.conftest import free_port
 from tests.described.guide import blocks
 from tests.described.shop import box
 from tests.described.test_check import check as check
 from tests.described.test_check import start
 from tests.described.test_guest_redis import target_of
+from tests.hosts.claims import free_port
 
 
 @pytest.fixture(scope="module")

@@ -29,8 +29,9 @@ def claimed(numbers):
 
 
 def free_port():
-    """Return a port that stays free until its server starts, and while it restarts."""
+    """Return a port that stays free on every address until its server starts, and while it restarts."""
     for port in claimed(PORTS):
-        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+        with suppress(OSError), socket.socket() as probe:
+            probe.bind(("", port))
             return port
     raise OSError("every port for tests is taken")
