@@ -33,7 +33,7 @@ if __name__ == "__main__":
     for module, pattern in ONLY_LINUX.items():
         for name in filter(re.compile(pattern).fullmatch, dir(module)):
             delattr(module, name)
-    del sys.modules["shutil"]  # it chose its system calls when it was imported
+    sys.modules.pop("shutil", None)  # it chose its system calls when it was imported
     platform.system = lambda: "Darwin"
     sys.addaudithook(hide_kernels_files)
 
