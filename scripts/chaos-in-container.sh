@@ -25,7 +25,7 @@ build() (
   context=$(mktemp -d)
   trap 'rm -rf "$context"' EXIT
   mkdir -p "$context"/packages/{scripts,platform/chart/files/all}
-  cp -p scripts/install-packages.sh "$context/packages/scripts"
+  cp scripts/install-packages.sh "$context/packages/scripts"
   grep -h '^# Debian packages: ' platform/chart/files/*/start.sh >"$context/packages/platform/chart/files/all/start.sh"
   cp constraints.txt "$context"
   cp scripts/chaos.Containerfile "$context/Dockerfile"

@@ -215,9 +215,7 @@ def _cure(error: psycopg.Error, triggers: str) -> str:
         return f"; the event trigger {triggers} runs for these statements, so {ELSEWHERE}"
     no_schema = isinstance(error, psycopg.errors.InvalidSchemaName)
     if no_schema or "permission denied for schema" in str(error):
-        return (
-            "; grant the account CREATE on `schema` or the first of its search_path, or give it its own schema"
-        )
+        return "; grant the account CREATE on `schema` or the first of its search_path, or give it its own schema"
     return ""
 
 
