@@ -1,0 +1,52 @@
+"""Stores the results of the user's own tests in a run's folder, where they count like promises."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import msgspec
+
+from chaosblink import text_files
+from chaosblink.judgement.checkers.finding import Judgement
+
+FILE = "tests.jsonl"
+TESTS = "tests"
+"""Stands for the experiment of a test that names none."""
+_WORST_FIRST = ("fail", "unknown", "not timed", "not run", "pass")
+
+
+class Result(msgspec.Struct, frozen=True):
+    """What one test found; `name` is pytest's node id."""
+
+    name: str
+    result: Judgement
+    message: str = ""
+    experiment: str = TESTS
+    seconds: float | None = None
+
+
+def record(
+    run: Path, name: str, result: Judgement, message: str = "", experiment: str = "", seconds: float | None = None
+) -> None:
+    """Add a test's result. Several processes may do so at once."""
+    name, message = (text.encode(errors="replace").decode() for text in (name, message))
+    line = msgspec.json.encode(Result(name, result, message, experiment or TESTS, seconds))
+    try:
+        with (run / FILE).open("ab") as file:
+            file.write(line + b"\n")
+    except OSError as error:
+        raise text_files.unwritten(run / FILE, error) from None
+
+
+def read(run: Path) -> list[Result]:
+    """Return each test's worst result; one unknown result if the file is damaged."""
+    try:
+        found = msgspec.json.Decoder(Result).decode_lines((run / FILE).read_bytes())
+    except FileNotFoundError:
+        return []
+    except (OSError, ValueError, msgspec.DecodeError) as error:
+        return [Result(FILE, "unknown", f"{FILE} cannot be read: {error}")]
+    by_test: dict[tuple[str, str], list[Result]] = {}
+    for each in found:
+        by_test.setdefault((each.experiment, each.name), []).append(each)
+    return [min(results, key=lambda each: _WORST_FIRST.index(each.result)) for results in by_test.values()]
