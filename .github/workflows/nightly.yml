@@ -148,6 +148,7 @@ jobs:
           init-shell: none
       # Only mongod: the environment's other programs would hide Debian's.
       - run: ln -s /opt/micromamba/envs/mongodb/bin/mongod /usr/local/bin/mongod
+      - run: scripts/install-packages.sh patroni python3-etcd etcd-server
       - run: make track-record OPTIONS=--basetemp=/tmp/track-record
       - uses: actions/upload-artifact@v4
         if: failure()
