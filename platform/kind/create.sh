@@ -7,7 +7,7 @@ STOCK_NODE_IMAGE=${CHAOSBLINK_NODE_IMAGE:-$STOCK_NODE_IMAGE}
 NAME=blinkchamber MODE=auto BUILD_ONLY='' NODES_ONLY=''
 NODES=(control-plane worker worker2 worker3)
 PROGRAMS=(kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy kubectl kubeadm etcd coredns
-  local-path-provisioner metrics-server pause)
+  local-path-provisioner metrics-server pause network-policies)
 
 usage() {
   echo "usage: create-kind-cluster.sh [--name NAME] [--stock | --registry-free | --build-only] [--nodes-only] [--one-node] [--delete]"
@@ -145,7 +145,7 @@ parts() {
   # shellcheck disable=SC2153 # DEBIAN is a version
   base="$DEBIAN $(fingerprint "$KIND_DIR"/{debian.sh,engine.sh})"
   debian="$base $(fingerprint "$KIND_DIR"/{node-base.sh,node/base.Containerfile})"
-  programs="$KUBERNETES $ETCD $COREDNS $LOCAL_PATH $METRICS_SERVER $(fingerprint "$KIND_DIR/programs")"
+  programs="$KUBERNETES $ETCD $COREDNS $LOCAL_PATH $METRICS_SERVER $NETWORK_POLICIES $(fingerprint "$KIND_DIR/programs")"
   system="$debian $programs $(fingerprint "$KIND_DIR"/{system-images.sh,kube-proxy.Containerfile})"
   node="$debian $programs $(grep podSubnet "$KIND_DIR/cluster.yaml") $(fingerprint "$KIND_DIR"/{node-image.sh,node,manifests})"
   { once "base image" "$base" "$KIND_DIR/debian.sh" && once "node base image" "$debian" "$KIND_DIR/node-base.sh"; } &

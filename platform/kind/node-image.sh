@@ -9,7 +9,7 @@ WORK=$(mktemp -d "$CACHE/node-image.XXXX")
 trap 'rm -rf "$WORK"' EXIT
 
 cp "$KIND_DIR"/node/* "$WORK"
-ln "$CACHE"/bin/{kubelet,kubeadm,kubectl} "$WORK"
+ln "$CACHE"/bin/{kubelet,kubeadm,kubectl,network-policies} "$WORK"
 mkdir "$WORK/manifests"
 for manifest in "$KIND_DIR"/manifests/*.yaml; do
   sed "s/\${DEBIAN}/$DEBIAN/; s/\${LOCAL_PATH}/$LOCAL_PATH/; s/\${METRICS_SERVER}/$METRICS_SERVER/" "$manifest" \

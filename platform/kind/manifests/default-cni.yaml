@@ -1,11 +1,12 @@
 # would you kindly template this file
-# The line above makes kind fill in the pod subnet. The network itself is a service on each node (pod-network), which
-# only needs the right to read all nodes' pod subnets; kubelets do not have it by default.
+# The line above makes kind fill in the pod subnet. The network itself is two services on each node (pod-network and
+# network-policies). They use the kubelet's account, which lacks these rights by default.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: pod-network}
 rules:
-  - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
+  - {apiGroups: [""], resources: [nodes, pods, namespaces], verbs: [get, list, watch]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list, watch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -17,7 +17,9 @@ UNUSED_MODULES=(code-generator sample-apiserver sample-cli-plugin sample-control
 # What is fetched is the same whatever is built, so what one build compiled serves the next.
 WANTED=("go.etcd.io/etcd/server/v3@v$ETCD" "github.com/coredns/coredns/coremain@v$COREDNS"
   "github.com/rancher/local-path-provisioner@v$LOCAL_PATH" "sigs.k8s.io/metrics-server/cmd/metrics-server@v$METRICS_SERVER"
-  "github.com/hashicorp/vault-k8s@v$VAULT_K8S")
+  "github.com/hashicorp/vault-k8s@v$VAULT_K8S" "sigs.k8s.io/kube-network-policies/pkg/networkpolicy@v$NETWORK_POLICIES")
+# kube-network-policies asks for these. Without them, client-go keeps the versions that Kubernetes was released with.
+EXCLUDED=("go-openapi/jsonpointer v0.21.1" "go-openapi/swag v0.23.1" "mailru/easyjson v0.9.0")
 
 # ready_made PACKAGE...: whether conda-forge had them; they need nothing but a C library.
 ready_made() {
@@ -39,7 +41,7 @@ for name in "${CHOSEN[@]}"; do
   case $name in
   kube-* | kubelet | kubectl | kubeadm) PACKAGES+=("k8s.io/kubernetes/cmd/$name") ;;
   etcd) PACKAGES+=(go.etcd.io/etcd/server/v3) ;;
-  coredns | pause) PACKAGES+=("./$name") ;;
+  coredns | pause | network-policies) PACKAGES+=("./$name") ;;
   # It imports a module by a name that differs from the others' in case only, which Go refuses within one build.
   local-path-provisioner) ALONE=(github.com/rancher/local-path-provisioner) ;;
   metrics-server) PACKAGES+=(sigs.k8s.io/metrics-server/cmd/metrics-server) ;;
@@ -50,12 +52,13 @@ done
 
 # `go install` refuses what needs replace directives, so the programs are built in a module of our own.
 mkdir -p "$CACHE/go"
-cp -r "$KIND_DIR"/programs/{go.sum,coredns,pause} "$CACHE/go"
+cp -r "$KIND_DIR"/programs/{go.sum,coredns,pause,network-policies} "$CACHE/go"
 cd "$CACHE/go"
 printf 'module chaosblink.invalid/programs\n\ngo 1.24.0\n' >go.mod
 for module in "${STAGING_MODULES[@]}" "${UNUSED_MODULES[@]}"; do
   echo "replace k8s.io/$module => k8s.io/$module $STAGING" >>go.mod
 done
+printf 'exclude github.com/%s\n' "${EXCLUDED[@]}" >>go.mod
 pinned=("${STAGING_MODULES[@]/#/k8s.io/}")
 go get "k8s.io/kubernetes@v$KUBERNETES" "${pinned[@]/%/@$STAGING}" "${WANTED[@]}"
 
