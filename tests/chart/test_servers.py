@@ -105,3 +105,12 @@ def test_a_scheduled_job_runs_beside_the_server_and_is_not_one_of_its_pods(rende
 def test_an_invalid_cron_schedule_is_refused(render: Render, time: str) -> None:
     with pytest.raises(helm.HelmError, match="schedules"):
         render(f"{LINE},servers.thing.schedules.sweep={time}")
+
+
+def test_only_alertmanagers_gossip_with_each_other_over_udp(objects: Objects) -> None:
+    """Without UDP, each of them sends every alert."""
+    rules = [rule for policy in of_kind(objects, "NetworkPolicy") for rule in policy["spec"].get("ingress", [])]
+    (rule,) = [rule for rule in rules if any(port["protocol"] == "UDP" for port in rule["ports"])]
+    assert rule["ports"] == [{"protocol": "TCP", "port": 9094}, {"protocol": "UDP", "port": 9094}]
+    (peer,) = rule["from"]
+    assert peer["podSelector"]["matchLabels"] == {"app.kubernetes.io/component": "alertmanager"}

@@ -82,7 +82,9 @@ spec:
   policyTypes: [Ingress]
   ingress:
     {{- range $port, $clients := $rules }}
-    - ports: [{protocol: TCP, port: {{ $port }}}]
+    {{- /* Peers may also use UDP: Alertmanagers tell each other that way which alerts they have sent. */}}
+    {{- $peers := eq $port (toString (get (get $servers $component | default dict) "peerPort")) }}
+    - ports: [{protocol: TCP, port: {{ $port }}}{{ if $peers }}, {protocol: UDP, port: {{ $port }}}{{ end }}]
       {{- if not (has "any" $clients) }}
       from:
         {{- range $client := $clients }}

@@ -100,6 +100,8 @@ drill() {
 }
 
 declare -A PAUSED_UNTIL=()
+# Seconds until the next retry, if sooner than RETRY_AFTER. The first copies fail while Vault is still being set up.
+declare -A EARLY_RETRY=([copies]=5)
 
 # due KIND SECONDS: whether it was requested (ask.sh), has never succeeded, or the interval has passed.
 due() {
@@ -116,16 +118,18 @@ older() {
   ((EPOCHSECONDS - ${CHANGED[$1]} >= $2))
 }
 
-# carry_out KIND COMMAND...: run it; retry a failure after RETRY_AFTER.
+# carry_out KIND COMMAND...: run it; retry a failure after RETRY_AFTER at the latest.
 carry_out() {
-  local code=0
+  local code=0 pause=${EARLY_RETRY[$1]:-$RETRY_AFTER}
   [[ ! -e asked-$1 ]] || mv "asked-$1" "taken-$1"
   if "${@:2}"; then
     touch "last-$1"
   else
     code=1
     rm -f "last-$1"
-    PAUSED_UNTIL[$1]=$((SECONDS + RETRY_AFTER))
+    ((pause < RETRY_AFTER)) || pause=$RETRY_AFTER
+    PAUSED_UNTIL[$1]=$((SECONDS + pause))
+    EARLY_RETRY[$1]=$((pause * 3 / 2))
   fi
   answer "$1" "$code"
 }
