@@ -24,7 +24,7 @@ from chaosblink.products.identity.login import Person
 from chaosblink.products.identity.login_path import log_in, people
 from chaosblink.waiting import Timeout, until
 
-WATCHED_S = 10.0
+WATCHED_S = 30.0
 """Time to wait for an event: longer than promised (8 s), so that a late event is measured instead of missed."""
 LOGIN_S = 10.0
 DATABASES = {"zitadel": "zitadel-password", "chaos": "chaos-password"}

@@ -17,6 +17,7 @@ import pytest
 from blinkchamber.components.eventrelay import CONSUMER, Eventrelay
 from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import inside, inspect
+from blinkchamber.conformance.timing import require_in_time, watched_machine
 from chaosblink.platforms import Instance, Target
 from chaosblink.waiting import until
 from suites.eventrelay import story
@@ -208,16 +209,20 @@ def test_a_login_is_told_by_the_owners_names_once_and_the_rest_by_zitadels_in_th
         assert (row.queue, row.name) == expected, types[row.id]
 
 
-@one_story
-def test_events_arrive_within_the_bound(
-    target: Target, told: story.Story, record_property: Callable[[str, object], None]
-) -> None:
+@pytest.mark.disturbs  # the load of other tests would be part of the time
+def test_events_arrive_within_the_bound(target: Target, record_property: Callable[[str, object], None]) -> None:
     """Measured by the database's clock, from the event's write to the consumer's commit."""
+    with watched_machine() as machine:
+        told = story.lived(target)
     assert {event.id for event in told.written} == {row.id for row in told.delivered}, "some never arrived"
     bound, slowest = Eventrelay(target).bound(), float(max(row.late_s for row in told.delivered)) * 1000
     for name, value in {"measured": round(slowest, 1), "bound": bound.ms, "unit": "ms"}.items():
         record_property(name, value)
-    assert 0 < slowest <= bound.ms, f"{bound.formula} = {bound.ms:g} ms"
+    assert slowest > 0
+    offset = time.monotonic_ns() - time.time_ns()
+    written = {event.id: int(event.position * 10**9) + offset for event in told.written}
+    waits = [(written[row.id], written[row.id] + int(row.late_s * 10**9)) for row in told.delivered]
+    require_in_time(waits, bound.ms, machine)
 
 
 @one_story
@@ -323,11 +328,11 @@ def test_the_lag_is_told_while_an_event_waits_for_its_batch_and_is_gone_afterwar
         return number(target, relay, "eventrelay_lag_seconds")
 
     until(lambda: lag() == 0, bound.ms / 1000 + SEEN_WITHIN_S, "the events of other tests are delivered")
-    with story.api(target) as client:
+    with watched_machine() as machine, story.api(target) as client:
         story.one_event_of_each_class(target, client)
-    told = until(lag, SEEN_WITHIN_S, "the lag is reported", every=0.05)
-    assert told * 1000 <= bound.ms
+        told, now = until(lag, SEEN_WITHIN_S, "the lag is reported", every=0.05), time.monotonic_ns()
     until(lambda: lag() == 0, SEEN_WITHIN_S, "the lag is gone")
+    require_in_time([(now - int(told * 1e9), now)], bound.ms, machine)
 
 
 @pytest.mark.disturbs

@@ -22,8 +22,9 @@ POLICIES = "apis/networking.k8s.io/v1:networkpolicies"
 LISTENING = 8080
 WITHIN_S = 3.0
 MORE_PORTS = {"vault": (8201,), "edge": (5432, 6379, 8200, 8404)}
-"""Additional ports of servers."""
-OPEN_TO_ALL = {("edge", 443)}
+"""Additional ports of the servers that are not listed under `servers` in the chart's values."""
+OPEN_TO_ALL = {"edge": {443}, "mailfront": {443, 465, 587, 993, 995}}
+"""The public ports: HTTPS, mail submission, IMAP and POP3."""
 
 
 def test_every_namespace_denies_by_default(target: Target) -> None:
@@ -48,7 +49,8 @@ def test_a_policy_of_its_own_says_who_reaches(target: Target, component: str) ->
     assert len(mine) == 1, [one["metadata"]["name"] for one in mine]
     for rule in mine[0]["spec"]["ingress"]:
         ports = {port["port"] for port in rule["ports"]}
-        assert rule.get("from") or ports == {443}, f"all clients can reach {component} at {ports}"
+        public = OPEN_TO_ALL.get(component, set())
+        assert rule.get("from") or ports <= public, f"all clients can reach {component} at {ports}"
         for who in rule.get("from", []):
             assert who.get("namespaceSelector", {}).get("matchLabels"), f"{component}: {who}"
 
@@ -96,17 +98,25 @@ def places(target: Target) -> dict[tuple[str, int], Instance]:
     return {
         (instance.address, port): instance
         for instance in target.instances()
-        for port in (instance.port, *MORE_PORTS.get(instance.component, ()))
+        for port in (instance.port, *more_ports(target, instance.component))
     }
 
 
+def more_ports(target: Target, component: str) -> list[int]:
+    """Return the ports of a component besides its main one."""
+    server = target.settings["servers"].get(component) or {}
+    ports = (*MORE_PORTS.get(component, ()), *server.get("ports", {}).values(), server.get("peerPort"))
+    return [int(port) for port in ports if port]
+
+
 @pytest.mark.usefixtures("enforced")
-def test_a_stranger_reaches_the_edges_tls_alone(target: Target) -> None:
+def test_a_stranger_reaches_only_the_public_ports(target: Target) -> None:
     known = places(target)
     where = ("identity", chart_names.STRANGER, "stranger")
     command = ["python", "-c", TRIES, json.dumps(list(known))]
     found = json.loads(output_of(cluster.of(target).api, where, command, within=30))
-    assert {(known[address, port].component, port) for address, port in found} == OPEN_TO_ALL
+    public = {(name, port) for name, ports in OPEN_TO_ALL.items() if target.instances(name) for port in ports}
+    assert {(known[address, port].component, port) for address, port in found} == public
 
 
 @pytest.mark.usefixtures("enforced")
@@ -119,7 +129,9 @@ def test_the_suite_reaches_no_port_that_is_not_meant_for_it(target: Target) -> N
 @pytest.mark.usefixtures("enforced")
 @pytest.mark.parametrize("component", ["postgresql", "pgpool", "redis", "sentinel"])
 def test_databases_reach_nothing_outside_their_namespace(target: Target, component: str) -> None:
-    peer, outside = target.instances(component)[0], target.instances("edge")[0]
+    """The connection to a peer shows that the probe works. PgPools talk to PostgreSQL, and not to each other."""
+    peer = target.instances("postgresql" if component == "pgpool" else component)[0]
+    outside = target.instances("edge")[0]
     speaker = target.instances(component)[-1]
     script = 'timeout 3 bash -c "</dev/tcp/$0/$1" 2>/dev/null && echo reached || echo not'
     assert inside(target, speaker, ["sh", "-c", script, peer.address, str(peer.port)]).strip() == "reached"

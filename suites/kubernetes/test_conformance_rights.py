@@ -11,7 +11,7 @@ from blinkchamber.cluster import cert_manager, chart_names
 from blinkchamber.cluster.generated import CERTIFICATES, HOLDERS, SERVERS
 from blinkchamber.cluster.release_listing import PART_OF, PORTS
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import each, inspect
+from blinkchamber.conformance.exposure import each, has_token
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 
@@ -47,6 +47,8 @@ EVERYBODYS: set[Right] = {
     )
 }
 """Kubernetes allows every account to query its own rights."""
+TRUST_BUNDLES = {(verb, "certificates.k8s.io/clustertrustbundles", "*") for verb in ("get", "list", "watch")}
+"""From Kubernetes 1.37 on, every account may also read the cluster's public CAs."""
 REVIEWS = {
     ("create", "authentication.k8s.io/tokenreviews", "*"),
     ("create", "authorization.k8s.io/subjectaccessreviews", "*"),
@@ -114,7 +116,7 @@ def test_an_account_may_what_it_needs_and_nothing_else(target: Target, account: 
         for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE, "kube-system", "default"):
             needed = NEEDED.get((account, namespace), set()) | NEEDED_EVERYWHERE.get(account, set())
             found = rights(client, namespace)
-            assert found - EVERYBODYS == needed, namespace
+            assert found - EVERYBODYS - TRUST_BUNDLES == needed, namespace
             assert found >= EVERYBODYS, f"{namespace}: the list is incomplete"
 
 
@@ -204,7 +206,7 @@ def test_no_pod_has_a_token_it_does_not_need(target: Target) -> None:
 
 @pytest.mark.parametrize("component", each(name for name in PORTS if name not in TOKENS_ARE_FOR))
 def test_no_server_finds_a_token_where_tokens_lie(target: Target, component: str) -> None:
-    found = {instance.name: inspect(target, instance).token for instance in target.instances(component)}
+    found = {instance.name: has_token(target, instance) for instance in target.instances(component)}
     assert found
     assert not any(found.values()), found
 

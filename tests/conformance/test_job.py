@@ -23,6 +23,13 @@ def test_redis_is_led():
 
 def test_partitions():
     pytest.skip("no root")
+
+def test_events_are_on_time():
+    pytest.skip("not timed: the machine was slow")
+
+@pytest.mark.parametrize("name", ["postfix", "dovecot"])
+def test_mail(name):
+    pytest.skip(name + " is not deployed")
 """
 JOB = """
 import sys
@@ -50,7 +57,12 @@ def test_a_failed_test_is_reported_and_sets_the_exit_code(held: bool, code: int,
         "Every node votes": "pass",
         "Redis is led": "pass" if held else "fail",
         "Partitions": "not run",
+        "Events are on time": "not timed",
+        "Mail (postfix)": "not run",
+        "Mail (dovecot)": "not run",
     }
     assert ("Redis is led: two masters" in done.stdout) is not held
     assert "1 x no root" in done.stdout
+    assert "NOT RUN: 2 x the component is not deployed" in done.stdout
+    assert f"{Path(folder).name}  3 not run" in done.stdout
     assert json.loads((tmp_path / "run/run.json").read_text())["duration_s"] > 0

@@ -63,12 +63,27 @@ class Inspection(NamedTuple):
     token: bool
 
 
-@functools.cache
 def inspect(target: Any, instance: Instance) -> Inspection:
     """Inspect an instance once and cache the result, because starting a program there takes 0.3 s in a cluster.
 
     Short-lived processes may end before they are read. RuntimeError if no environment could be read.
     """
+    found = _inspected(target, instance)
+    if not found.environments:
+        raise RuntimeError(f"{instance.name}: the environment of no process could be read")
+    return found
+
+
+def has_token(target: Any, instance: Instance) -> bool:
+    """Return whether an instance has a Kubernetes token.
+
+    This needs no environment. The kernel hides that of a process which has changed its user, as Postfix's have.
+    """
+    return _inspected(target, instance).token
+
+
+@functools.cache
+def _inspected(target: Any, instance: Instance) -> Inspection:
     local = target.kind == "local"
     script = HANDED if local else HANDED + ENVIRONMENTS
     handed, token, told = inside(target, instance, ["sh", "-c", script]).split("\2", 2)
@@ -79,8 +94,6 @@ def inspect(target: Any, instance: Instance) -> Inspection:
         found = {process: environment.encode() for process, _, environment in parts if environment}
         if "/proc/1" not in found:  # the server; all others may belong to this inspection
             found = {}
-    if not found:
-        raise RuntimeError(f"{instance.name}: the environment of no process could be read")
     return Inspection(found, frozenset(handed.split()), bool(token))
 
 

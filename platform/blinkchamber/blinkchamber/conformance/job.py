@@ -59,6 +59,7 @@ WORKERS = 3
 """On two cores, all suites take 59 to 62 s with two workers, 48 to 62 s with three, and no less with four."""
 AGAIN = ("--reruns=1", "--reruns-delay=10")
 """Options of pytest-rerunfailures: retry a failed test once after 10 s, long enough for a failover."""
+_REASONS_SHOWN = 4
 PATTERNS = ("findings/test_*.py", "*/test_conformance*.py")
 """The findings run first, because they take longest and one of them would otherwise run alone at the end."""
 
@@ -73,7 +74,7 @@ def run_conformance(
     overrides: tuple[str, ...],
     progress: Progress,
 ) -> int:
-    """Return 0 if every verdict is pass or not run, 1 if one is not, 130 if interrupted.
+    """Return 0 if every verdict is pass, not run or not timed, 1 if one is not, 130 if interrupted.
 
     `names` are folders of `suites/` (default: all). `into` is the folder of a chaos run whose report should include the
     verdicts; the default is a new folder. With `confirm`, failed tests are retried once, and the verdict says so.
@@ -173,8 +174,9 @@ def _try(
     _print(verdicts)
     click.echo(f"report: {page}")
     words = {verdict.verdict for verdict in verdicts}
-    held = code == 0 and "pass" in words and words <= {"pass", "not run"}
-    if not held and words <= {"pass", "not run"}:
+    none_broken = words <= {"pass", "not run", "not timed"}
+    held = code == 0 and "pass" in words and none_broken
+    if not held and none_broken:
         add_failure(folder, "The suites come to their end, and a test passes", f"pytest ended with exit code {code}")
     if code == INTERRUPTED:
         return code
@@ -192,17 +194,27 @@ def _again(target: Target, test: str) -> str:
 
 
 def _print(verdicts: list[Verdict]) -> None:
-    """Print each component's counts, then the broken promises, then why tests were not run."""
+    """Print each component's counts, then the broken promises, then the main reasons why tests were not run."""
     by_component: dict[str, list[Verdict]] = {}
     for each in verdicts:
         by_component.setdefault(each.promise.partition("/")[0], []).append(each)
+    width = max(map(len, by_component), default=0)
     for component, found in by_component.items():
         words = Counter(each.verdict for each in found)
-        click.echo(f"{component:<12}" + ", ".join(f"{count} {word}" for word, count in words.most_common()))
+        click.echo(f"{component:<{width}}  " + ", ".join(f"{count} {word}" for word, count in words.most_common()))
     for component, found in by_component.items():
         for each in found:
             if each.verdict not in {"pass", "not run"} or each.why.startswith(ONLY_AGAIN):
                 click.echo(f"{each.verdict.upper()}: {component}: {each.sentence}: {each.why}")
-    for component, found in by_component.items():
-        for why, count in Counter(each.why for each in found if each.verdict == "not run").items():
-            click.echo(f"NOT RUN: {component}: {count} x {why}")
+    reasons = Counter(_main_reason(each.why) for each in verdicts if each.verdict == "not run").most_common()
+    for why, count in reasons[:_REASONS_SHOWN]:
+        click.echo(f"NOT RUN: {count} x {why}")
+    if others := sum(count for _, count in reasons[_REASONS_SHOWN:]):
+        click.echo(f"NOT RUN: {others} more; the report says why")
+
+
+def _main_reason(why: str) -> str:
+    """Return a reason without the details in which similar ones differ."""
+    if why.endswith(" is not deployed"):
+        return "the component is not deployed"
+    return why.partition(": ")[0] if why.startswith("needs a ") else why.rpartition(" here: ")[2]

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from blinkchamber.conformance.exposure import named_in
+from blinkchamber.conformance.timing import NOT_TIMED
 from chaosblink.judgement.verdicts import Verdict, Word
 
 EXPERIMENT = "conformance"
@@ -91,7 +92,8 @@ def _judge(reports: list[pytest.TestReport]) -> tuple[Word, str]:
             return ("fail" if report.when == "call" else "unknown"), f"{_told(report)}"
     for report in reports:
         if report.skipped:
-            return "not run", _told(report)
+            why = _told(report)
+            return ("not timed" if why.startswith(NOT_TIMED) else "not run"), why.removeprefix(NOT_TIMED)
     if not any(report.when == "call" and report.passed for report in reports):
         return "unknown", "the test did not report: its process died or the run was cut short"
     first = next((report for report in reports if report.outcome == "rerun"), None)

@@ -1,0 +1,49 @@
+"""Applies the rule for slow machines (docs/measuring.md) to a conformance test that judges a time."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from chaosblink.judgement.checkers.windows import Span, covered
+from chaosblink.judgement.slowness import Slowness
+from chaosblink.observer import machine
+from chaosblink.platforms.kubernetes.names import in_pod
+
+NOT_TIMED = "not timed: "
+"""Start of the reason with which a test reports a late time that a slow machine explains."""
+SAMPLE_EVERY_S = 0.5
+
+
+@contextmanager
+def watched_machine() -> Iterator[Slowness]:
+    """Measure the machine's speed during the block; read the result after it."""
+    slowness, ended, stolen = Slowness(), threading.Event(), machine.StealSampler()
+
+    def watch() -> None:
+        while not ended.wait(SAMPLE_EVERY_S):
+            for event in (machine.sample(), *(stolen.sample() if in_pod() else ())):
+                slowness.add(event)
+
+    thread = threading.Thread(target=watch, daemon=True)
+    thread.start()
+    try:
+        yield slowness
+    finally:
+        ended.set()
+        thread.join()
+
+
+def require_in_time(waits: list[Span], bound_ms: float, slowness: Slowness) -> None:
+    """Fail if a wait (monotonic ns) exceeds the bound; end the test as not timed if slow stretches explain that."""
+    longest_ms, slow = max(end - start for start, end in waits) / 1e6, slowness.stretches()
+    if longest_ms <= bound_ms:
+        return
+    late = f"{longest_ms:.0f} ms, and {bound_ms:g} ms are allowed"
+    if any(end - start - covered(slow, start, end) > bound_ms * 1e6 for start, end in waits):
+        raise AssertionError(late)
+    worst = max(value for _, value in slowness.curve())
+    pytest.skip(f"{NOT_TIMED}the machine was slow (work took up to {worst:.1f} times as long): {late}")
