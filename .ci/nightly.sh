@@ -57,7 +57,7 @@ cluster() {
   if (($(nproc) >= 4)); then
     make test-kind
   else
-    echo "::warning::the loss of a node and the optional parts are left out, because they need four cores"
+    echo "::warning::the loss of a node is left out, because it needs four cores"
     make test-kind KIND_ENV=kind KIND_TESTS=postgresql-switchover
   fi
 }

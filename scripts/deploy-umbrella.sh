@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Deploys BlinkChamber on a Kubernetes cluster: install | upgrade | rollback | uninstall | status | test; see --help.
+# Deploys BlinkChamber on a Kubernetes cluster: install | upgrade | fit | rollback | uninstall | status | test; see --help.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)

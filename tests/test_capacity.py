@@ -6,11 +6,14 @@ import json
 import math
 import os
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from click.testing import CliRunner
 
 from blinkchamber.chart import capacity
 from blinkchamber.chart.capacity import PARTS, Machine
+from blinkchamber.cli import deploy
 from blinkchamber.cluster import release
 from blinkchamber.local.layout import load_values
 from blinkchamber.runs import platform_life
@@ -147,3 +150,26 @@ def test_up_refuses_limits_that_would_kill_its_servers(
     monkeypatch.setattr(platform_life.local, "up", lambda *_: pytest.fail("it was brought up"))
     with pytest.raises(PlatformError, match=why):
         platform_life.bring_up("small", (), "auto", print)
+
+
+@pytest.mark.parametrize(("memory_gib", "fit"), [(24, list(PARTS)), (6.9, ["monitoring"])])
+def test_without_load_only_the_memory_limits_the_parts(memory_gib: float, fit: list[str]) -> None:
+    chosen = capacity.fitting_memory("kind", Machine(2, memory_gib))
+    assert [part for part in PARTS if chosen[part]["enabled"]] == fit
+
+
+@pytest.mark.parametrize(
+    ("cores", "options", "removed"),
+    [(2, [], list(PARTS)), (2, ["--set", "mail.enabled=true"], ["monitoring", "backup", "storage"]), (4, [], [])],
+)
+def test_fit_removes_the_parts_that_lack_cores_unless_the_user_chose_them(
+    monkeypatch: pytest.MonkeyPatch, cores: int, options: list[str], removed: list[str]
+) -> None:
+    upgrades: list[object] = []
+    deployed = SimpleNamespace(chosen_values=dict, upgrade=lambda chosen, _: upgrades.append(chosen))
+    monkeypatch.setattr(release, "Release", lambda *_: deployed)
+    monkeypatch.setattr(release, "here", lambda: Machine(cores, 24))
+    done = CliRunner().invoke(deploy.main, ["fit", *options])
+    assert done.exit_code == 0, done.output
+    assert upgrades == ([{part: {"enabled": False} for part in removed}] if removed else [])
+    assert (f"removing {', '.join(removed)}" in done.output) == bool(removed)

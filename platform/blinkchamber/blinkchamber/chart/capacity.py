@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import os
 import resource
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -66,6 +66,11 @@ def fitting(target: str, machine: Machine) -> dict[str, Any]:
     return values
 
 
+def fitting_memory(target: str, machine: Machine) -> dict[str, Any]:
+    """Return the same for a platform without load, which only the memory limits."""
+    return fitting(target, replace(machine, cores=math.inf))
+
+
 def why_absent(component: str, target: str, values: dict[str, Any]) -> str:
     """Return that a component is not deployed; if its part is switched off, with the cores on which it would fit."""
     server, absent = values.get("servers", {}).get(component) or {}, f"{component} is not deployed"
@@ -101,6 +106,8 @@ def said(target: str, machine: Machine, values: dict[str, Any]) -> str:
     chosen = fitting(target, machine)
     missing = [part for part in PARTS if not chosen[part]["enabled"] and not values[part]["enabled"]]
     has = f"{machine.cores:g} {'core' if machine.cores == 1 else 'cores'} and {machine.memory_gib:.0f} GiB of memory"
+    if not missing and not all(part["enabled"] for part in chosen.values()):
+        return f"{has}: too little to time failovers with every part"
     if not missing:
         return f"{has}: room for every part"
     return (

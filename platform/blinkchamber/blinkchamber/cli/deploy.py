@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from blinkchamber.cli.options import values_options
-from blinkchamber.cluster.chart_names import kept_images
+from blinkchamber.cluster.chart_names import is_kind, kept_images
 from blinkchamber.locations import SCRIPTS
 from chaosblink.cli.errors import CommandLine
 from chaosblink.cli.options import Duration, clear_errors_of, progress, set_until_closed
@@ -76,6 +76,35 @@ def upgrade(context: str, overrides: tuple[str, ...], images: Path | None, withi
 
     chosen = values(context, overrides, images or kept_images(context), upgrade=True)
     Release(context, progress()).upgrade(chosen, within)
+
+
+@main.command()
+@context_option
+@within_option
+@values_options
+def fit(context: str, overrides: tuple[str, ...], within: int) -> None:
+    """Remove the optional parts of a kind cluster that this machine cannot carry under load.
+
+    A part stays if the given values enable it. No other value is changed, and all volumes are kept.
+    """
+    from blinkchamber.chart.capacity import PARTS, here, whole
+    from blinkchamber.chart.chart_values import complete
+    from blinkchamber.cluster.release import KIND, Release, values
+
+    if not is_kind(context):
+        raise PlatformError(f"{context} is not a kind cluster; remove a part with: upgrade --set PART.enabled=false")
+    say = progress()
+    release = Release(context, say)
+    deployed, wanted = complete(release.chosen_values()), complete(values(context, overrides, None))
+    surplus = [part for part in PARTS if deployed[part]["enabled"] and not wanted[part]["enabled"]]
+    if not surplus:
+        say("every deployed part stays")
+        return
+    say(
+        f"removing {', '.join(surplus)} for the timed rounds: "
+        f"the complete stack needs {whole(KIND).cores:g} cores under load, and this machine has {here().cores:g}"
+    )
+    release.upgrade({part: {"enabled": False} for part in surplus}, within)
 
 
 @main.command()

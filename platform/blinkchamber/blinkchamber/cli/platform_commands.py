@@ -34,13 +34,20 @@ from chaosblink.platforms.holding import holding
     is_flag=True,
     help="First remove a kind cluster that no longer answers, as after a reboot. Its data is lost.",
 )
+@click.option("--all-parts", is_flag=True, help="Deploy every optional part that fits the memory, even on few cores.")
 @values_options
-def up(name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False) -> None:
+def up(
+    name: str, overrides: tuple[str, ...], network: str, replace_unreachable: bool = False, all_parts: bool = False
+) -> None:
     """Bring up a new platform and wait until every part is healthy and redundant."""
+    from blinkchamber.chart.capacity import fitting_memory, here
     from blinkchamber.cluster import cluster_life
     from blinkchamber.runs.platform_life import bring_up
 
-    if cluster := cluster_life.of(name):
+    cluster = cluster_life.of(name)
+    if all_parts:
+        overrides = (json.dumps(fitting_memory("kind" if cluster else "local", here())), *overrides)
+    if cluster:
         say = progress()
         if replace_unreachable:
             cluster.remove_if_unreachable(say)
