@@ -4,7 +4,7 @@ import os
 import socket
 import tempfile
 import threading
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import psycopg
@@ -13,12 +13,14 @@ import pytest
 from chaosblink.components import server as base
 from chaosblink.products.postgresql import check as postgresql_check
 from chaosblink.products.postgresql.store import Postgresql
+from chaosblink.runs import evidence
 from chaosblink.waiting import until
 from tests.described.shop import box
 from tests.described.test_check import FOLLOWER, LEADER, SERVICE, start
 from tests.described.test_check import check as check
 from tests.described.test_check import orders as orders
 from tests.described.test_check import postgresql as postgresql
+from tests.described.test_guest_redis import target_of
 from tests.hosts.claims import free_port
 
 TRIGGER = """
@@ -187,3 +189,44 @@ def test_a_mesh_that_hangs_up_is_not_a_wrong_certificate(check, shop, listener, 
     server.shutdown(socket.SHUT_RDWR)
     assert "PeerAuthentication" in said
     assert "ca.crt" not in said
+
+
+@contextmanager
+def setting(sql, host, name, value):
+    def change(to):
+        sql(f"ALTER SYSTEM SET {name} = '{to}'", host)
+        sql("SELECT pg_reload_conf()", host)
+        until(lambda: sql(f"SHOW {name}", host) == [(to,)], 60, "the setting applies")
+
+    [(before,)] = sql(f"SHOW {name}", host)
+    change(value)
+    try:
+        yield
+    finally:
+        change(before)
+
+
+def test_a_delayed_standby_is_named_as_such(check, own, postgresql, monkeypatch):
+    monkeypatch.setattr("chaosblink.components.server.CATCHES_UP_S", 0.5)
+    with setting(postgresql[0], FOLLOWER, "recovery_min_apply_delay", "1h"):
+        postgresql[0]("SELECT txid_current()")
+        assert "(recovery_min_apply_delay is 1h); a round cannot wait for it" in check(2, postgresql=own[0])
+
+
+def test_the_server_says_what_a_hanging_write_waits_for(check, own, postgresql, shop, tmp_path):
+    check(0, postgresql=own[0])
+    target, (sql, port) = target_of(shop, tmp_path), postgresql
+    with psycopg.connect(host=LEADER, port=port, user="guest", password="password-of-guest", autocommit=True) as link:
+        link.execute("CREATE TABLE chaos_ops ()")
+
+        def hangs():
+            link.pgconn.consume_input()
+            while not link.pgconn.is_busy():  # the setting reaches commits a moment later
+                if not link.pgconn.get_result():
+                    link.pgconn.send_query(b"INSERT INTO chaos_ops DEFAULT VALUES")
+            return "synchronous_standby_names is nobody" in str(evidence.states(target)["obstacles"])
+
+        with setting(sql, LEADER, "synchronous_standby_names", "nobody"):
+            assert until(hangs, 60, "a write waits for the standby", every=0.5)
+        link.close()
+    own[1]("DROP TABLE chaos_ops")
