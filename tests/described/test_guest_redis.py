@@ -22,10 +22,10 @@ from chaosblink.platforms.kubernetes.described import DescribedTarget
 from chaosblink.products.redis.writer import RedisPath, key
 from chaosblink.runs import evidence, from_file, ledger, scratch
 from chaosblink.waiting import until
-from tests.clients.conftest import free_port
 from tests.described.shop import box
 from tests.described.test_check import FOLLOWER, LEADER, start
 from tests.described.test_check import check as check
+from tests.hosts.claims import free_port
 from tests.kubernetes.fake_api import CONTEXT
 
 PATHS = [spec.PathSpec("redis-1/persistent", 10, 5000)]
