@@ -42,6 +42,16 @@ run() {
     $IMAGE bash /mnt/.checkout/scripts/chaos-in-container.sh --inside /mnt/.checkout
 }
 
+# An error's line names files in /tmp, which would vanish with the container.
+keep_details() {
+  local file
+  for file in /tmp/chaosblink-{up,error}-*; do
+    [[ -e $file ]] || continue
+    mkdir -p reports/errors
+    mv "$file" reports/errors && echo "$file is now in $PWD/reports/errors" >&2
+  done
+}
+
 # inside CHECKOUT: copy it into the current folder, run there, and give the reports to the checkout's owner.
 inside() {
   local status=0
@@ -55,6 +65,7 @@ inside() {
     status=$?
     kill -0 $! 2>/dev/null || break
   done
+  keep_details
   # Without root, the engine shows the user as root, so this is right there too.
   chown --recursive --no-dereference --from=0 --reference="$1" reports
   exit $status
