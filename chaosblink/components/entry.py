@@ -64,6 +64,8 @@ class Entry:
     """The product's own keys. Clients read them with `Service.value`."""
     has_service: ClassVar[bool] = True
     """Whether clients need one address that leads to the working servers."""
+    may_have_service: ClassVar[bool] = False
+    """Whether clients that need no such address use one if the file names it."""
     needs_account: ClassVar[bool] = False
     account: ClassVar[tuple[str, ...]] = ()
     """The values that an account must have, if the entry names one."""

@@ -58,11 +58,12 @@ class AgentFault:
     def inject(self, victims: list[Victim]) -> Effect:
         """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
         peers = self._peers(victims) if self._name == "isolate" else {}
+        proxies = self._proxies(victims) if self._name == "isolate" else []
 
         def one(agent: Agent, own: list[Victim]) -> Reply:
             agent.ask("contact", {})  # open the connection first, because its handshake would widen the bracket
             keep_contact(agent)
-            more = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses(), "peers": peers}
+            more = {"ttl": self._ttl, "selector": "", "run_addresses": own_addresses() + proxies, "peers": peers}
             return agent.ask(self._name, self._body(own) | more, INJECTING_S)
 
         replies = self._each_node(victims, one)
@@ -99,6 +100,14 @@ class AgentFault:
         for instance in instances_of(self._target, victims):
             if instance.component in components.KNOWN and components.KNOWN[instance.component].leading:
                 check_answers(self._target, instance)
+
+    def _proxies(self, victims: list[Victim]) -> list[str]:
+        """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""
+        kinds = {kind for kind, part in getattr(self._target, "parts", {}).items() if part.is_client}
+        names, everyone = {victim.instance for victim in victims}, self._target.instances() if kinds else []
+        kinds -= {each.component for each in everyone if each.name in names}
+        taken = {"", *(each.address for each in everyone if each.component not in kinds)}
+        return sorted({each.address for each in everyone} - taken)
 
     def _peers(self, victims: list[Victim]) -> Places:
         """Return the other servers of the victims' components, except those in the victims' own pods."""

@@ -26,6 +26,7 @@ from chaosblink.injection.partition_proof import PartitionProof
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.holding import HOLDER
 from chaosblink.platforms.hosts import lifelines, other_servers, reach, rules
+from chaosblink.platforms.hosts.client_side import ClientSide
 from chaosblink.platforms.hosts.process import own_network_id
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Failed, Shell, assigned, script
@@ -215,7 +216,7 @@ class Isolate(HostedFault):
     name = "isolate"
 
     def __init__(self, target: HostsTarget, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
-        """`clients=False`: the run's own clients can still reach the victim."""
+        """`clients=False`: the run's clients, and the file's proxies and applications, still reach the victim."""
         if not (inbound or outbound):
             raise FaultError("isolate: inbound and outbound cannot both be false")
         super().__init__(target)
@@ -237,10 +238,14 @@ class Isolate(HostedFault):
 
     def _prepare(self, victim: Victim, shell: Shell) -> None:
         cuts = victim.place["network"].get("cuts")
-        cut = self._process_cut(victim, shell) if cuts == "processes" else self._network_cut(victim, shell)
+        has_clients = not self._cut["clients"] and any(
+            one.is_client is not False for one in self._target.parts.values()
+        )
+        side = ClientSide(self._target, self._instance(victim)) if has_clients else None
+        cut = self._process_cut(victim, shell, side) if cuts == "processes" else self._network_cut(victim, shell, side)
         spared = cut.openings if isinstance(cut, rules.NetworkCut) else ()
         group = f"{cut.server.mount}/{cut.server.path}" if isinstance(cut, rules.ProcessCut) else ""
-        proof = PartitionProof(self._target, victim.instance, self._cut["clients"], spared, group)
+        proof = PartitionProof(self._target, victim.instance, self._cut["clients"], spared, group, side)
         self._proofs[victim.instance] = proof
         if not cuts:
             shell.enter("in_network")
@@ -253,7 +258,7 @@ class Isolate(HostedFault):
         shown = self._proofs[victim.instance].shown()
         return Hit(proof["first_drop_after"], proof["first_drop_before"], proof | shown)
 
-    def _network_cut(self, victim: Victim, shell: Shell) -> rules.NetworkCut:
+    def _network_cut(self, victim: Victim, shell: Shell, side: ClientSide | None) -> rules.NetworkCut:
         instance, network = self._instance(victim), victim.place["network"]
         beside = [each for each in self._target.instances() if each.node == instance.node]
         cut = rules.NetworkCut(
@@ -263,6 +268,11 @@ class Isolate(HostedFault):
             sorted({port for each in beside for port in (each.own_port, each.port) if each.port}),
             outer=reach.silenced_devices(_server(victim), network),
         )
+        if side and side.addresses:
+            ports = sorted({*cut.ports, *side.victim.listening()})
+            cut = replace(
+                cut, for_proxies=[rules.Opening("tcp", one, port) for one in side.addresses for port in ports]
+            )
         if network.get("cuts") != "machine":
             return replace(cut, announced=sorted(reach.station(instance, _server(victim), network).addresses))
         needed = lifelines.find(shell)
@@ -276,11 +286,14 @@ class Isolate(HostedFault):
             announced=sorted({*needed.addresses, *filter(lifelines.is_address, served)}),
         )
 
-    def _process_cut(self, victim: Victim, shell: Shell) -> rules.ProcessCut:
-        """Put the server's processes into a control group, and on this machine those of the run too."""
+    def _process_cut(self, victim: Victim, shell: Shell, side: ClientSide | None) -> rules.ProcessCut:
+        """Put the server's processes into a control group, and likewise those of each client on its machine."""
         is_here = victim.place["network"]["id"] == own_network_id()
         run = int(os.environ.get(HOLDER, str(os.getpid())).split()[0])
         roots = {"run": str(run)} if is_here and not self._cut["clients"] else {}
+        for number, client in enumerate(side.beside if side else ()):
+            if pids := [word for word in client.server.shell.run("roots || :").split() if word.isdecimal()]:
+                roots[f"client{number}"] = " ".join(pids)
         paths = [shell.run(f"aim && gather {name} {pids}") for name, pids in (roots | {"server": "$(roots)"}).items()]
         members = [{*map(int, shell.run(f'{assigned(group=path)}members "$group"').split())} for path in paths]
         mount, sockets = shell.run("cgroups"), rules.sockets(shell.run("ss -Htanp 2>/dev/null"))
@@ -288,7 +301,7 @@ class Isolate(HostedFault):
             rules.Group(path, mount, [each for each in sockets if each.pids & pids])
             for path, pids in zip(paths, members, strict=True)
         )
-        clients = [] if is_here else self._clients(victim, shell)
+        clients = ([] if is_here else self._clients(victim, shell)) + (side.addresses if side else [])
         datagrams = [each for each in rules.sockets(shell.run("ss -Huanp 2>/dev/null")) if each.pids & members[-1]]
         return rules.ProcessCut(victim.place["token"], self._directions, server, friends, clients, datagrams)
 

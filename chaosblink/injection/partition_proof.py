@@ -14,6 +14,7 @@ from chaosblink.faults.effect import FaultError
 from chaosblink.faults.isolate import check_answers
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import reach
+from chaosblink.platforms.hosts.client_side import ClientSide
 from chaosblink.platforms.hosts.reach import Station, Way
 from chaosblink.platforms.hosts.rules import Opening
 from chaosblink.platforms.hosts.target import HostsTarget
@@ -27,9 +28,18 @@ R = TypeVar("R")
 class PartitionProof:
     """The ways between a victim and the other servers of the file that work before its partition."""
 
-    def __init__(self, target: HostsTarget, name: str, clients: bool, spared: Collection[Opening], group: str) -> None:
+    def __init__(
+        self,
+        target: HostsTarget,
+        name: str,
+        clients: bool,
+        spared: Collection[Opening],
+        group: str,
+        side: ClientSide | None = None,
+    ) -> None:
         """`clients` are cut off too, or not. `group` is the victim's control group, if the rules know it by that."""
         self._target, self._clients, self._spared = target, clients, spared
+        self._client_side = {"spared": side.spared if side else [], "clients_cut_off": side.cut_off if side else []}
         self._stations: dict[str, Station] = {}
         for each in target.instances():
             with suppress(PlatformError):  # a server that is no store need not let the suite into its network
@@ -53,7 +63,7 @@ class PartitionProof:
                 raise FaultError(f"{instance.name} is not cut off: {still[0]}{why}")
             clients.result()
         failing = [f"{way.source} to {way.to} at {way.end.address} port {way.end.port}" for way in self._ways]
-        return {"unreachable": failing, "serves_clients": not self._clients}
+        return {"unreachable": failing, "serves_clients": not self._clients, **self._client_side}
 
     def _is_apart(self, other: Station) -> bool:
         """Return whether the partition separates a server from the victim; a machine keeps what runs on it."""
@@ -73,7 +83,9 @@ class PartitionProof:
         return [way for way in found if not self._is_spared(way) and not self._floats(way)]
 
     def _is_spared(self, way: Way) -> bool:
-        """Return whether it is the way of ssh through a peer, or to a disk that a peer serves."""
+        """Return whether it is a proxy's way, that of ssh through a peer, or that to a disk that a peer serves."""
+        if way.source in self._client_side["spared"]:
+            return True
         if way.source == self._victim.instance.name:
             return any((each.address, each.far) == way.end for each in self._spared)
         addresses = self._stations[way.source].addresses

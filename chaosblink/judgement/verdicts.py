@@ -11,7 +11,7 @@ from statistics import median
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink.judgement import not_timed, slowness, unbegun
+from chaosblink.judgement import not_timed, own_making, slowness, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import disturbance, stalled_ms
@@ -134,6 +134,8 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
     finding = _found(recorded, promise, promise.bound)
+    if refused := own_making.refusal(recorded, finding, lambda other: _found(other, promise, promise.bound)):
+        return refused
     late = finding.verdict == "fail" and checker(promise.checker).TIMING and promise.checker != COMPARES
     if late and (wait := _fixed_wait(recorded, promise, finding, allowed)):
         return replace(finding, why=f"{finding.why}; {wait}")

@@ -12,6 +12,7 @@ from typing import Any
 
 from chaosblink import components, plugins, scalars, schemas, yaml_files
 from chaosblink.components.entry import TLS, Entry, Values
+from chaosblink.components.other_servers import is_other
 from chaosblink.instances import ENDPOINT, FACTS, LISTED, Service, Services, entrances
 from chaosblink.platforms import path_keys, server_keys, urls
 from chaosblink.platforms.method_settings import EXPERIMENTS, SETTINGS_SCHEMA, Description
@@ -68,7 +69,7 @@ def _entry(name: str, place: str = CLUSTER) -> Schema:
     """Return the schema of a kind's entry in a place."""
     entry, own = components.entry_of(name), PLACES[place].keys
     takes = {
-        "service": entry.has_service,
+        "service": entry.has_service or entry.may_have_service,
         "secret": not entry.account_of,
         LOSS: entry.takes_may_lose,
         **dict.fromkeys(("hand_over", *FACTS), entry.has_data),
@@ -149,6 +150,13 @@ class Part:
     def entry(self) -> type[Entry]:
         """What its product declares."""
         return components.entry_of(self.kind)
+
+    @property
+    def is_client(self) -> bool | None:
+        """Whether its servers are proxies or applications, as a pooler's are; None if the file leaves that open."""
+        if server_keys.CLIENT in self.written:
+            return bool(self.written[server_keys.CLIENT] == "yes")
+        return None if is_other(self.kind) else bool(self.entry.account_of)
 
     @property
     def endpoints(self) -> dict[str, str]:
@@ -267,7 +275,7 @@ def _typed(key: str, value: Any) -> Any:
             return f"{scalars.whole_duration(value)}s"
         if key == "limit":
             return f"{round(1000 * scalars.duration(value))}ms"
-        if key in (*FACTS, TLS, path_keys.FINDS_OLD):
+        if key in (*FACTS, TLS, path_keys.FINDS_OLD, server_keys.CLIENT):
             return "yes" if scalars.switch(value) else "no"
         if key in ("sudo", LOG):
             return scalars.switch(value)

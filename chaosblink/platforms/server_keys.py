@@ -25,6 +25,8 @@ from chaosblink.platforms.place_keys import (
 from chaosblink.schemas import Schema
 
 GROUPS, ACCEPTED, READY = "groups", "accepted_single_points", "ready"
+CLIENT = "client"
+"""The key that says whether an entry's servers stay on the clients' side of a partition."""
 KEYS = (SERVERS, GROUPS, ACCEPTED)
 EACH, ONE = "each-server", "server"
 """How the names of experiments begin that take away each server in turn, or one server by its name."""
@@ -46,6 +48,7 @@ def _entry(written: Any) -> Schema:
     place = place_of(written) if isinstance(written, dict) else CLUSTER
     place = CLUSTER if place == ENDPOINT else place
     keys = {key: schema for key, schema in PLACES[place].keys.items() if key not in FOR_CLIENTS}
+    keys[CLIENT] = text("yes|no", "true or false")
     if place != CLUSTER:
         hint = f"a list of names, as in {place}: [etcd1, etcd2]"
         keys |= {place: keys[place] | {"type": "array", "description": hint}, READY: COMMAND}

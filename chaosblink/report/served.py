@@ -11,7 +11,7 @@ from chaosblink.history import LOCUST, OWN_LOAD
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases
+from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases, still_failing
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO, waited_for_undo
 from chaosblink.report.verdict_view import amount
 
@@ -58,7 +58,7 @@ def served(recorded: Round) -> Served:
         return Served()
     clients, begun = recorded.clients.values(), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.t0, recorded.reverted or 0))
-    worse = {each.path: why for each in clients if (why := abnormal(each, begun, calm))}
+    worse = still_failing(recorded) | {each.path: why for each in clients if (why := abnormal(each, begun, calm))}
     return Served(
         {path: found for path in USERS if (found := phases(recorded, path))},
         logins(recorded, LOCUST) if LOCUST in recorded.clients else None,

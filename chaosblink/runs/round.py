@@ -42,6 +42,7 @@ from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
 from chaosblink.judgement.checkers.stock_writes import merged
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.judgement.not_timed import NORMAL_AGAIN
@@ -54,7 +55,7 @@ from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
 from chaosblink.runs.plan import PlannedRound
-from chaosblink.runs.streams import SETTLES_WITHIN, STARVES_FOR_S, Interlude, Streams, own_locustfile
+from chaosblink.runs.streams import SETTLES_WITHIN, STARVES_FOR_S, Interlude, Streams, own_locustfile, waited_in_vain
 from chaosblink.runs.watch import Tail, Unwell
 from chaosblink.runs.without import Without
 from chaosblink.waiting import Timeout, until
@@ -156,6 +157,7 @@ class RoundUnderWay:
         bound_s = self._bound_s or experiment.back_within_s or Settings().back_within
         patience_s = experiment.patience_s if isinstance(experiment, Without) else None
         self._hold = Hold(self._folder, streams.watch, bound_s, slowest_ms, patience_s)
+        self._doubt: dict[str, int] = {}
         self.control = Control(streams.gauge, progress)
 
     def run(self, weakened: bool) -> None:
@@ -203,7 +205,7 @@ class RoundUnderWay:
             about["one_set"] = True  # the servers' names then need not tell their set
         if detects_s := detects_in_s(self._folder, self._experiment.component):
             about["detects_in_ms"] = 1000 * detects_s
-        about |= wholeness.not_back(self._target, self._folder)
+        about |= wholeness.not_back(self._target, self._folder) | self._doubt
         about["waits"] = waits
         about["patient_paths"] = [path.path for path in self._patient]
         if self._way_of_logins:
@@ -286,7 +288,10 @@ class RoundUnderWay:
         def troubles() -> list[str]:
             return watch.troubles(latency=not self._streams.gauge.slower_than_before(fault["injecting"]))
 
-        if left := self.control.waited_in_vain(troubles, self._settles_within):
+        left = self.control.waited_in_vain(troubles, self._settles_within)
+        if not left and self._watched_longer():
+            left = self.control.waited_in_vain(troubles, self._settles_within)
+        if left:
             message = f"service was not normal again within {self._settles_within:g} s: {names(left)}"
             self._mark("mark", text=message)
             self._progress(f"  {message}")
@@ -294,6 +299,17 @@ class RoundUnderWay:
         watch.forget([path.path for path in self._paths])
         self._streams.recovered(self._folder, fault["injecting"], normal=not left)
         return not left
+
+    def _watched_longer(self) -> bool:
+        """Go on while rare failures may still be coming, and return whether there was such a doubt."""
+        faults = [event for event in read_events(self._folder / "timeline.jsonl") if event.kind == "fault"]
+        over = max(event.at for event in faults if event.data["event"] in ("bitten", "reverted"))
+        calm = self._streams.watch.calm_since(over)
+        if doubts := self._streams.watch.doubts(calm):
+            self._progress(f"  watching for up to {WATCH_S:g} s more: {names(doubts)}")
+            if waited_in_vain(partial(self._streams.watch.doubts, calm), WATCH_S):
+                self._doubt = {IN_DOUBT_SINCE: calm}
+        return bool(doubts)
 
     def _note_states(self, under_fault: bool) -> None:
         self._mark(STATES, under_fault=under_fault, **evidence.states(self._target))

@@ -12,7 +12,7 @@ from typing import Any
 
 from chaosblink.history import Operation
 from chaosblink.instances import PlatformError
-from chaosblink.judgement.checkers import service
+from chaosblink.judgement.checkers import relapses, service
 from chaosblink.judgement.checkers.clients import Client, gathered
 from chaosblink.judgement.checkers.outage import commonest_errors, described
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_NS, fills_a_window
@@ -21,7 +21,7 @@ MARGIN = 0.5
 """The run waits until latencies are within half the tolerance, because the recording goes on for a moment longer."""
 LAG_MS = 3000.0
 """A prober's newest operation reaches its file within this time plus two intervals, unless operations hang."""
-KEPT_NS = 12 * LONGEST_NS
+KEPT_NS = 18 * LONGEST_NS
 """Operations after the fault are forgotten at this age, so that a long storm does not slow down the watch."""
 
 
@@ -86,6 +86,14 @@ class Watch:
             return found
         calm = service.calm_since(clients, self._since)
         return [why for client in clients if (why := service.abnormal(client, self._begun, calm, MARGIN))]
+
+    def calm_since(self, fault_over: int) -> int:
+        """Return the time (ns) by which the fault was over and every client had recovered once."""
+        return service.calm_since(self._read(), fault_over)
+
+    def doubts(self, calm: int) -> list[str]:
+        """Return why rare failures may still be coming after `calm` (ns), although each client has had its window."""
+        return relapses.doubts(self._read(), self._begun, calm)
 
     def unserved(self, since: int, victims: Collection[str]) -> list[str]:
         """Return a reason for each client that the other servers have not served for a window since `since` (ns)."""

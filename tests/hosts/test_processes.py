@@ -1,7 +1,11 @@
 """Redis with Sentinel as processes on this machine, where the servers differ only in their ports."""
 
+import asyncio
 import os
+import shlex
 import shutil
+import signal
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -9,12 +13,18 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from chaosblink.clients import workload
+from chaosblink.clients.connections import Attempt
+from chaosblink.clients.paths import path_of
+from chaosblink.clients.spec import PathSpec
 from chaosblink.waiting import until
 from tests.hosts import support
+from tests.hosts.claims import free_port
 from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
 from tests.hosts.support import call, in_use, injected, one_round, written
 
 pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
+needs_haproxy = pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")
 needs_root = pytest.mark.skipif(bool(os.geteuid()) or not shutil.which("nft"), reason="needs root and nft")
 
 
@@ -67,6 +77,35 @@ def test_a_partition_cuts_off_one_process_and_no_other(file, servers, clients):
         until(client(cut_off).ping, 20, "it answers again")
     assert victim.place["token"] not in call("nft", "list", "tables")
     assert not [pid for pid in (victim.pid, "self") if "chaosblink-" in Path(f"/proc/{pid}/cgroup").read_text()]
+
+
+@pytest.fixture
+def behind_proxy(servers, tmp_path):
+    """The file's content with a real HAProxy in front of the master, which is Redis's service."""
+    content, sentinels = servers
+    until_steady(sentinels)
+    host, port = redis.Sentinel(sentinels).discover_master("mymaster")
+    (config := tmp_path / "haproxy.cfg").write_text(
+        f"listen a\nbind {host}:{(door := free_port())}\nserver a {host}:{port}\n"
+    )
+    start = ["haproxy", "-D", "-n", "50", "-f", str(config), "-p", str(pid_file := tmp_path / "proxy.pid")]
+    call(*start)
+    proxy = {"processes": ["proxy"], "pid_file": str(pid_file), "start": shlex.join(start)}
+    yield content | {"redis": content["redis"] | {"service": f"{host}:{door}"}, "servers": {"proxy": proxy}}
+    os.kill(int(pid_file.read_text()), signal.SIGKILL)
+
+
+@needs_root
+@needs_haproxy
+@pytest.mark.parametrize("said", [{}, pytest.param({"client": False}, marks=pytest.mark.long)])
+def test_a_partition_spares_the_proxy_unless_the_file_says_otherwise(behind_proxy, tmp_path, said):
+    behind_proxy["servers"]["proxy"] |= said
+    with in_use(written(tmp_path, behind_proxy)) as target:
+        spec = workload.clients(target, "proxied", tmp_path, [])
+        writer, attempt = path_of(spec, PathSpec("redis-1/fresh", 0, 1000 if said else 20_000)), Attempt("a", 0, 0, 0)
+        with injected(target, "isolate", "redis/master", clients=False) as effect, suppress(redis.TimeoutError):
+            asyncio.run(writer.operate(attempt))
+    assert attempt.server == ("" if said else effect.victims[0].instance)
 
 
 @pytest.mark.long

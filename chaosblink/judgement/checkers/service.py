@@ -8,6 +8,7 @@ from itertools import dropwhile
 from statistics import median
 
 from chaosblink.history import APPLICATIONS, Operation
+from chaosblink.judgement.checkers import relapses
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
@@ -45,7 +46,9 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     """
     clients, begun = list(recorded.clients.values()), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
-    worse = [why for each in clients if (why := _down_before(each, begun) or abnormal(each, begun, calm, margin))]
+    rare = still_failing(recorded)
+    found = (_down_before(one, begun) or abnormal(one, begun, calm, margin) or rare.get(one.path) for one in clients)
+    worse = list(filter(None, found))
     if len(worse) > bound:
         return Finding("fail", len(worse), names(worse))
     unwell_before = [why for each in clients if (why := unwell(until(each, begun)))]
@@ -54,6 +57,12 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     if thin := [why for each in clients if (why := _too_short(recorded, each, begun))]:
         return unknown(names(thin))
     return Finding("pass", len(worse), f"{len(clients)} clients were served as well as before the fault")
+
+
+def still_failing(recorded: Round) -> dict[str, str]:
+    """Return a sentence for each path whose rare failures went on for as long as the run watched."""
+    since = recorded.settings.get(relapses.IN_DOUBT_SINCE)
+    return relapses.lasting(recorded.clients.values(), fault_begun(recorded), since) if since else {}
 
 
 def fault_begun(recorded: Round) -> int:

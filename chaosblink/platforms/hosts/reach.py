@@ -74,6 +74,11 @@ class Station:
             return {_end(far) for _, near, far in rows if _end(near).port not in served}
         return set()
 
+    def listening(self) -> set[int]:
+        """Return the ports on which its network accepts connections."""
+        rows = [line.split() for line in self.server.in_network(self.network, "connections").splitlines()]
+        return {_end(near).port for state, near, _ in rows if state == LISTENS}
+
     def reaches(self, ends: Collection[End]) -> set[End]:
         """Return the ends that accept a connection from it; PlatformError if none could be tried."""
         places = {f"{each.address}/{each.port}": each for each in ends}

@@ -74,6 +74,8 @@ class NetworkCut:
     outer: Sequence[str] = ()
     """The devices on which no address is announced except those of `announced`. This needs nft."""
     announced: Sequence[str] = ()
+    for_proxies: Sequence[Opening] = ()
+    """The ways in of the file's proxies and applications, which include their health checks."""
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
@@ -89,7 +91,11 @@ class NetworkCut:
 
     def _openings(self) -> list[Opening]:
         needed = [*(self.openings or [Opening("tcp", near=self.ssh_port)]), *LEASES] if self.ssh_port else []
-        return [*needed, *(Opening("tcp", client, near=port) for client in self.clients for port in self.ports)]
+        return [
+            *needed,
+            *self.for_proxies,
+            *(Opening("tcp", client, near=port) for client in self.clients for port in self.ports),
+        ]
 
     def _for_nft(self, way: Direction) -> Iterator[str]:
         if self.ssh_port:
@@ -137,7 +143,8 @@ class NetworkCut:
         for each in self._openings():
             if not each.address or ipaddress.ip_address(each.address).version == version:
                 yield each.for_iptables(way)
-                if self.inner and way is OUTBOUND and each.address in self.clients and each.near:
+                is_client = each.address in self.clients or each in self.for_proxies
+                if self.inner and way is OUTBOUND and is_client and each.near:
                     # A container's answer gets its published port only after this table.
                     yield f"-d {each.address} -p tcp -m conntrack --ctdir REPLY --ctorigdstport {each.near}"
 

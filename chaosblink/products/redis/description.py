@@ -28,14 +28,14 @@ URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.
 
 
 class RedisEntry(Entry):
-    """An optional account and certificates. Clients find the master by themselves."""
+    """An optional account and certificates. Without a `service`, clients ask the Sentinels for the master."""
 
     settings: ClassVar = {
         "username": USERNAME,
         "db": Setting("a database's number", r"\d{1,5}", in_cluster=False),
         TLS: Setting("true, false or unverified", "yes|no|unverified", in_cluster=False),
     }
-    has_service = False
+    has_service, may_have_service = False, True
     account = ("password",)
     optional_account = ("username", CA, "tls.crt", "tls.key")
     schemes: ClassVar = {"redis": 6379, "rediss": 6379, "valkey": 6379, "valkeys": 6379}

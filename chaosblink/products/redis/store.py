@@ -25,7 +25,7 @@ from chaosblink.history import (
     read_operations,
     store_of,
 )
-from chaosblink.instances import Instance, PlatformError, reached_at
+from chaosblink.instances import Instance, PlatformError, entrances, reached_at
 from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
@@ -61,7 +61,7 @@ class Redis(Store):
         if not self._can_wait():
             return confirmed or [f"{self.name}/{PLAIN}"]
         found = [f"{self.name}/{DIRECT}"]
-        if self._has_entrance and self._is_administrator:  # only CLIENT INFO tells which server is behind it
+        if self._has_entrance and (self._is_administrator or self._route.is_proxied):
             found.insert(0, f"{EDGE_REDIS}/{THROUGH_EDGE}")
         return found + confirmed
 
@@ -87,7 +87,7 @@ class Redis(Store):
         """An application's account may lack LLEN, and redis-py alone needs an address that follows the master."""
         may_overwrite = self.spec.states("redis", "may_overwrite")
         needs = {"read": self._is_administrator, "redis-py": self._has_entrance and may_overwrite}
-        if self._route.managed:
+        if self._route.managed or self._route.is_proxied:
             needs |= {"redis-py": True, "redis-py+Sentinel": False}
         return needs.get(kind_of(path.path), True)
 
@@ -213,12 +213,25 @@ class Redis(Store):
             if self._run_id(named) != leading:
                 where = f"the master of {sentinel.name} is {named.address}, not {leader.name}"
                 raise PlatformError(f"{where}: correct the selectors or sentinel.master")
+        for host, port in entrances(self._route.edge_address, self._route.edge_port) if self._route.is_proxied else ():
+            self._check_proxy(replace(leader, address=host, port=port), leading)
         try:
             with self._connect(leader) as link:
                 link.rpush(key(self.run, "applications"), "check")
                 link.lrange(key(self.run, "applications"), 0, -1)
         finally:
             self.clean(leader)
+
+    def _check_proxy(self, proxy: Instance, leading: str) -> None:
+        where = f"redis.service: {proxy.address}:{proxy.port}"
+        try:
+            with self._connect(proxy) as link:
+                link.client_info()
+            if any(self._run_id(proxy) != leading for _ in self.servers):  # it may take the servers in turn
+                raise PlatformError(f"{where} does not always lead to the master {proxy.name}; name the one for writes")
+        except redis.ResponseError:
+            why = "which tell the server behind it (Redis 6.2 or later); allow them, or leave out `service`"
+            raise PlatformError(f"{where} refuses INFO or CLIENT INFO, {why}") from None
 
     def clean(self, leader: Instance) -> None:
         with self._connect(leader) as link:

@@ -17,8 +17,8 @@ from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Kept, Path, Refused, judge, turns
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
-from chaosblink.history import PLAIN, Outcome, kind_of
-from chaosblink.instances import Instance, reached_at
+from chaosblink.history import DIRECT, PLAIN, Outcome, kind_of
+from chaosblink.instances import Instance, entrances, reached_at
 from chaosblink.products.redis.link import RedisRoute, command, connection, endpoint_connection
 
 CODES = {
@@ -170,7 +170,7 @@ def key(run: str, path: str) -> str:
 
 
 class RedisPath(Path):
-    """`redis-<set>/persistent`, `redis-<set>/fresh` (both through the Sentinels), `redis-master/...` (the edge)."""
+    """`redis-<set>/persistent`, `redis-<set>/fresh` (by the Sentinels or a `service`), `redis-master/...` (edge)."""
 
     op = "rpush"
 
@@ -187,6 +187,8 @@ class RedisPath(Path):
         if self._route.managed:
             names.prepare(self._route.edge_address)
         self._kept: Kept[Connection] = Kept(self._connect, path.connections)
+        self._behind_edge: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
+        self._asks_who = self._route.is_proxied and not self._master
         self._idle_since: WeakKeyDictionary[Connection, float] = WeakKeyDictionary()
 
     async def operate(self, attempt: Attempt) -> None:
@@ -236,7 +238,9 @@ class RedisPath(Path):
             self._master.doubt(next((one.address for one in self._spec.of("redis") if one.name == name), host))
 
     def _server(self, link: Connection) -> str:
-        return self._spec.name_of("redis", link.host, int(link.port)) if self._master else ""
+        return (
+            self._spec.name_of("redis", link.host, int(link.port)) if self._master else self._behind_edge.get(link, "")
+        )
 
     async def _connect(self) -> Connection:
         if self._master:
@@ -248,17 +252,26 @@ class RedisPath(Path):
                 self._doubt(host)
                 raise
         assert self._edges is not None
-        *earlier, last = next(self._edges)
-        for address in earlier:
+        *earlier, last = entrances(",".join(next(self._edges)), self._route.edge_port)
+        for entrance in earlier:
             with contextlib.suppress(RedisError, OSError):
-                return await self._dial(address, self._route.edge_port)
-        return await self._dial(last, self._route.edge_port)
+                return await self._dial(*entrance)
+        return await self._dial(*last)
+
+    async def _who_answers(self, link: Connection) -> str:
+        """Return the server behind a proxy; empty if the account, the proxy or a Redis before 6.2 does not tell."""
+        with contextlib.suppress(ResponseError):
+            info = dict(field.split("=", 1) for field in str(await command(link, "CLIENT", "INFO")).split())
+            return self._spec.name_of("redis", *entrances(info["laddr"])[0])
+        return ""
 
     async def _dial(self, address: str, port: int) -> Connection:
         arguments = (address, port, self._password, self._timeout_s, self._route.username)
         link = endpoint_connection(*arguments, db=self._route.db) if self._route.managed else connection(*arguments)
         try:
             await link.connect()
+            if self._asks_who:
+                self._behind_edge[link] = await self._who_answers(link)
         except BaseException:
             await link.disconnect(nowait=True)
             raise
@@ -276,7 +289,7 @@ class RedisPath(Path):
 
 def _master(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
     store = path.partition("/")[0]
-    if store == "redis-master" or route.managed:
+    if store == "redis-master" or route.managed or (route.is_proxied and kind_of(path) != DIRECT):
         return None
     password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
     name = route.master or store.replace("redis-", "set-")
@@ -374,15 +387,9 @@ class PatientRedis(RedisPath):
         super().__init__(spec, path)
         self._kept = Kept(self._connect, path.connections, full=True)
         self._wait = self._route.wait if self._route.managed else kind_of(path.path) != PLAIN
-        self._behind_edge: WeakKeyDictionary[Connection, str] = WeakKeyDictionary()
-
-    def _server(self, link: Connection) -> str:
-        return self._behind_edge.get(link) or super()._server(link)
+        self._asks_who = not self._master and not self._route.managed
 
     async def _connect(self) -> Connection:
         link = await super()._connect()
-        if not self._master and not self._route.managed:
-            info = dict(field.split("=", 1) for field in str(await command(link, "CLIENT", "INFO")).split())
-            self._behind_edge[link] = self._spec.name_of("redis", info["laddr"].rpartition(":")[0].strip("[]"))
         link.socket_timeout = None
         return link
