@@ -293,7 +293,7 @@ promises:
   - id: $component-applications-within$suffix
     name: applications-back
     like: writes-back
-    sentence: Applications write again within {bound} after $event, without a restart
+    sentence: Our stock clients write again within {bound} after $event, without a restart
     case_name: Applications write again in time after $event
     needs: {applications: true}
     checker: applications

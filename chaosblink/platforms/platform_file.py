@@ -54,7 +54,7 @@ KEYS: dict[str, Schema] = {
     **dict.fromkeys((*BOUNDS, LOSS), text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
     "hand_over": COMMAND,
     UNLISTED: {"type": "integer", "minimum": 0, "maximum": 99, "description": "a number of servers"},
-    **dict.fromkeys(FACTS, text("yes|no", "true or false")),
+    **dict.fromkeys((*FACTS, server_keys.CLIENT), text("yes|no", "true or false")),
     "url": text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
     "status": {"type": "integer", "minimum": 100, "maximum": 599, "description": "an HTTP status, as in 200"},
     "method": text("[A-Z]+", "an HTTP method, as in POST"),
@@ -72,11 +72,12 @@ def _entry(name: str, place: str = CLUSTER) -> Schema:
         "service": entry.has_service or entry.may_have_service,
         "secret": not entry.account_of,
         LOSS: entry.takes_may_lose,
+        server_keys.CLIENT: bool(entry.account_of),
         **dict.fromkeys(("hand_over", *FACTS), entry.has_data),
     }
     if place == ENDPOINT:
         takes |= dict.fromkeys(("port", "hand_over", "redundant_within", UNLISTED), False)
-    usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", UNLISTED, *FACTS)}
+    usual = {key: KEYS[key] for key in ("port", *BOUNDS, LOSS, "hand_over", UNLISTED, server_keys.CLIENT, *FACTS)}
     settings = {key: setting for key, setting in entry.settings.items() if setting.in_cluster or place != CLUSTER}
     properties = {key: text(setting.pattern, setting.description) for key, setting in settings.items()}
     properties |= {key: schema for key, schema in (usual | own).items() if takes.get(key, True)}

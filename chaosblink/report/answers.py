@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import Any
 
-from chaosblink.history import LOCUST, OWN_PATH
+from chaosblink.history import LOCUST, OWN_PATH, store_of
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.durability import LOSSES
+from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, LOSSES, way_of
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.report.canvas import is_number
 from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
@@ -45,6 +46,60 @@ class Answer:
     figures: Numbers = field(default_factory=dict)
     details: list[str] = field(default_factory=list)
     """Short lines below the measured figure."""
+
+
+@dataclass(frozen=True, slots=True)
+class Application:
+    """What one of the user's own applications went through: its time without service, and its lost writes."""
+
+    name: str
+    service: Answer
+    data: Answer
+
+    @property
+    def title(self) -> str:
+        """The heading of its row."""
+        return f"your application: {self.name}"
+
+    @property
+    def verdict(self) -> str:
+        """The worse verdict of its two answers."""
+        return min(self.service.verdict, self.data.verdict, key=ORDER.index)
+
+
+def applications(judged: Sequence[Judged], rounds: Measured) -> list[Application]:
+    """Return the answers for each of the user's paths, and for the locustfile."""
+    found = []
+    for path in dict.fromkeys(path for one in rounds for path in one.recorded.paths() if path.startswith(OWN_PATH)):
+        store = store_of(path)
+        answer = _time_away([pair for pair in judged if path in pair[1].arguments.get("paths", [])])
+        worse = sorted({f"it {how}" for each, how in _worse(judged, rounds) if each == path})
+        answer = _but(answer, worse, _verdict_of(judged, NORMAL))
+        if any(path in one.served.aided for one in rounds):
+            answer = _but(answer, [f"it {ONLY_AFTER_UNDO}"], FAIL)
+        about_loss = [pair for pair in judged if pair[1].arguments.get("stores") == store]
+        found.append(Application(store.removeprefix(OWN_PATH), answer, _lost_by(store, about_loss, rounds)))
+    return found
+
+
+def _time_away(about: Sequence[Judged]) -> Answer:
+    if not about:
+        return Answer(NOT_MEASURED, NOTHING, NOT_RUN)
+    verdict, promise = min(about, key=_importance)
+    ms, after = _figure(verdict, "max"), AFTER.get(promise.checker, "")
+    if ms is None:
+        said = "not back" if word_of(verdict) == FAIL else NOT_MEASURED
+    else:
+        said = f"down for {seconds(ms)}{after}" if ms or promise.checker == AFTER_HEAL else "stayed up"
+    return Answer(said, seconds(verdict.get("bound")) + after, word_of(verdict), {"worst": ms})
+
+
+def _lost_by(store: str, about: Sequence[Judged], rounds: Measured) -> Answer:
+    verdict = min(about, key=_importance)[0] if about else {"verdict": NOT_RUN}
+    mine = [each for one in rounds for each in one.stores if each.store == store]
+    lost, written = sum(each.lost or 0 for each in mine), sum(each.acknowledged for each in mine)
+    said = f"{lost:,} of {written:,} lost" if lost or word_of(verdict) == PASS else NOT_MEASURED
+    return Answer(said, _allowed(verdict) if about else NOTHING, word_of(verdict), {"lost": lost})
 
 
 def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
@@ -112,7 +167,8 @@ def _writes(judged: Sequence[Judged], rounds: Measured) -> Answer:
     times = [each.ms for each in first.rounds]
     numbers: Numbers = {"median": median(times) if times else None, "worst": worst.ms if worst else None}
     details = _about_rounds(first)
-    longer = max((each.worst.ms for each in others if each.worst), default=0)
+    elsewhere = [each.worst for each in others if each.worst and not each.worst.outage.path.startswith(OWN_PATH)]
+    longer = max((each.ms for each in elsewhere), default=0)
     if longer > (numbers["worst"] or 0):
         details.append(f"another store: {seconds(longer)}")
     words = [first.verdict, *(word_of(verdict) for verdict, _ in steady)]
@@ -169,14 +225,7 @@ def _about_rounds(downtime: Downtime) -> list[str]:
 
 
 def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    """Return how many logins failed in all rounds and for how long, and below that the user's own paths."""
-    own = [
-        f"{promise.component}: {'not back' if ms is None else f'down for {seconds(ms)}' if ms else 'stayed up'}"
-        for verdict, promise in judged
-        if any(path.startswith(OWN_PATH) for path in promise.arguments.get("paths", []))
-        for ms in [_figure(verdict, "max")]
-    ]
-    own += sorted({f"{path} {how}" for path, how in _worse(judged, rounds) if path.startswith(OWN_PATH)})
+    """Return how many logins failed in all rounds and for how long."""
     answer = _with_locust(_logins(judged, rounds), rounds)
     worse = {how for path, how in _worse(judged, rounds) if path in (LOGIN, LOCUST)}
     if worse == {SLOW} and answer.measured == "none":
@@ -185,8 +234,7 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     aided = sorted({path for one in rounds for path in one.served.aided})
     if {LOGIN, LOCUST} & {*aided}:
         answer = _but(answer, [f"logins {ONLY_AFTER_UNDO}"], FAIL)
-    own += [f"{path} {ONLY_AFTER_UNDO}" for path in aided if path.startswith(OWN_PATH)]
-    return replace(answer, details=[*answer.details, *own])
+    return answer
 
 
 def _with_locust(answer: Answer, rounds: Measured) -> Answer:
@@ -252,8 +300,16 @@ def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
         _allowed(verdict) + with_wait if about else NOTHING,
         word_of(verdict),
         numbers,
-        [f"{name}: {_losses(rounds, kind)}" for kind, name in KINDS_OF_WRITES.items() if kinds],
+        [f"{name}: {_losses(rounds, kind)}" for kind, name in KINDS_OF_WRITES.items() if kinds] + _by_way(rounds),
     )
+
+
+def _by_way(rounds: Measured) -> list[str]:
+    """Return the lost writes by the way that they took, unless all took the usual one."""
+    ways = Counter[str]()
+    for each in (store for one in rounds for store in one.stores):
+        ways.update({way_of(each.store): (each.lost or 0) - each.lost_directly, DIRECTLY: each.lost_directly})
+    return [f"{count:,} {way}" for way, count in (+ways).items()] if (+ways).keys() - {AS_CLIENTS} else []
 
 
 def _losses(rounds: Measured, kind: str) -> str:

@@ -11,7 +11,7 @@ from typing import Any
 from chaosblink.history import LOCUST, Operation
 from chaosblink.judgement.checkers.clients import gathered
 from chaosblink.judgement.checkers.coverage import disturbance
-from chaosblink.judgement.checkers.durability import LEADERS, Tally, durability
+from chaosblink.judgement.checkers.durability import DIRECTLY, LEADERS, Tally, durability
 from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
 from chaosblink.judgement.checkers.logins import Logins, logins
@@ -51,6 +51,8 @@ class StoreFigures:
     phantom: int | None
     duplicate: int | None
     why: str = ""
+    lost_directly: int = 0
+    """How many of the lost writes were those of our direct writer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,4 +260,5 @@ def _store(recorded: Round, store: str, mine: list[Operation]) -> StoreFigures:
     ]
     lost, phantom, duplicate = (max(column) for column in zip(*counts, strict=True))
     wrong = [f"{read.instance}: {read.why or 'incomplete'}" for read in reads if not read.complete]
-    return StoreFigures(store, acknowledged, lost, phantom, duplicate, "; ".join(wrong))
+    directly = max(copy.ways.get(DIRECTLY, 0) for copy in copies)
+    return StoreFigures(store, acknowledged, lost, phantom, duplicate, "; ".join(wrong), directly)

@@ -16,7 +16,7 @@ from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import conditions, served, staged
-from chaosblink.report.answers import Answer, data, logins, seconds, writes
+from chaosblink.report.answers import Answer, Application, applications, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
@@ -82,6 +82,7 @@ class Fault:
     """Where the seconds of the worst round went; the names of settings are in backticks."""
     spent: list[Spent] = field(default_factory=list)
     """The stages of that sentence."""
+    applications: list[Application] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,6 +225,7 @@ def _fault(experiment: ExperimentFigures, verdicts: list[Row], promised: list[Ju
         service=served.over_rounds([one.served for one in hit]),
         explanation=explanation,
         spent=spent,
+        applications=applications(promised, experiment.rounds),
     )
 
 

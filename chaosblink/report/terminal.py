@@ -148,6 +148,8 @@ def _table(fault: Fault, heading: bool) -> Table:
     for name, width in zip(HEADINGS, (17, 20, 16, 21), strict=True):
         table.add_column(name, width=width, overflow="fold")
     table.add_row(Text(fault.title), *map(_cell, (fault.writes, fault.logins, fault.data)))
+    for each in fault.applications:
+        table.add_row(Text(each.title), _cell(each.service), "", _cell(each.data))
     return table
 
 
@@ -184,11 +186,11 @@ def markdown(summary: Summary) -> Iterator[str]:
         yield f"\n| | {' | '.join(heading.capitalize() for heading in HEADINGS)} |\n|---|---|---|---|---|"
     for fault in summary.faults:
         cells = [plain(fault.title) + "".join(f"<br><sub>{plain(note)}</sub>" for note in _notes(fault))]
-        for one in (fault.writes, fault.logins, fault.data):
-            strong = "**" if one.verdict == FAIL else ""
-            below = "<br>".join([*map(plain, one.details), f"promised: {plain(one.promised)}"])
-            cells.append(f"{strong}{plain(one.measured)}{strong}<br><sub>{below}</sub>")
+        cells += map(_markdown_cell, (fault.writes, fault.logins, fault.data))
         yield f"| {SYMBOLS[fault.verdict]} | {' | '.join(cells)} |"
+        for each in fault.applications:
+            cells = [plain(each.title), _markdown_cell(each.service), "", _markdown_cell(each.data)]
+            yield f"| {SYMBOLS[each.verdict]} | {' | '.join(cells)} |"
     for broken, more in all_reasons(summary):
         again = f"<br>Repeat it: {plain(broken.reproduce)}" if broken.reproduce else ""
         said = f"{WORDS[broken.verdict].upper()}: {plain(_promise(broken, more))}"
@@ -205,6 +207,12 @@ def markdown(summary: Summary) -> Iterator[str]:
         yield f"\nLoad: {plain(summary.rates)}"
     if summary.stand_ins:
         yield f"\n{plain(_stand_ins(summary))}"
+
+
+def _markdown_cell(answer: Answer) -> str:
+    strong = "**" if answer.verdict == FAIL else ""
+    below = "<br>".join([*map(plain, answer.details), f"promised: {plain(answer.promised)}"])
+    return f"{strong}{plain(answer.measured)}{strong}<br><sub>{below}</sub>"
 
 
 def plain(text: str) -> str:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.history import Event, Operation, Transfer
+from chaosblink.history import Event, FinalRead, Operation, Transfer
 from chaosblink.judgement.checkers import failover, single_leader, transfers
 from chaosblink.judgement.checkers.failover import leader_stays, steps_down
 from chaosblink.judgement.checkers.leaders import two_leaders
@@ -58,6 +58,15 @@ THAWS = {0: TIMED_OUT, 20: "primary", 22: DOWN, 40: "standby"}
 def test_an_orderly_failover_has_no_two_leaders() -> None:
     recorded = held({0: DOWN, 25: "standby"})
     assert (verdicts(recorded), two_leaders(recorded)) == (["pass"] * 3, [])
+
+
+def test_an_old_leader_is_not_called_idle_while_an_application_loses_writes() -> None:
+    recorded, at = held(THAWS), T0 + 21 * SECOND
+    recorded.operations += [Operation("http-orders/write", "write", name, at, at, at + MS, "ok") for name in "ab"]
+    recorded.final_reads.append(FinalRead("http-orders", "orders", "active", 0, ["a"]))
+    [both] = two_leaders(recorded)
+    assert "your applications acknowledged 2 writes and lost 1" in str(both)
+    assert (both.only_claimed, single_leader.check(recorded, 0).verdict) == (False, "unknown")
 
 
 def test_a_thawed_leader_that_acknowledges_nothing_breaks_no_promise_but_is_shown() -> None:

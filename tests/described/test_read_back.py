@@ -94,7 +94,7 @@ def test_a_body_keeps_the_users_texts_and_numbers(tmp_path):
 def test_a_write_that_is_gone_is_lost(tmp_path, shop):
     found = judged(tmp_path, shop, shop.orders.remove)
     assert (found.verdict, found.measured) == ("fail", 1)
-    assert "1 lost (cb11cb11-" in found.why
+    assert "1 lost (through orders)" in found.why
 
 
 @pytest.mark.parametrize("first", [(404, {}), (429, {}), (200, "please wait")])

@@ -57,6 +57,20 @@ def test_a_stale_read_stands_beside_the_lost_data():
     assert (found.measured.endswith(", but wrong reads"), found.verdict) == (True, "fail")
 
 
+def test_an_application_has_its_own_answers_and_losses_are_counted_by_their_way():
+    paths = ["http-orders/write", "http-orders/write", "vault/patient-direct", "vault/patient-direct", "vault/fresh"]
+    writes = [Operation(path, "write", str(number), T0, T0, T0 + MS, "ok") for number, path in enumerate(paths)]
+    reads = [FinalRead("http-orders", "orders", "active", 0, ["0"]), FinalRead("vault", "vault-0", "active", 0, ["4"])]
+    settings = {"component": "vault", "paths": {paths[0]: {"interval_ms": 200}}}
+    rounds = [figures(Round("any", 1, Path(), settings, writes, [Event(T0, "fault", {"event": "bitten"})], reads))]
+    late = broken("outage", 33_200)
+    late[1].arguments["paths"] = paths[:1]
+    [orders] = answers.applications([late], rounds)
+    assert (orders.name, orders.service.measured, orders.data.measured) == ("orders", "down for 33.2 s", "1 of 2 lost")
+    assert answers.data([], rounds).details == ["1 through orders", "2 by our direct writer"]
+    assert not answers.logins([late], rounds).details
+
+
 def test_logins_before_during_and_after():
     service = served.over_rounds([a_round(login_ms=ms).served for ms in (60, 70, 900)])
     assert [service["login"][phase]["median_ms"] for phase in ("before", "after")] == [50, 70]

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from chaosblink.history import PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
+from chaosblink.history import DIRECT, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 from chaosblink.judgement.checkers.stock_writes import is_stock
@@ -20,6 +20,15 @@ WEAKER = "weaker evidence"
 """The report shows a reason with these words even if the promise was kept."""
 NOT_BACK = "not_back"
 """The key of round.json that lists the victims that were not back at the end, which breaks the redundancy promise."""
+AS_CLIENTS, DIRECTLY = "on the clients' way", "by our direct writer"
+"""The ways of our own writes. The direct writer bypasses every proxy, so users need not share its losses."""
+
+
+def way_of(path: str) -> str:
+    """Return the way that a path's writes take, as words that follow their number."""
+    if path.startswith(OWN_PATH):
+        return f"through {store_of(path).removeprefix(OWN_PATH)}"
+    return DIRECTLY if kind_of(path) == DIRECT else AS_CLIENTS
 
 
 def says_it_leads(event: Event) -> bool:
@@ -45,6 +54,8 @@ class Copy:
     duplicates: list[str]
     lost_plain: list[str] = field(default_factory=list)
     """Lost writes that did not wait for a replica. They are reported, but only confirmed writes are promised."""
+    ways: dict[str, int] = field(default_factory=dict)
+    """How many of the `lost` writes took each way."""
 
     @property
     def wrong(self) -> set[str]:
@@ -66,8 +77,9 @@ class Copy:
         }
 
     def __str__(self) -> str:
-        faults = {"lost": self.lost, **self.kinds}
-        counts = [f"{len(ids)} {kind} ({names(ids)})" for kind, ids in faults.items() if ids]
+        ways = ", ".join(f"{count} {way}" if len(self.ways) > 1 else way for way, count in self.ways.items())
+        counts = [f"{len(self.lost)} lost ({ways or names(self.lost)})"] if self.lost else []
+        counts += [f"{len(ids)} {kind} ({names(ids)})" for kind, ids in self.kinds.items() if ids]
         return f"{self.instance} ({self.role or 'role unknown'}): " + ", ".join(counts)
 
 
@@ -145,7 +157,7 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
     acknowledged = [op.id for op in mine if op.outcome == "ok" and not is_plain(op)]
     plain = [op.id for op in mine if op.outcome == "ok" and is_plain(op)]
     refused = [op.id for op in mine if op.outcome == "fail"]
-    written = {op.id for op in mine}
+    written = {op.id: op.path for op in mine}
     copies = []
     for read in _last_reads(reads, store):
         if read.complete:
@@ -156,7 +168,8 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
             phantoms = [operation for operation in refused if operation in held]
             unwritten = [operation for operation in held if operation not in written]
             lost_plain = [operation for operation in plain if operation not in explained]
-            found = (lost, phantoms, unwritten, twice, lost_plain)
+            ways = dict(Counter(way_of(written[operation]) for operation in lost))
+            found = (lost, phantoms, unwritten, twice, lost_plain, ways)
             copies.append(Copy(store, read.instance, read.role, len(acknowledged), *found))
     return copies
 
@@ -242,4 +255,6 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
 def _loss_summary(recorded: Round, found: list[Copy], lost: set[str]) -> str:
     acknowledged = sum(op.outcome == "ok" and not is_plain(op) for op in recorded.written)
     strange = [f"{len(ids)} {kind} on {copy.instance}" for copy in found for kind, ids in copy.kinds.items() if ids]
-    return "; ".join([f"{len(lost)} of {acknowledged} acknowledged writes lost", *whereabouts(found), *strange])
+    ways = Counter(way_of(op.path) for op in recorded.written if op.id in lost)
+    direct = f" ({ways[DIRECTLY]} {DIRECTLY})" if ways[DIRECTLY] else ""
+    return "; ".join([f"{len(lost)} of {acknowledged} acknowledged writes lost{direct}", *whereabouts(found), *strange])

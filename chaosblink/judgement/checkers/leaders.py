@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import combinations
 from math import inf
 from typing import NamedTuple
 
-from chaosblink.history import IN_SETS, PLAIN, Event, Operation
-from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
+from chaosblink.history import IN_SETS, OWN_PATH, PLAIN, Event, Operation
+from chaosblink.judgement.checkers.durability import durability, is_plain, says_it_leads
 from chaosblink.judgement.checkers.finding import milliseconds, names
 from chaosblink.judgement.checkers.rounds import Round, store_of
 
@@ -102,6 +102,9 @@ class TwoLeaders:
     old_writes: list[Operation]
     new_writes: list[Operation]
     to_the_end: bool
+    through_paths: int = 0
+    """How many writes the user's applications acknowledged meanwhile. They do not say which server took them."""
+    lost_through_paths: int = 0
 
     @property
     def servers(self) -> tuple[str, str]:
@@ -111,7 +114,7 @@ class TwoLeaders:
     @property
     def only_claimed(self) -> bool:
         """Whether the old leader merely said that it leads for a while, and confirmed no write."""
-        return not self.to_the_end and all(map(is_plain, self.old_writes))
+        return not self.to_the_end and not self.lost_through_paths and all(map(is_plain, self.old_writes))
 
     @property
     def duration(self) -> str:
@@ -121,6 +124,12 @@ class TwoLeaders:
 
     def __str__(self) -> str:
         done = f"{self.old} acknowledged {_counted(self.old_writes)}, and {self.new} {_counted(self.new_writes)}"
+        if self.through_paths:
+            ours = (
+                f"of our own writes, {self.old} took {len(self.old_writes):,} and {self.new} {len(self.new_writes):,}"
+            )
+            lost = f" and lost {self.lost_through_paths:,}" if self.lost_through_paths else ""
+            done = f"your applications acknowledged {self.through_paths:,} writes{lost}; {ours}"
         return f"{self.old} and {self.new} both led for {self.duration}; meanwhile {done}"
 
 
@@ -138,6 +147,8 @@ class Peers:
         """The `role` events of each server that the observer asked, in order of time."""
         self.writes = [op for op in writes if op.outcome == "ok"]
         """The writes that were acknowledged."""
+        self.through_paths: Callable[[], dict[Operation, bool]] = dict
+        """Returns the writes that the user's applications acknowledged, and whether each is lost."""
         self._refused = [op for op in writes if op.outcome == "fail" and op.server]
         known: dict[object, str] = {}
         for event in sorted(roles, key=lambda event: event.at):
@@ -217,7 +228,9 @@ class Peers:
         certain = old.last if old_writes and not to_the_end else end
         new_writes = [op for op in new.writes if start <= op.end <= certain]
         ms = milliseconds(end - start)
-        return TwoLeaders(self.store, old.server, new.server, start, ms, old_writes, new_writes, to_the_end)
+        lost = [is_lost for op, is_lost in self.through_paths().items() if start <= op.start and op.end <= end]
+        both = TwoLeaders(self.store, old.server, new.server, start, ms, old_writes, new_writes, to_the_end)
+        return replace(both, through_paths=len(lost), lost_through_paths=sum(lost))
 
 
 def _follows(answer: Event) -> bool:
@@ -271,7 +284,18 @@ def peers(recorded: Round, store: str = "") -> Peers:
     ]
     if (plain := f"{store}/{PLAIN}") in recorded.settings.get("patient_paths", []):
         stock = [replace(op, path=plain) for op in stock]
-    return Peers(store, roles, [*(op for op in recorded.probed if store_of(op.path) == store), *stock])
+    group = Peers(store, roles, [*(op for op in recorded.probed if store_of(op.path) == store), *stock])
+    group.through_paths = partial(_through_paths, recorded)
+    return group
+
+
+def _through_paths(recorded: Round) -> dict[Operation, bool]:
+    own = [op for op in recorded.probed if op.path.startswith(OWN_PATH) and op.outcome == "ok"]
+    copies = (
+        copy for store in {store_of(op.path) for op in own} for copy in durability(own, recorded.final_reads, store)
+    )
+    lost = {each for copy in copies for each in copy.lost}
+    return {op: op.id in lost for op in own}
 
 
 def two_leaders(recorded: Round) -> list[TwoLeaders]:

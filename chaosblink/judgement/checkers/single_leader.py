@@ -74,6 +74,8 @@ def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
     stayed = any(store_of(op.path) == group.store for op in recorded.patient)
     for both in group.at_once:
         late = [op for op in both.old_writes if not is_plain(op)]
+        if both.lost_through_paths and not both.old_writes:
+            yield f"{both.old} may have accepted writes that we did not see: {both}"
         if late and not group.refused_after(both.new, late[-1].end):
             yield f"{both}; no client could tell whether both accepted writes"
         elif not late and not stayed:

@@ -41,6 +41,11 @@ class RedisRoute(Route):
     """Whether there are no Sentinels, and `edge_*` is the only way to the master."""
     db: int = 0
 
+    @property
+    def is_proxied(self) -> bool:
+        """Whether applications reach the only set through `edge_*`, although it has Sentinels."""
+        return bool(self.edge_address and self.master and not self.managed)
+
     @classmethod
     def described(cls, spec: Spec) -> Self | None:
         if not (service := spec.services.get(cls.name)):
