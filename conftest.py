@@ -38,11 +38,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         kind: dict[str, Any] = {"type": int, "default": option.default}
         if option.name == "storm":
             kind["type"] = scalars.whole_duration
+        if option.name == "load":
+            kind["type"] = str
         if isinstance(option.default, bool):
             kind = {"action": "store_true"}
         elif isinstance(option.default, tuple):
             kind = {"action": "append", "default": []}
-        group.addoption(option.metadata["flag"], dest=option.name, help=option.metadata["help"], **kind)
+        text = option.metadata["help"].replace("%", "%%")
+        group.addoption(option.metadata["flag"], dest=option.name, help=text, **kind)
     group.addoption(
         "--soak",
         type=int,

@@ -29,6 +29,9 @@ OWN_PATH = "http-"
 """The prefix of a path of the user's own application: `http-checkout/read`."""
 READ_BACK = "read_back"
 """The key of the request that looks for a path's writes. Such a path is a store: `http-checkout/write`."""
+ARRIVALS = "arrivals.jsonl"
+ArrivalOutcome = Literal["in", "gave up", "crowded", "behind"]
+"""The last two were not sent: too many people were waiting for the platform, or the generator was late."""
 OWN_LOAD = f"{OWN_PATH}locustfile/read"
 """The path with the requests of the user's own locustfile. They have no fixed interval."""
 LOCUST = "locust"
@@ -129,6 +132,17 @@ class Operation:
     def writes(self) -> bool:
         """Whether it stores something that a final read can find; a login, a `read` and a `deliver` do not."""
         return self.op not in ("login", "read", "deliver")
+
+
+@dataclass(frozen=True, slots=True)
+class Arrival:
+    """A person who was due to log in. `rate` is the requests a second that the whole load offered at that time."""
+
+    due: int
+    end: int
+    outcome: ArrivalOutcome
+    tries: int
+    rate: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -237,7 +251,7 @@ class WallClock:
         return self.at(ns).isoformat(timespec="milliseconds")
 
 
-Record = TypeVar("Record", Operation, Event, FinalRead, EventRead, Transfer)
+Record = TypeVar("Record", Operation, Event, FinalRead, EventRead, Transfer, Arrival)
 _ENCODER = json.JSONEncoder(separators=(",", ":"), default=asdict)
 
 
@@ -278,6 +292,11 @@ def read_event_reads(path: Path) -> list[EventRead]:
 def read_transfers(path: Path) -> list[Transfer]:
     """Every complete line of the transfers. HistoryError on a foreign line."""
     return _records(path, Transfer)
+
+
+def read_arrivals(path: Path) -> list[Arrival]:
+    """Return the people of a load that arrives at a rate. OSError or ValueError if the file cannot be read."""
+    return _records(path, Arrival)
 
 
 def read_requests(path: Path) -> list[dict[str, Any]]:

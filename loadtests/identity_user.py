@@ -16,7 +16,7 @@ from geventhttpclient.client import HTTPClientPool
 from locust import FastHttpUser
 from locust.exception import StopTest
 
-from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
+from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login, userinfo
 
 NETWORK_TIMEOUT_S = 10.0
 T = TypeVar("T")
@@ -44,6 +44,8 @@ class IdentityUser(FastHttpUser):
     max_retries = 0
     default_headers = {"Accept-Encoding": "identity"}  # noqa: RUF012 - Locust's own attribute
     scope = "openid profile email"
+    sent = 0
+    """How many requests it has sent."""
 
     def on_start(self) -> None:
         """Take the next seeded user."""
@@ -60,6 +62,29 @@ class IdentityUser(FastHttpUser):
         )
         self._context = gevent.ssl.create_default_context(cafile=setting("LOGIN_CA_FILE"))
         self._host = setting("LOGIN_HOST", "identity.blinkchamber.test")
+
+    def enter(self) -> bool:
+        """Log in on a new connection, and return whether that succeeded."""
+        self._new_browser()
+        self._tokens = self._login()
+        return self._tokens is not None
+
+    @property
+    def later_requests(self) -> int:
+        """How many requests follow a login."""
+        return int(self.environment.parsed_options.userinfo_calls)
+
+    def stay(self) -> None:
+        """Request userinfo several times with pauses."""
+        assert self._tokens is not None
+        for _ in range(self.later_requests):
+            self._think(self.environment.parsed_options.think_s)
+            with self._send(userinfo(self._tokens)):
+                pass  # its status is the verdict
+
+    def leave(self) -> None:
+        """Close the connection."""
+        self.client.client.clientpool.close()
 
     def _steps(self) -> Login:
         return login(self._person)
@@ -97,6 +122,7 @@ class IdentityUser(FastHttpUser):
 
     def _send(self, request: Request) -> Any:
         """Return a context manager that reports the request at its end, with the verdict set inside or its status."""
+        self.sent += 1
         return self.client.request(
             request.method,
             f"http://{request.to}{request.target}" if request.to else request.target,

@@ -10,7 +10,7 @@ certificate check and Host header. LOGIN_ADDRESSES (`a,b`, the first as in `--ho
 secret in LOGIN_API_SECRET_FILE (default: the login client's token). LOGIN_USERS (default 100) is the number of seeded
 users. Secrets come from files named in the environment and never from arguments. Without `--headless`, the web page has
 the same fields. LOGIN_APPLICATION_ID, LOGIN_API_ID and LOGIN_CLIENT_USER_ID are the ids that ZITADEL has generated
-(default: the stand-in's fixed ones).
+(default: the stand-in's fixed ones). With `--rate`, people arrive in an open loop and only log in, whatever the mix.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ import os
 from argparse import ArgumentParser
 from typing import Any
 
+import ending
+import gevent
 from addresses import install
+from arrivals import Arrivals
 from locust import LoadTestShape, events
 from login_log import LoginLog
 from login_user import LoginUser
@@ -28,7 +31,7 @@ from mixed_user import MixedUser
 from openid_user import OpenIdUser
 from shapes import SHAPES, Load
 
-__all__ = ["ChosenShape", "LoginUser", "MixedUser", "OpenIdUser"]
+__all__ = ["Arrivals", "ChosenShape", "LoginUser", "MixedUser", "OpenIdUser"]
 
 
 @events.init_command_line_parser.add_listener
@@ -39,18 +42,30 @@ def _add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--userinfo-calls", type=int, default=3, help="userinfo requests after each login")
     parser.add_argument("--think-s", type=float, default=1.0, help="mean seconds between a user's requests")
     parser.add_argument("--logins", default="", help="file for one JSON line per request")
+    parser.add_argument("--rate", type=float, default=0.0, help="requests a second of people who keep arriving")
+    parser.add_argument("--retries", type=int, default=2, help="with --rate: how often a failed login is retried")
+    parser.add_argument("--most-open", type=int, default=800, help="with --rate: the most people at once per user")
+    parser.add_argument("--precedence", action="store_true", help="with --rate: get the CPU before the servers do")
+    parser.add_argument("--together", action="store_true", help="with --processes: end all when one of them ends")
 
 
 @events.init.add_listener
 def _choose_users(environment: Any, **_: Any) -> None:
-    """Choose between users who only log in and those of a mix."""
+    """Choose between users who only log in, those of a mix, and people who arrive at a rate."""
     seeded = LoginUser if environment.parsed_options.mix == "logins" else MixedUser
     environment.user_classes = [OpenIdUser if "LOGIN_ISSUER" in os.environ else seeded]
+    if environment.parsed_options.rate > 0:
+        Arrivals.person = OpenIdUser if "LOGIN_ISSUER" in os.environ else LoginUser
+        environment.user_classes = [Arrivals]
 
 
 @events.test_start.add_listener
 def _start(environment: Any, **_: Any) -> None:
     install()
+    if "LOGIN_ISSUER" in os.environ:
+        ending.end_on_sigterm()
+    if environment.parsed_options.together:
+        gevent.spawn(ending.end_together, environment.parsed_options)
     if environment.parsed_options.logins:
         log = LoginLog(environment.parsed_options.logins)
         environment.events.request.add_listener(log.request)

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import itertools
 import json
+from collections.abc import Iterator
 from dataclasses import replace
+from functools import cache
 from typing import Any
 from urllib.parse import urlsplit
 
 import gevent.ssl
+from ending import finished_first
 from identity_user import IdentityUser, secret, setting
 from locust import task
 
@@ -20,26 +23,31 @@ from chaosblink.products.identity.login_ledger import Ledger, OpenLogin
 class OpenIdUser(IdentityUser):
     """Chosen if LOGIN_ISSUER is set. LOGIN_ACCOUNT_FILE is the JSON of the identity's Secret."""
 
+    later_requests = 0
+
     def on_start(self) -> None:
-        """Take the accounts that the prober leaves to Locust."""
+        """Read where the provider is."""
         self._issuer = urlsplit(setting("LOGIN_ISSUER"))
-        every = openid.accounts(json.loads(secret("LOGIN_ACCOUNT_FILE")))
-        self._accounts = itertools.cycle(openid.shared_out(every)[1])
         self._ledger = Ledger(setting("LOGIN_ACCOUNT_FILE"))
         self._opened: list[OpenLogin] = []
-        self._context, self._host = gevent.ssl.create_default_context(), self._issuer.hostname or ""
+        self._context, self._host = _trust(), self._issuer.hostname or ""
 
     @task
     def log_in(self) -> None:
+        """Log in and pause."""
+        self.enter()
+        self._think(self.environment.parsed_options.think_s)
+
+    @finished_first()
+    def enter(self) -> bool:
         """Log in on a new connection, and out again, so that no session stays."""
-        self._account = next(self._accounts)
-        self._new_browser()
-        self._login()
+        self._account = next(_accounts())
+        entered = super().enter()
         while self._opened:  # the run ends those that fail here
             login = self._opened.pop()
             if login.ending and self._judged(login.ending, _ended):
                 self._ledger.ended(login)
-        self._think(self.environment.parsed_options.think_s)
+        return entered
 
     def _steps(self) -> Login:
         user = self._account["username"]
@@ -52,6 +60,18 @@ class OpenIdUser(IdentityUser):
     def _send(self, request: Request) -> Any:
         public = {"host": self._issuer.netloc, "x-forwarded-proto": self._issuer.scheme}
         return super()._send(replace(request, headers={**public, **request.headers}))
+
+
+@cache
+def _accounts() -> Iterator[dict[str, str]]:
+    """Return the accounts that the prober leaves to Locust. All users take turns, so few logins of one overlap."""
+    return itertools.cycle(openid.shared_out(openid.accounts(json.loads(secret("LOGIN_ACCOUNT_FILE"))))[1])
+
+
+@cache
+def _trust() -> Any:
+    """Load the system's CAs only once, because that would delay each arrival."""
+    return gevent.ssl.create_default_context()
 
 
 def _ended(answer: Answer) -> bool:

@@ -20,6 +20,7 @@ OTHERS = "Other commands"
 SUBJECTS = {
     "Common options": ("--list", "--rounds", "--all", "--seed"),
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
+    "How much load": ("--load", "--find-load"),
     "Which platform": ("--platform", "--yes", "--name", "--context"),
     "What fails the run": ("--confirm", "--strict", "--slow-machine"),
     "Earlier runs": ("--baseline", "--history"),

@@ -40,6 +40,8 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
             kind = {"is_flag": True}
         elif choice.name == "storm":
             kind = {"type": Duration(whole=True)}
+        elif choice.name == "load":
+            kind = {"metavar": "RATE"}
         elif choice.name == "experiments":
             kind = {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments}
         elif isinstance(choice.default, tuple):

@@ -47,10 +47,15 @@ def compare(old: Path, new: Path, everything: bool) -> None:
 
     Exit code 1 for a regression, 2 when the runs cannot be compared, otherwise 0. Neither folder is changed.
     """
+    from chaosblink.report import highest_load
     from chaosblink.report.comparison_view import lines
     from chaosblink.report.earlier import check_comparable, check_distinct, snapshot_of
     from chaosblink.signoff import comparison
 
+    if highest_load.is_in(old) or highest_load.is_in(new):
+        said, worse = highest_load.compared(highest_load.read(old), highest_load.read(new))
+        _print(*said)
+        sys.exit(int(worse))
     check_distinct(old, new)
     compared = comparison.compare(snapshot_of(old), snapshot_of(new))
     if not compared.refused or everything:

@@ -8,6 +8,7 @@ within their deadlines first. SIGUSR1 drops it to the lightest load. Prints one 
 from __future__ import annotations
 
 import asyncio
+import resource
 import signal
 import sys
 import time
@@ -93,6 +94,9 @@ def main() -> int:
     except (OSError, ValueError, TypeError, KeyError, PlatformError) as error:
         print(f"spec {sys.argv[1]}: {type(error).__name__}: {error}", file=sys.stderr)
         return 2
+    if any(path.loaded for path in spec.paths):  # each open request has a socket
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with stores.guarded(spec, (store_of(path.path) for path in spec.paths)):
         take_precedence()
         uvloop.run(run(spec))

@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import math
+import socket
 import sys
 from pathlib import Path
 
 from chaosblink.clients import workload
 from chaosblink.instances import authority
+from chaosblink.limits import allowed_cores
 from chaosblink.locations import LOADTESTS
 from chaosblink.platforms import Target
 
 USERS = 2
 """Concurrent users during chaos, unless a run chooses fewer. They only confirm the prober."""
+RETRIES = 2
+"""How often an arriving person retries a failed login."""
+WORKER_RATE = 300
+"""The requests a second that one process sends; that leaves it time for the retries after an outage."""
 SCRIPT = LOADTESTS / "locustfile.py"
 
 
@@ -40,6 +47,28 @@ def headless(
     options += ["--think-s", str(think_s)]
     options += ["--logins", str(logins), "--only-summary", "--loglevel", "WARNING"]
     return alone(target, *options), environment(target)
+
+
+def arriving(target: Target, logins: Path, rate: float, workers: int = 0) -> tuple[list[str], dict[str, str]]:
+    """Return the same for people who arrive with `rate` requests a second; without `workers`, as many as it needs."""
+    workers = workers or min(math.ceil(rate / WORKER_RATE), most_workers())
+    command, variables = headless(target, logins, workers)
+    return [*command, "--rate", str(rate), "--retries", str(RETRIES), "--precedence", *in_processes(workers)], variables
+
+
+def most_workers() -> int:
+    """Return how many processes may generate load: one for every second core."""
+    return max(1, int(allowed_cores() / 2))
+
+
+def in_processes(workers: int) -> list[str]:
+    """Return the options with which Locust forks workers. Their master has no password, so it listens on loopback."""
+    if workers < 2:
+        return []
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        host, port = free.getsockname()
+    master = [f"--master-bind-host={host}", f"--master-bind-port={port}", f"--master-port={port}"]
+    return ["--processes", str(workers), "--together", *master]
 
 
 def own(locustfile: Path, history: Path) -> tuple[list[str], dict[str, str]]:

@@ -77,7 +77,7 @@ class Brake:
 
     def __init__(self, spec: PathSpec) -> None:
         self._interval, self._deadline = spec.interval_ms * 1e6, spec.deadline_ms * 1e6
-        self._pooled = kind_of(spec.path) == "persistent"  # its pool is the limit
+        self._exempt = spec.loaded or kind_of(spec.path) == "persistent"  # a pool is a limit already
         self._most_open = max(FEW_OPEN, 2 * spec.deadline_ms / (spec.interval_ms or spec.deadline_ms))
         self._hangs_since: int | None = None
         self._sent_at = self._succeeded_at = 0
@@ -86,7 +86,7 @@ class Brake:
         """Return whether an operation may start. Twice as many as fit into a deadline are never open at once."""
         if still_open >= self._most_open:
             return False
-        if self._hangs_since is not None and now - self._hangs_since > BRAKE_AFTER_NS and not self._pooled:
+        if self._hangs_since is not None and now - self._hangs_since > BRAKE_AFTER_NS and not self._exempt:
             pause = min(IMPRECISION * (self._sent_at - self._hangs_since), self._deadline)
             if now + self._interval - self._sent_at <= pause:  # the next one is still early enough
                 return False
@@ -119,7 +119,8 @@ class Prober:
 
     def lighten(self) -> None:
         """Go on at the lightest load. A patient path stays as it is, because it waits for each answer."""
-        self._interval_ms = max(self._interval_ms, LIGHTEST_MS)
+        if not self._spec.loaded:
+            self._interval_ms = max(self._interval_ms, LIGHTEST_MS)
 
     async def run(self, first: int, stopping: asyncio.Event) -> None:
         """Issue operations from `first` (monotonic ns) until `stopping` is set, then wait for those still open."""

@@ -30,6 +30,8 @@ class PathSpec:
     deadline_ms: float
     connections: int = 8
     limit_ms: float = 0
+    loaded: bool = False
+    """Whether the user has set its load, which is then never lowered."""
 
     @property
     def patient(self) -> bool:

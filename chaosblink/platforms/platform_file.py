@@ -112,6 +112,7 @@ RATE_KEYS: dict[str, Schema] = {
     },
     "pace": {"enum": [1, 2, 4, "1", "2", "4"], "description": "1 (the usual intervals), 2 or 4 (times as long)"},
 }
+RATE_KEYS["workers"] = RATE_KEYS["users"]
 BESIDES_SERVERS: dict[str, Schema] = {
     PATHS: {"type": "object", "maxProperties": 10, "additionalProperties": PATH, "description": "up to 10 paths"},
     LOCUSTFILE: text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Any
 
 from chaosblink import text_files
+from chaosblink.history import OWN_PATH
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import WORDS, Run
@@ -80,7 +81,13 @@ def load(run: Run) -> dict[str, str]:
     for each in _recorded_rates(run):
         paths = {name: f"every {path.get('interval_ms')} ms" for name, path in (each.get("paths") or {}).items()}
         pace = f"lowered to {each.get('pace')}" if each.get("changes") else each.get("pace")
-        for name, value in (paths | {"Locust users": each.get("users"), "pace": pace}).items():
+        users = each.get("users")
+        if offered := each.get("offered"):
+            capacity = each.get("capacity")  # it differs in every run, so runs at the same share are alike
+            share = f"about {round(20 * offered / capacity) * 5} % of the capacity" if capacity else ""
+            users = f"arriving with {share or f'{offered:g} requests a second'}"
+            paths = {name: rate for name, rate in paths.items() if not (share and name.startswith(OWN_PATH))}
+        for name, value in (paths | {"Locust users": users, "pace": pace}).items():
             found.setdefault(name, set()).add(str(value))
     return {name: " or ".join(sorted(values)) for name, values in found.items()}
 

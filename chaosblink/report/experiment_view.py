@@ -8,7 +8,7 @@ from chaosblink import plugins
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load
-from chaosblink.report import chart_round, chart_rounds, served
+from chaosblink.report import chart_round, chart_rounds, offered, served
 from chaosblink.report.figures import ExperimentFigures, PathFigures, RoundFigures, since_first_success
 from chaosblink.report.recovery import STAGES, victims_of
 from chaosblink.report.verdict_view import Row, amount, anchor, counts
@@ -171,6 +171,7 @@ def _in_full(one: RoundFigures) -> View:
         chart_round.lanes(recorded, view, [path.path for path in one.paths]),
         *(chart_round.latency(recorded, view, path.path) for path in one.paths if path.focus or path.path == LOGIN),
         chart_round.logins(recorded, view),
+        offered.requests(recorded, view),
         *(draw(recorded, view) for draw in plugins.every("charts").values()),
         chart_round.cpu(recorded, view),
         chart_round.machine(recorded, view),

@@ -20,6 +20,7 @@ from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
 from chaosblink.report.evidence import Evidence, evidence
+from chaosblink.report.offered import people
 from chaosblink.report.recovery import Blame, Course, blame, course, has_leader
 from chaosblink.report.served import Served, served
 from chaosblink.report.staged import Hit, hits
@@ -84,6 +85,8 @@ class RoundFigures:
     overlaps: list[TwoLeaders] = field(default_factory=list)
     course: Course = field(default_factory=Course)
     evidence: Evidence = field(default_factory=Evidence)
+    people: Counter[str] = field(default_factory=Counter)
+    """Locust's arriving people, by what became of them."""
 
     @property
     def name(self) -> str:
@@ -205,6 +208,7 @@ def figures(recorded: Round) -> RoundFigures:
         two_leaders(recorded),
         way_back,
         evidence(recorded, way_back),
+        Counter() if t0 is None else people(recorded),
     )
 
 

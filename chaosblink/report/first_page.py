@@ -38,6 +38,7 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         *summary.single_points.sentences(),
         summary.logins_through,
         summary.rates,
+        summary.load,
         decision.note if decision else "",
     ]
     room = LINES - sum(map(_lines, below))

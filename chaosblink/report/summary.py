@@ -15,7 +15,7 @@ import msgspec
 from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import conditions, served, staged
+from chaosblink.report import conditions, offered, served, staged
 from chaosblink.report.answers import Answer, Application, applications, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import Spent, explained
@@ -121,6 +121,8 @@ class Summary:
     advice: str = ""
     """What to do next if the run is INCONCLUSIVE, as one sentence."""
     single_points: SinglePoints = field(default_factory=SinglePoints)
+    load: str = ""
+    """The offered load, and how many arriving people could not log in."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -157,6 +159,9 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         rates=conditions.rates(run),
+        load=offered.stated(
+            (str(one.recorded.settings.get("load", "")) for one in every), (one.people for one in every)
+        ),
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},

@@ -109,6 +109,8 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     word = Text(summary.verdict, style=f"bold {COLOURS[WHOLE[summary.verdict]]}")
     console.print(word + Text(f"   {summary.sentence}"))
     console.print(Text("   ".join(headline(summary))))
+    if summary.load:
+        console.print(Text(summary.load))
     if summary.advice:
         console.print(Text(summary.advice, "yellow"))
     for position, fault in enumerate(summary.faults):
@@ -177,6 +179,8 @@ def markdown(summary: Summary) -> Iterator[str]:
     """Write the lines for a CI job's page, with the names from a run or a user escaped."""
     yield f"## {SYMBOLS[WHOLE[summary.verdict]]} {summary.verdict}: {plain(summary.sentence)}\n"
     yield " · ".join(map(plain, headline(summary)))
+    if summary.load:
+        yield f"\n{plain(summary.load)}"
     if summary.advice:
         yield f"\n{plain(summary.advice)}"
     if summary.comparison:

@@ -7,8 +7,8 @@ import os
 import secrets
 import tempfile
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from statistics import median
@@ -66,18 +66,31 @@ def spare_cores() -> float:
 
 def costs(target: Target, progress: Callable[[str], None]) -> dict[str, Cost]:
     """Time each path that opens a connection for every operation, one operation at a time, and remove what it wrote."""
+    with trial(target, progress) as spec:
+        return {_name(path): Cost(path.interval_ms, asyncio.run(cost(spec, path))) for path in spec.paths}
+
+
+def failing(target: Target, progress: Callable[[str], None]) -> list[str]:
+    """Try the same paths, and return those that refuse their operations or let them time out."""
+    with trial(target, progress) as spec:
+        took = {path: asyncio.run(cost(spec, path)) for path in spec.paths}
+    return [path.path for path, ms in took.items() if ms is None or ms >= path.deadline_ms * TIMED_OUT]
+
+
+@contextmanager
+def trial(target: Target, progress: Callable[[str], None]) -> Iterator[Spec]:
+    """Yield the settings of clients that work outside a round, and remove their data and sessions afterwards."""
     with tempfile.TemporaryDirectory() as folder:
         spec = workload.clients(target, f"rates-{secrets.token_hex(4)}", Path(folder), [])
         spec = replace(spec, paths=_connecting(spec))
         ledger.add(target, spec)
         try:
-            found = {path: asyncio.run(cost(spec, path)) for path in spec.paths}
+            yield spec
         finally:
             with undisturbed():
                 left = scratch.remove(target, [spec])
             for line in left:
                 progress(f"could not remove {line}; {scratch.NEXT_STEP}")
-    return {_name(path): Cost(path.interval_ms, ms) for path, ms in found.items()}
 
 
 def _connecting(spec: Spec) -> list[PathSpec]:

@@ -6,8 +6,8 @@ import random
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
-JUDGING = ("confirm", "slow_machine", "strict")
-"""Options that change only the exit code of `chaosblink run`; the tests below `suites/` lack them."""
+JUDGING = ("confirm", "slow_machine", "strict", "find_load")
+"""Options that change the exit code or the number of runs; the tests below `suites/` lack them."""
 
 
 def _option(default: Any, flag: str, text: str, least: int | None = None) -> Any:
@@ -32,6 +32,8 @@ class Options:
     storm: int | None = _option(None, "--storm", "Inject random faults, two at a time, for this time (30s to 30m).")
     variables: tuple[str, ...] = _option((), "--var", "Set a value of your experiment's configuration (repeatable).")
     var_files: tuple[str, ...] = _option((), "--var-file", "The same from a YAML, JSON or .env file (repeatable).")
+    load: str | None = _option(None, "--load", "Requests a second (120), or a share of the measured capacity (50%).")
+    find_load: bool = _option(False, "--find-load", "Search for the highest load that survives one experiment.")
 
     def settled(self) -> Options:
         """Return the same options with a seed."""

@@ -73,7 +73,7 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
     name, seed = experiment.name, options.seed
     first_set = random.Random(f"{seed}/{name}").randrange(SETS)
     chance = random.Random(f"{seed}/{name}/{number}")
-    again = Options((experiment.argument,), seed=seed, only_round=number, weakened=options.weakened)
+    again = Options((experiment.argument,), seed=seed, only_round=number, weakened=options.weakened, load=options.load)
     again = replace(again, variables=options.variables, var_files=tuple(map(_for_user, options.var_files)))
     if options.storm:
         again = replace(again, experiments=(), storm=options.storm)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
@@ -11,10 +12,11 @@ from typing import Any
 import msgspec
 
 from chaosblink import text_files
-from chaosblink.clients.locust import USERS
+from chaosblink.clients.locust import RETRIES, USERS
 from chaosblink.clients.paths import kind as kind_of_path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.history import kind_of, store_of
+from chaosblink.history import OWN_PATH, kind_of, store_of
+from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.recorded_run import RUN, read_object
 from chaosblink.judgement.slowness import LIGHTEST
@@ -35,6 +37,9 @@ SPARE_CORES = {FULL: 2 * ROUND_CORES, HALF: 0.4 * ROUND_CORES, QUARTER: 0.0}
 _SHARES = {FULL: "full", HALF: "halved", QUARTER: "quartered", LIGHTEST: "the lightest"}
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
+LEAST_LOAD, MOST_LOAD, MOST_ON_PATHS = 2, 5000, 1000
+"""The limits of `--load` in requests a second. One process sends the requests of all `paths`."""
+NOTHING_TO_LOAD = "a load needs logins or an application: add `identity` or `paths` to the platform file"
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,10 +70,51 @@ class Rates:
     """The rates that the platform's settings state, by their keys."""
     changes: tuple[str, ...] = ()
     """When and why the run lowered its rates, a sentence each."""
+    load: float = 0.0
+    """The requests a second that the user has set. The logins and each of the user's paths get an equal part."""
+    capacity: float | None = None
+    """The requests a second that the platform served without a fault, if the load is a share of them."""
+
+    @property
+    def loaded(self) -> list[str]:
+        """The paths that share `load`."""
+        return [path for path in self.paths if path == LOGIN or path.startswith(OWN_PATH)]
+
+    @property
+    def arriving(self) -> float:
+        """The requests a second of Locust's arriving people; 0 if it has `users`, who wait for each answer."""
+        return self.load / len(self.loaded) if LOGIN in self.paths else 0.0
+
+    @property
+    def stated(self) -> str:
+        """The load in a few words; empty if there are neither logins nor paths."""
+        if total := self.load or self.arriving:
+            share = f" ({100 * total / self.capacity:.0f} % of the capacity)" if self.capacity else ""
+            return f"{total:g} requests a second{share}"
+        probes = sum(1000 / self.paths[path].interval_ms for path in self.loaded)
+        users = f" and {self._users} of Locust" if LOGIN in self.paths else ""
+        return f"{round(probes, 1):g} probes a second{users}" if probes else ""
+
+    @property
+    def _users(self) -> str:
+        return f"{self.users} {'user' if self.users == 1 else 'users'}"
+
+    def under(self, load: float, capacity: float | None = None) -> Rates:
+        """Return these rates with a load that the user has set; PlatformError if it cannot be generated."""
+        if not self.loaded:
+            raise PlatformError(NOTHING_TO_LOAD)
+        if both := sorted({"users", "requests"} & self.given.keys()):
+            raise PlatformError(f"--load and `{RATES}.{both[0]}` both set the load: leave out one of them")
+        each = load / len(self.loaded)
+        own = {path: replace(self.paths[path], interval_ms=1000 / each) for path in self.loaded if path != LOGIN}
+        if each * len(own) > MOST_ON_PATHS:
+            raise PlatformError(f"`paths` can get at most {MOST_ON_PATHS} requests a second: choose a lower --load")
+        return replace(self, load=load, capacity=capacity, paths=self.paths | own)
 
     def applied(self, paths: list[PathSpec]) -> list[PathSpec]:
         """Return the paths with this run's intervals instead of their usual ones."""
-        return [replace(path, interval_ms=path.interval_ms * self._factor(path)) for path in paths]
+        own = set(self.loaded) - {LOGIN} if self.load else set()
+        return [replace(one, interval_ms=one.interval_ms * self._factor(one), loaded=one.path in own) for one in paths]
 
     def _factor(self, path: PathSpec) -> float:
         pace = min(self.pace, HALF) if path.patient else _paced(path.interval_ms, self.pace)
@@ -79,19 +125,24 @@ class Rates:
         return rate.interval_ms / rate.usual_ms if rate else pace
 
     def at(self, pace: int) -> Rates:
-        """Return the rates for another pace. Those that the platform's settings state stay as they are."""
-        return replace(_rates(self.paths, pace, self.spare_cores, self.given), changes=self.changes)
+        """Return the rates for another pace. Those that the user has set stay as they are."""
+        paced = replace(_rates(self.paths, pace, self.spare_cores, self.given), changes=self.changes)
+        return paced.under(self.load, self.capacity) if self.load else paced
 
     @property
     def summary(self) -> str:
         """The rates and the reasons for them, for the terminal and the report."""
         parts = [f"{_per_second(rate)} {_operations(path)}" for path, rate in self.paths.items()]
         load = f"The load each second is {', '.join(parts)}" if parts else "No path was measured"
-        if LOGIN in self.paths:
-            load += f"; Locust has {self.users} {'user' if self.users == 1 else 'users'}"
+        if self.arriving:
+            load += f"; Locust sends {round(self.arriving, 1):g} requests, and retries a failed login {RETRIES} times"
+        elif LOGIN in self.paths:
+            load += f"; Locust has {self._users}"
         return " ".join(f"{sentence}." for sentence in (load, *self._reasons()))
 
     def _reasons(self) -> Iterator[str]:
+        if self.capacity:
+            yield f"The capacity is {self.capacity:.0f} requests a second"
         if self.given:
             yield f"Set in `{RATES}`: {', '.join(self.given)}"
         yield from self.changes
@@ -108,6 +159,7 @@ class Rates:
             f"{path} ({rate.cost_ms:.0f} ms)"
             for path, rate in self.paths.items()
             if _key(path) not in self.given and rate.interval_ms > rate.usual_ms * self.pace
+            if not (self.load and path.startswith(OWN_PATH))
         ]
         if lowered:
             yield f"Slow operations lowered the rate of {', '.join(lowered)}"
@@ -116,7 +168,7 @@ class Rates:
 
     def facts(self) -> dict[str, Any]:
         """Return the entry of run.json."""
-        return {RATES: {"summary": self.summary, **asdict(self)}}
+        return {RATES: {"summary": self.summary, "offered": self.load or self.arriving, **asdict(self)}}
 
 
 def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mapping[str, Any]) -> Rates:
@@ -127,6 +179,21 @@ def chosen(costs: Mapping[str, Cost], spare_cores: float | None, settings: Mappi
     stated = {name: float(value) for name, value in (settings.get(RATES) or {}).items()}
     pace = int(stated.get("pace", HALF if spare_cores is None else pace_for(spare_cores)))
     return _rates(costs, pace, spare_cores, stated)
+
+
+def read_load(text: str) -> tuple[float, bool]:
+    """Return the number in a value of `--load`, and whether it is a percentage; PlatformError if it is unusable."""
+    if found := re.fullmatch(r"([0-9]+(?:\.[0-9]+)?) ?(%|/s)?", text):
+        number, is_share = float(found[1]), found[2] == "%"
+        if 1 <= number <= 100 if is_share else LEAST_LOAD <= number <= MOST_LOAD:
+            return number, is_share
+    wanted = f"{LEAST_LOAD} to {MOST_LOAD} requests a second, or 1% to 100% of the capacity"
+    raise PlatformError(f"--load takes {wanted}, not {text[:40]!r}")
+
+
+def share_of(capacity: float, percent: float) -> float:
+    """Return a share of the capacity as whole requests a second, within the limits of a load."""
+    return float(min(max(LEAST_LOAD, round(capacity * percent / 100)), MOST_LOAD))
 
 
 def pace_for(spare_cores: float) -> int:

@@ -206,7 +206,7 @@ class RoundUnderWay:
         if detects_s := detects_in_s(self._folder, self._experiment.component):
             about["detects_in_ms"] = 1000 * detects_s
         about |= wholeness.not_back(self._target, self._folder) | self._doubt
-        about["waits"] = waits
+        about |= {"waits": waits, "load": self._streams.rates.stated}
         about["patient_paths"] = [path.path for path in self._patient]
         if self._way_of_logins:
             about["logins"] = self._way_of_logins

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import click
@@ -15,12 +16,23 @@ from chaosblink.injection.driver import rollback
 from chaosblink.judgement import promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.report import summary
+from chaosblink.report import highest_load, summary
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.junit import add_failure, excuse_failures
 from chaosblink.report.publish import kept, render
 from chaosblink.report.terminal import Terminal
-from chaosblink.runs import costs, false_start, plan, rates, resolver, run_folder, wholeness, without
+from chaosblink.runs import (
+    capacity,
+    costs,
+    false_start,
+    load_search,
+    plan,
+    rates,
+    resolver,
+    run_folder,
+    wholeness,
+    without,
+)
 from chaosblink.runs.control import CONTROL_S, TooSlow
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
@@ -37,6 +49,10 @@ _STOPPED = "the run stopped, because the machine was too slow"
 
 def check_options(options: Options, earlier: Earlier) -> None:
     """Raise PlatformError for options that contradict each other."""
+    if options.load is not None:
+        rates.read_load(options.load)
+    if options.find_load:
+        load_search.check(options, earlier)
     if earlier.baseline and options.slow_machine:
         raise PlatformError("--baseline compares times, but --slow-machine ignores them: leave out one of them")
     if options.strict and options.slow_machine:
@@ -45,6 +61,8 @@ def check_options(options: Options, earlier: Earlier) -> None:
 
 def brought_back(code: int, folders: list[Path], earlier: Earlier) -> int:
     """Add this machine's earlier runs to the reports that a cluster wrote, and return the run's exit code."""
+    if any(map(highest_load.is_in, folders)):
+        return code
     for folder in folders:
         render(folder, earlier=earlier)
         if compared := summary.read(folder).comparison:
@@ -65,6 +83,8 @@ def on(
     With `options.confirm`, a failed experiment runs again and the second run decides. Lost data, and a late time in a
     strict run, get no second run.
     """
+    if options.find_load:
+        return load_search.search(target, chosen, options, progress, partial(_once, target, chosen))
     folder = run_folder.place(target.kind)
     code = _once(target, chosen, options, folder, earlier)
     broken = reruns.to_repeat(folder, options.slow_machine) if options.confirm and code == BROKEN else ()
@@ -183,7 +203,7 @@ class Session:
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
-        load = _rates(target, folder, progress).facts() if possible else {}
+        load = _rates(target, folder, progress, options.load).facts() if possible else {}
         self.folder = run_folder.create(target, facts, folder=folder, facts=load)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         promises.store(self.folder, resolved.promises)
@@ -321,10 +341,14 @@ class Session:
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
 
 
-def _rates(target: Target, folder: Path | None, progress: Progress) -> rates.Rates:
+def _rates(target: Target, folder: Path | None, progress: Progress, load: str | None = None) -> rates.Rates:
     """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
     if folder and folder.name.endswith(reruns.AGAIN):
         return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
     found = costs.measured_rates(target, progress)
+    if load is not None:
+        number, is_share = rates.read_load(load)
+        most = capacity.measured(target, progress) if is_share else None
+        found = found.under(rates.share_of(most, number) if most else number, most)
     progress(found.summary)
     return found

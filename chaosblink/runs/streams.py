@@ -24,7 +24,7 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
 from chaosblink.components import store_for
 from chaosblink.environment import DESCRIPTION
-from chaosblink.history import APPLICATIONS, Event, FinalRead, Operation, read_operations, read_requests
+from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, read_operations, read_requests
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
@@ -52,6 +52,7 @@ SOURCES = {
     "history.jsonl": ("due", "end"),
     "timeline.jsonl": ("at", "at"),
     "logins.jsonl": ("start", "end"),
+    ARRIVALS: ("due", "end"),
     APPLICATIONS: ("start", "end"),
 }
 """Stream files, and the fields with each line's start and end. A line that a fault interrupts belongs to its round."""
@@ -230,6 +231,13 @@ class Streams:
         if self._logins:
             self._logins.stop()
 
+    def _locust(self) -> tuple[list[str], dict[str, str]]:
+        log, chosen = self._folder / "logins.jsonl", self.rates
+        if chosen.arriving:
+            workers = int(chosen.given.get("workers", 0)) if chosen.load else 1
+            return locust.arriving(self._target, log, chosen.arriving, workers)
+        return locust.headless(self._target, log, chosen.users, chosen.think_s)
+
     def _start_clients(self, started: ExitStack) -> None:
         """Start one client after another, because the load of a joint start would cause an outage of the platform."""
 
@@ -268,9 +276,7 @@ class Streams:
         if any(stores.of(self.told, name).stock_clients for name in stores.written_to(self.told)):
             start("applications", [*python, "chaosblink.clients.applications", spec_file], APPLICATIONS)
         if self.with_logins:
-            command, env = locust.headless(
-                self._target, self._folder / "logins.jsonl", self.rates.users, self.rates.think_s
-            )
+            command, env = self._locust()
             start("locust", command, "logins.jsonl", env)
         if locustfile := own_locustfile():
             command, env = locust.own(locustfile, self._folder / OWN_REQUESTS)

@@ -13,7 +13,7 @@ from typing import Any
 from chaosblink.history import Operation
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
-from chaosblink.judgement.checkers.clients import Client, gathered
+from chaosblink.judgement.checkers.clients import Client, as_operation, gathered
 from chaosblink.judgement.checkers.outage import commonest_errors, described
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS, SHORTEST_NS, fills_a_window
 
@@ -54,7 +54,7 @@ class Watch:
         self._paths: dict[str, Mapping[str, Any]] = {}
         self._probes: list[Operation] = []
         self._stock: list[Operation] = []
-        self._load: list[dict[str, Any]] = []
+        self._load: list[Operation] = []
         self._begun, self._since = 0, time.monotonic_ns()
 
     def expect(self, paths: Mapping[str, Mapping[str, Any]], history: Path) -> None:
@@ -103,7 +103,7 @@ class Watch:
     def _read(self) -> list[Client]:
         self._probes += [Operation(**line) for file in self._probe_files for line in file.new_lines()]
         self._stock += [Operation(**line) for line in self._stock_file.new_lines()]
-        self._load += self._load_file.new_lines()
+        self._load += [as_operation(*each) for each in enumerate(self._load_file.new_lines(), len(self._load))]
         if self._begun:
             old = time.monotonic_ns() - KEPT_NS
             self._probes = [op for op in self._probes if op.request or not self._begun < op.end < old]

@@ -37,6 +37,8 @@ class Client:
     limit_ms: float = inf
     interval_ms: float = 0.0
     pause_ms: float = 0.0
+    arrives: bool = False
+    """Whether its users keep arriving while earlier ones wait."""
 
     @property
     def is_prober(self) -> bool:
@@ -65,8 +67,9 @@ def gathered(
     paths: Mapping[str, Mapping[str, Any]],
     probes: Iterable[Operation],
     stock: Iterable[Operation],
-    requests: Iterable[Mapping[str, Any]],
+    requests: Iterable[Mapping[str, Any] | Operation],
     excused: Collection[str] = (),
+    arrives: bool = False,
 ) -> dict[str, Client]:
     """Return the clients by path: one for each of round.json's `paths`, and one for any other path with operations.
 
@@ -75,9 +78,9 @@ def gathered(
     probed = by_path(probes)
     found = [_probed(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
     found += [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in by_path(stock).items()]
-    load = by_path(_operation(number, request) for number, request in enumerate(requests))
+    load = by_path(one if isinstance(one, Operation) else as_operation(at, one) for at, one in enumerate(requests))
     pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * paths.get("login", {}).get("interval_ms", 0))
-    found += [Client(path, ops, REQUEST_LIMIT_MS, pause_ms=pause_ms) for path, ops in load.items()]
+    found += [Client(path, ops, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives) for path, ops in load.items()]
     return {client.path: _judged(client, excused) for client in found}
 
 
@@ -96,7 +99,8 @@ def _probed(path: str, operations: list[Operation], stated: Mapping[str, Any]) -
     return Client(path, operations, limit_ms, stated.get("interval_ms", 0))
 
 
-def _operation(number: int, request: Mapping[str, Any]) -> Operation:
+def as_operation(number: int, request: Mapping[str, Any]) -> Operation:
+    """Return a line of Locust's log as an operation."""
     start, end = request.get("start", request["end"]), request["end"]
     made = Operation(LOCUST, "read", f"{LOCUST}-{number}", start, start, end, "ok", request=request.get("step", ""))
     return made if request["ok"] else replace(made, outcome="fail", reason=request.get("error", ""))

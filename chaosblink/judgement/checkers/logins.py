@@ -65,7 +65,7 @@ def logins(recorded: Round, path: str = PATH) -> Logins:
     failed = [op for op in attempted if op.outcome != "ok"]
     latest = t0 + _doubt(recorded)
     in_flight = [op for op in failed if op.start <= latest and op.end >= begun]
-    return Logins(len(attempted), [op for op in failed if op not in in_flight], in_flight)
+    return Logins(len(attempted), [op for op in failed if op.start > latest or op.end < begun], in_flight)
 
 
 def _doubt(recorded: Round) -> int:

@@ -126,7 +126,7 @@ def _of_waiting(client: Client, t0: int) -> Outage:
     after = [op for ops in kinds.values() for op in ops]
     if not after:
         return Outage(client.path, None, 0.0, why=f"no operation of {client.title} after the fault")
-    away = [(max(start, t0), end) for ops in kinds.values() for start, end in _bad_series(ops)]
+    away = [(max(start, t0), end) for ops in kinds.values() for start, end in _bad_series(ops, client.arrives)]
     spans = joined([(t0, t0), *away], SHORTEST_NS)
     down = [name for name, ops in kinds.items() if ops and ops[-1].outcome != "ok"]
     back, watched = spans[0][1], max(op.end for op in after) - spans[0][1]
@@ -138,14 +138,19 @@ def _of_waiting(client: Client, t0: int) -> Outage:
     return _with_counts(found, after, [(start, end) for start, end in spans if end > start], t0)
 
 
-def _bad_series(operations: list[Operation]) -> list[Span]:
-    """Return the span of each series of bad operations, including a prompt retry after its last failure."""
+def _bad_series(operations: list[Operation], arrives: bool) -> list[Span]:
+    """Return the span of each series of bad operations, including a prompt retry after its last failure.
+
+    If people keep arriving, a later person's success ends the span, as for a prober, although earlier ones still wait.
+    """
     spans: list[Span] = []
     last_bad = None
     for series in by_outcome(operations):
         if series[0].outcome != "ok":
             spans.append((series[0].start, max(op.end for op in series)))
             last_bad = series[-1]
+        elif last_bad and arrives and (served := min(op.end for op in series)) < spans[-1][1]:
+            spans[-1] = (spans[-1][0], served)
         elif last_bad and last_bad.reason != TOO_SLOW and series[0].start - last_bad.end <= RETRY_NS:
             spans[-1] = (spans[-1][0], max(spans[-1][1], series[0].end))
     return spans

@@ -11,6 +11,7 @@ from typing import Any
 
 from chaosblink.history import (
     APPLICATIONS,
+    ARRIVALS,
     BEHIND,
     CACHE_USE,
     CONFIRMED,
@@ -25,12 +26,14 @@ from chaosblink.history import (
     SESSIONS,
     STOCK_READS,
     TRANSFERS,
+    Arrival,
     Event,
     EventRead,
     FinalRead,
     HistoryError,
     Operation,
     Transfer,
+    read_arrivals,
     read_event_reads,
     read_events,
     read_final_reads,
@@ -79,6 +82,8 @@ class Round:
     """The ids of operations to count as good when testing whether a slow machine explains a broken promise."""
     stock_written: list[Operation] = field(default_factory=list)
     """The stock clients' acknowledged writes that we looked for on the servers. `final_reads` has those found."""
+    arrivals: list[Arrival] = field(default_factory=list)
+    """Locust's people, if they arrived at a rate."""
 
     @property
     def written(self) -> list[Operation]:
@@ -222,7 +227,7 @@ class Round:
     def clients(self) -> dict[str, Client]:
         """The probers, stock clients and Locust by path. They decide availability, while `written` decides loss."""
         paths = self.settings.get("paths", {})
-        return gathered(paths, self.operations, self.applications, self.load or (), self.excused)
+        return gathered(paths, self.operations, self.applications, self.load or (), self.excused, bool(self.arrivals))
 
     def users_of(self, path: str) -> list[Client]:
         """Return the clients that a promise about this path covers; for logins, that includes Locust."""
@@ -249,6 +254,8 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     recorded.operations = _read(recorded, "history.jsonl", read_operations, [])
     recorded.events = _read(recorded, "timeline.jsonl", read_events, [])
     recorded.final_reads = _read(recorded, "final_reads.jsonl", read_final_reads, [])
+    if (folder / ARRIVALS).exists():
+        recorded.arrivals = _read(recorded, ARRIVALS, read_arrivals, [])
     recorded.load = _read(recorded, LOAD, read_requests, []) if (folder / LOAD).exists() else None
     recorded.applications = _added(recorded, APPLICATIONS, read_operations)
     stock_reads = _added(recorded, STOCK_READS, read_final_reads)

@@ -1,0 +1,71 @@
+"""The load that a run offered, and what became of it: sentences for the first page, and a round's chart."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from statistics import fmean
+
+from chaosblink.history import LOCUST, OWN_PATH, Arrival
+from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report.canvas import Figure, Look, chart
+from chaosblink.report.chart_round import Window, binned, lines
+
+DELAYED = "delayed"
+BIN_S = 2
+_LOOKS = {"offered": Look("ink", "4 3"), "sent": Look("line2", "2 2"), "served": Look("ok")}
+
+
+def people(recorded: Round) -> Counter[str]:
+    """Count a round's people by outcome, from its fault on. The time before it also belongs to the previous round."""
+    return Counter(_outcome(each) for each in recorded.arrivals if each.end > recorded.hit_at)
+
+
+def _outcome(person: Arrival) -> str:
+    waited = person.tries > 1 or person.end - person.due > REQUEST_LIMIT_MS * 1e6
+    return DELAYED if person.outcome == "in" and waited else person.outcome
+
+
+def stated(loads: Iterable[str], rounds: Iterable[Counter[str]]) -> str:
+    """Return the rounds' loads and what became of their people; empty if no round has recorded its load."""
+    counts = sum(rounds, Counter[str]())
+    different = list(dict.fromkeys(filter(None, loads)))
+    said = [f"The load was {', and in other rounds '.join(different)}."] if different else []
+    if arrived := counts.total() - counts["behind"]:
+        out = counts["gave up"] + counts["crowded"]
+        waited = f", and {counts[DELAYED]:,} got in only after a retry or {REQUEST_LIMIT_MS / 1000:g} s"
+        said.append(f"Of {arrived:,} arriving people, {out:,} could not log in{waited if counts[DELAYED] else ''}.")
+    if counts["crowded"]:
+        said.append(f"That includes {counts['crowded']:,} who were not sent, because too many were waiting.")
+    if counts["behind"]:
+        said.append(f"The load generator fell behind and left out {counts['behind']:,}; that is no platform failure.")
+    return " ".join(said)
+
+
+def requests(recorded: Round, view: Window) -> Figure | None:
+    """Draw the requests a second of Locust and of the user's paths; None if the round has neither."""
+    clients = [each for path, each in recorded.clients.items() if path == LOCUST or path.startswith(OWN_PATH)]
+    every = [op for each in clients for op in each.operations]
+    if not every:
+        return None
+
+    def per_second(moments: Iterable[int]) -> dict[float, float]:
+        return {at: len(found) / BIN_S for at, found in binned(((at, 1) for at in moments), view.t0, BIN_S * 1000)}
+
+    good = [op.end for op in every if op.outcome == "ok"]
+    offered = per_second(op.due for op in every if op.path != LOCUST or not recorded.arrivals)
+    curves = {"offered": offered, "served": per_second(good)}
+    moments = [(index + 0.5) * BIN_S for index in range(int(view.start / BIN_S), int(view.end / BIN_S))]
+    note = "Requests a second. A request is served if it succeeds within its limit."
+    if recorded.arrivals:
+        rate = recorded.arrivals[0].rate
+        rates = dict(binned(((each.due, each.rate) for each in recorded.arrivals), view.t0, BIN_S * 1000))
+        for at in moments:
+            rate = fmean(rates.get(at, [rate]))
+            offered[at] = offered.get(at, 0) + rate
+        curves["sent"] = per_second(op.start for op in every)
+        note += " A login that fails sends fewer requests than were offered, and its retries send more."
+    rows = [{"at": at, "name": name, "rate": curve.get(at, 0)} for name, curve in curves.items() for at in moments]
+    looks, summary = {name: _LOOKS[name] for name in curves}, f"{len(good):,} of {len(every):,} requests were served"
+    return chart("Offered and served requests", summary, lambda canvas: lines(canvas, view, rows, "rate", looks), note)

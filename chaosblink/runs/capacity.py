@@ -1,0 +1,115 @@
+"""Measures how many requests a second the logins and a platform file's paths serve without a fault."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from statistics import harmonic_mean
+
+from chaosblink.clients import locust, workload
+from chaosblink.clients.paths import path_of
+from chaosblink.clients.prober import Prober, Recorder
+from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.companions.companion import Companion
+from chaosblink.history import read_requests
+from chaosblink.platforms import PlatformError, Target
+from chaosblink.runs import costs, rates
+from chaosblink.runs.streams import STARTS_WITHIN
+from chaosblink.waiting import Timeout, until
+
+AT_ONCE = (2, 8, 32, 128)
+"""The open requests of each step."""
+GROWTH = 1.15
+"""The steps end with one that does not serve this multiple of the one before."""
+WARM_UP_S, STEP_S = 1.5, 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The successful requests a second with some number of open requests, and how many requests failed."""
+
+    per_second: float
+    failed: int
+
+
+def measured(target: Target, progress: Callable[[str], None]) -> float:
+    """Return the requests a second that the platform serves if the logins and each path get equally many.
+
+    Each is measured alone. They may share a bottleneck, so their times for one request are added.
+    """
+    found = []
+    with costs.trial(target, progress) as spec:
+        steps = {path.path: partial(_of_logins, target, Path(spec.folder)) for path in workload.login_paths(spec)}
+        steps |= {path.path: partial(_of_path, spec, path) for path in workload.own_paths(spec)}
+        if not steps:
+            raise PlatformError(rates.NOTHING_TO_LOAD)
+        for name, step in steps.items():
+            progress(f"measuring the capacity of {name}")
+            found.append(highest(step))
+            if not found[-1]:
+                raise PlatformError(f"the capacity of {name} is unknown, because its requests fail without a fault")
+    return round(harmonic_mean(found), 1)
+
+
+def highest(step: Callable[[int], Step]) -> float:
+    """Open more requests at once until the throughput stops growing or over 1 % fail; return the best throughput."""
+    best = 0.0
+    for at_once in AT_ONCE:
+        this = step(at_once)
+        if this.failed > max(1, this.per_second * STEP_S / 100):
+            break
+        before, best = best, max(best, this.per_second)
+        if best <= GROWTH * before:
+            break
+    return best
+
+
+def _of_logins(target: Target, folder: Path, at_once: int) -> Step:
+    log = folder / f"users-{at_once}.jsonl"
+    command, environment = locust.headless(target, log, at_once, think_s=0)
+    command += locust.in_processes(min(at_once // 8, locust.most_workers()))
+    with Companion("locust", command, folder / "locust.log", environment) as load:
+        try:
+            until(lambda: load.ended or (log.exists() and log.stat().st_size), STARTS_WITHIN, "Locust gets an answer")
+        except Timeout as timeout:
+            raise PlatformError(f"the capacity of the logins is unknown: {timeout}") from None
+        begin = time.monotonic_ns() + WARM_UP_S * 1e9
+        with suppress(subprocess.TimeoutExpired):
+            load.wait(WARM_UP_S + STEP_S)
+        load.check()
+    outcomes = [line["ok"] for line in read_requests(log) if begin <= line["end"] < begin + STEP_S * 1e9]
+    return Step(sum(outcomes) / STEP_S, outcomes.count(False))
+
+
+def _of_path(spec: Spec, path: PathSpec, at_once: int) -> Step:
+    async def step() -> Step:
+        recorder = Recorder(Path(spec.folder), [path.path])
+        unbraked = PathSpec(path.path, 1, path.deadline_ms)
+        return await _ManyAtATime(unbraked, path_of(spec, path), recorder, "capacity").sample(at_once)
+
+    return asyncio.run(step())
+
+
+class _ManyAtATime(Prober):
+    """Drives a path in a closed loop."""
+
+    async def sample(self, at_once: int) -> Step:
+        """Keep this many operations open for the time of a step."""
+        counts, began = self._recorder.counts[self._spec.path], time.monotonic()
+        try:
+            await self._path.open()
+            while time.monotonic() < began + STEP_S:
+                for _ in range(at_once - len(self._open)):
+                    self._issue(time.monotonic_ns())
+                await asyncio.wait(self._open, return_when=asyncio.FIRST_COMPLETED)
+            per_second = counts["ok"] / (time.monotonic() - began)
+            await self._until_all_ended()
+        finally:
+            await self._path.close()
+        return Step(per_second, counts["due"] - counts["ok"])

@@ -1,0 +1,119 @@
+"""`run --find-load`: measures the capacity, and bisects for the highest load at which a fault breaks no promise."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import click
+
+from chaosblink import components
+from chaosblink.limits import allowed_cores
+from chaosblink.platforms import PlatformError, Target
+from chaosblink.report import highest_load
+from chaosblink.report.earlier import Earlier
+from chaosblink.report.highest_load import Search, Step
+from chaosblink.runs import capacity, costs, rates, resolver, run_folder
+from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.options import Options
+from chaosblink.waiting import Timeout, until
+
+Progress = Callable[[str], None]
+STEPS = 4
+"""The loads that are tried. Four find the answer to a sixteenth of the capacity."""
+HEALS_WITHIN_S = 180.0
+"""Seconds that the platform gets without load after each step."""
+ONE_EXPERIMENT = "--find-load needs one experiment with one fault: name it, as `chaosblink run --list` shows it"
+
+
+def check(options: Options, earlier: Earlier) -> None:
+    """Raise PlatformError for options that make no sense in a search."""
+    others = {
+        "--load": options.load,
+        "--all": options.everything,
+        "--storm": options.storm,
+        "--confirm": options.confirm,
+        "--weakened": options.weakened,
+    }
+    if given := [flag for flag, value in others.items() if value]:
+        raise PlatformError(f"--find-load and {given[0]} do not go together: leave out one of them")
+    if earlier.baseline:
+        raise PlatformError("--find-load takes no --baseline: give the folders of two searches to `chaosblink compare`")
+    if len(options.experiments) != 1:
+        raise PlatformError(ONE_EXPERIMENT)
+
+
+def search(
+    target: Target, chosen: list[Experiment], options: Options, progress: Progress, run: Callable[[Options, Path], int]
+) -> int:
+    """Let `run` make an ordinary run at each load, write the page, and return the exit code."""
+    if len(chosen) != 1:
+        raise PlatformError(ONE_EXPERIMENT)
+    [experiment] = chosen
+    if why := resolver.on(target, chosen, options).refusals.get(experiment.name):
+        raise PlatformError(f"{experiment.name} cannot be run: {why}")
+    with target.hold():
+        most = capacity.measured(target, progress)
+    found = Search(experiment.name, experiment.title, most, allowed_cores(), _shares_cores(target))
+    folder = run_folder.place(f"{target.kind}-highest-load")
+    folder.mkdir(parents=True, exist_ok=True)
+
+    def step(load: float) -> Step:
+        progress(f"trying {load:g} of {most:.0f} requests a second")
+        place = folder / highest_load.folder_of(load)
+        run(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), place)
+        return highest_load.step_of(place, load, _stays_unwell(target, experiment, progress))
+
+    try:
+        for each in bisection(most, step):
+            found.steps.append(each)
+        found = replace(found, finished=True)
+    finally:
+        click.echo(f"\n{' '.join(found.sentences())}\nreport: {highest_load.write(folder, found)}")
+    return 0 if found.succeeded else 1
+
+
+def bisection(most: float, step: Callable[[float], Step]) -> Iterator[Step]:
+    """Yield the steps. The search ends early if the platform stays unwell, because no later step could begin."""
+    low, high, tried = 0.0, 100.0, set()
+    for _ in range(STEPS):
+        percent = (low + high) / 2
+        if (load := rates.share_of(most, percent)) in tried:
+            return
+        tried.add(load)
+        yield (last := step(load))
+        if last.unwell:
+            return
+        low, high = (percent, high) if last.verdict == highest_load.KEPT else (low, percent)
+
+
+def _shares_cores(target: Target) -> bool | None:
+    """Return whether servers run on this machine; None if that is unknown, as for the nodes of a cluster."""
+    return any(map(target.whereabouts, target.instances())) or None
+
+
+def _stays_unwell(target: Target, experiment: Experiment, progress: Progress) -> str:
+    """Wait without load until the servers are redundant and every path is served; otherwise return what is wrong."""
+    why = ""
+
+    def well() -> bool:
+        nonlocal why
+        before, why = why, _unwell(target, experiment, progress)
+        if why and not before:
+            progress(f"waiting up to {HEALS_WITHIN_S:g} s without load: {why}")
+        return not why
+
+    with target.hold(), suppress(Timeout):
+        until(well, HEALS_WITHIN_S, "the platform is healthy", every=5.0)
+    return why
+
+
+def _unwell(target: Target, experiment: Experiment, progress: Progress) -> str:
+    hit = {experiment.component, components.store_for(experiment.component)}
+    for name in sorted(hit & {each.component for each in target.instances()}):
+        if not (answer := components.of(target, name).redundant()).ok:
+            return f"{name} is not redundant: {answer.why}"
+    failing = costs.failing(target, progress)
+    return f"requests fail on {', '.join(failing)}" if failing else ""

@@ -1,0 +1,58 @@
+"""Ends the load without leaving workers or sessions behind. While a shape runs, SIGTERM would kill Locust at once."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import gevent
+import psutil
+from gevent.event import Event
+
+FINISH_WITHIN_S = 3.0
+LOOK_EVERY_S = 0.25
+_FIRST_PROCESS = os.getpid()
+"""Locust imports this before it forks."""
+_ending = Event()
+_open: set[Event] = set()
+
+
+@contextmanager
+def finished_first() -> Iterator[None]:
+    """Delay the process's end for a login, because a session that was opened but not noted could not be ended."""
+    if _ending.is_set():
+        Event().wait()
+    _open.add(done := Event())
+    try:
+        yield
+    finally:
+        _open.remove(done)
+        done.set()
+
+
+def end_on_sigterm() -> None:
+    """Let SIGTERM wait for the open logins."""
+    signal.signal(signal.SIGTERM, lambda *_: gevent.spawn(_end))
+
+
+def _end() -> None:
+    _ending.set()
+    gevent.wait(list(_open), FINISH_WITHIN_S)
+    os._exit(0)
+
+
+def end_together(options: Any) -> None:
+    """End a forked worker with its master, and the master with any worker, whose share of the load would be missing."""
+    if options.worker:
+        while os.getppid() == _FIRST_PROCESS:
+            gevent.sleep(LOOK_EVERY_S)
+        _end()
+    workers = psutil.Process().children()
+    while all(each.is_running() for each in workers):
+        gevent.sleep(LOOK_EVERY_S)
+    print("a worker of Locust has ended", file=sys.stderr, flush=True)
+    os._exit(1)
