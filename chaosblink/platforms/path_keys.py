@@ -11,7 +11,8 @@ from typing import Any
 from urllib.parse import quote_plus
 
 from chaosblink import scalars
-from chaosblink.components.entry import CA
+from chaosblink.components.entry import CA, with_system_ca
+from chaosblink.environment import CALLERS
 from chaosblink.history import READ_BACK
 from chaosblink.instances import PlatformError, Service
 from chaosblink.platforms.place_keys import NAME, SOURCE, mapping, text
@@ -223,6 +224,7 @@ def service_of(
     for key, source in sorted(path.get(ACCOUNT, {}).items()):
         file = CA if key == CA else CERTIFICATE
         contents[file] = contents.get(file, "") + read(f"paths.{name}.{ACCOUNT}.{key}", source) + "\n"
+    contents = with_system_ca(contents, "SSL_CERT_FILE" in CALLERS)  # the clients do not inherit that variable
     files = {key: str(private / f"path-{name}-{key}") for key in contents}
     for key, file in files.items():
         write_private(Path(file), contents[key].encode())

@@ -162,7 +162,7 @@ def test_check_passes_over_stale_connections(shop, errors, problem):
     assert shop.problem() == problem
 
 
-def test_a_private_ca_is_trusted_once_the_account_names_it(shop):
+def test_a_private_ca_is_trusted_once_the_account_names_it(shop, monkeypatch):
     pem, key = shop.folder / "ca.pem", shop.folder / "ca.key"
     new = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=shop -addext subjectAltName=IP:127.0.0.1"
     subprocess.run([*new.split(), "-out", pem, "-keyout", key], check=True, capture_output=True)
@@ -172,6 +172,9 @@ def test_a_private_ca_is_trusted_once_the_account_names_it(shop):
         shop.describe(BY_NUMBER)
         assert "add `account: {ca.crt: file:PATH}`" in shop.problem()
         shop.describe("account: {ca.crt: 'env:A'}", pem.read_text())
+        assert not shop.problem()
+        monkeypatch.setitem(path_keys.CALLERS, "SSL_CERT_FILE", str(pem))
+        shop.describe(BY_NUMBER)
         assert not shop.problem()
         tls.load_verify_locations(pem)
         tls.verify_mode = ssl.CERT_REQUIRED

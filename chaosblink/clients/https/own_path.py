@@ -267,7 +267,8 @@ class HttpPath(Path):
         return replace(request, headers=sent).wrong_status(reply, self.account.secrets)
 
     def _refused(self, attempt: Attempt, reason: str, why: str) -> Refused:
-        self.last_refusal, attempt.said = why, why.partition(' "')[2][:-1] if "status:" in reason else ""
+        self.last_refusal, said = why, why.partition(' "')[2][:-1] if "status:" in reason else ""
+        attempt.said = re.sub(r"\d{6,}(\.\d+)?", "...", said)  # without times and ids, equal errors add up
         return Refused(reason)
 
     def _location(self, reply: Reply) -> str:
