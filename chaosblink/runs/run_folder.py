@@ -13,6 +13,7 @@ import shlex
 import shutil
 import sys
 import time
+from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -37,6 +38,7 @@ SECRET = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
 REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
 """MB of free space that a run needs at least; a round writes some megabytes."""
+_HTTP_LIBRARIES = ("aiohttp", "geventhttpclient", "httpx", "locust", "requests", "urllib3")
 
 
 def parent() -> Path:
@@ -164,4 +166,19 @@ def _machine() -> dict[str, Any]:
         "python": platform.python_version(),
         "cores": psutil.cpu_count(),
         "memory_gib": round(psutil.virtual_memory().total / 2**30, 1),
+        **_client_libraries(),
     }
+
+
+def _client_libraries() -> dict[str, str]:
+    """Return the versions of the libraries for HTTP and for every store that is installed."""
+    from chaosblink.clients import stores
+
+    libraries, found = set(_HTTP_LIBRARIES), {}
+    for name in stores.names():
+        with contextlib.suppress(PlatformError):  # a broken store must not stop the runs on others
+            libraries.update((stores.kind(name) or stores.Store).libraries)
+    for library in sorted(libraries):
+        with contextlib.suppress(metadata.PackageNotFoundError):
+            found[f"library {library}"] = metadata.version(library)
+    return found

@@ -101,6 +101,7 @@ class Mongodb(Store):
     """A collection for each round."""
 
     server = Member
+    libraries = ("pymongo",)
     scratch = f"the collection {DATABASE}.{{run}}"
     options: ClassVar = {"write_concern": "majority"}
     names_servers = True

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import SimpleNamespace
 
+import httpx
+import psycopg
 import pytest
+import redis
 
 from blinkchamber.chart import stand_ins
 from chaosblink.platforms import PlatformError
@@ -104,3 +108,10 @@ def test_a_folder_that_child_processes_would_misread_is_refused(
     monkeypatch.setattr("sys.getfilesystemencoding", lambda: "iso8859-1")
     with pytest.raises(PlatformError, match="needs a UTF-8 locale"):
         run_folder.check_parent()
+
+
+def test_a_run_records_the_versions_of_its_client_libraries(tmp_path: Path) -> None:
+    run_folder.create(SimpleNamespace(kind="local", name="a", settings={}, facts=dict), {"seed": 1}, {}, tmp_path)
+    machine = json.loads((tmp_path / "run.json").read_text())["machine"]
+    for library in (httpx, psycopg, redis):
+        assert machine[f"library {library.__name__}"] == library.__version__

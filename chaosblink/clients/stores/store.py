@@ -92,6 +92,8 @@ class Store(Reader):
     """Its own keys in a platform file's entry, with their defaults."""
     place_keys: ClassVar[tuple[str, ...]] = ()
     """The keys of its entry that decide where on the servers the data is, such as the name of a database."""
+    libraries: ClassVar[tuple[str, ...]] = ()
+    """The packages of its client libraries. A run records their versions, because it measures their retries too."""
     stock_clients: ClassVar[tuple[str, ...]] = ()
     """The names of the client libraries that write beside the probers, with their usual settings."""
     finds_stock_writes: ClassVar[bool] = False

@@ -38,6 +38,7 @@ class Postgresql(Store):
 
     server = postgresql.Postgresql
     scratch = "the tables chaosblink_scratch_ops and chaosblink_scratch_accounts"
+    libraries = ("psycopg", "psycopg-pool", "sqlalchemy")
     stock_clients = ("psycopg_pool", "SQLAlchemy")
     place_keys = ("dbname",)
     names_servers = finds_stock_writes = True

@@ -39,6 +39,7 @@ class Redis(Store):
 
     server = Servers
     scratch = "the keys chaos:{run}:*"
+    libraries = ("hiredis", "redis")
     stock_clients = ("redis-py", "redis-py+Sentinel")
     place_keys = ("db",)
     names_servers = may_lose = finds_stock_writes = True

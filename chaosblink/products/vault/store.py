@@ -36,6 +36,7 @@ class Vault(Store):
     server = vault.Vault
     scratch = "the secrets below chaos/{run}"
     place_keys = ("mount",)
+    libraries = ("hvac",)
     stock_clients = ("hvac",)
     finds_stock_writes = True
 
