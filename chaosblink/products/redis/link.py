@@ -165,7 +165,7 @@ def _context(
     """Return the context that redis-py makes of these arguments, which sends and verifies `name` at every address."""
     context = ssl.create_default_context()
     wrap = context.wrap_bio
-    context.wrap_bio = lambda read, written, **_: wrap(read, written, server_hostname=name)  # type: ignore[assignment,misc,method-assign]
+    context.wrap_bio = lambda read, written, **_: wrap(read, written, server_hostname=name)  # type: ignore[method-assign]
     context.load_verify_locations(ssl_ca_certs)
     context.check_hostname = ssl_check_hostname
     context.verify_mode = ssl.CERT_NONE if ssl_cert_reqs == "none" else ssl.CERT_REQUIRED
