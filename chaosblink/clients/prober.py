@@ -206,6 +206,11 @@ RETRY_AFTER_S = 0.5
 """Seconds between two attempts to connect during an outage, so that logins take no CPU from the failover."""
 BACKLOG = 10
 """The most writes that a connection catches up on after a late answer. A thawed leader gets them without a pause."""
+_LATE_NS = 2_000_000_000
+"""An answer that took this long may come from a leader that is being replaced."""
+_BURST_NS, _BURST_INTERVAL_NS = 2_000_000_000, 10_000_000
+"""How long and how often a connection writes after such an answer, whatever the run's rates are. A leader that returns
+during a promotion may lose writes for only some milliseconds."""
 
 
 class PatientProber(Prober):
@@ -231,15 +236,20 @@ class PatientProber(Prober):
         await self._path.close()
 
     async def _loop(self, due: int, stopping: asyncio.Event) -> None:
-        interval = round(self._spec.interval_ms * 1e6)
+        usual, burst_ends = round(self._spec.interval_ms * 1e6), 0
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout((due - time.monotonic_ns()) / 1e9):
                     await stopping.wait()
             if stopping.is_set():
                 return
+            began = time.monotonic_ns()
             if await self._write():
-                due = max(due + interval, time.monotonic_ns() - BACKLOG * interval)
+                now = time.monotonic_ns()
+                if now - began >= _LATE_NS:
+                    burst_ends = now + _BURST_NS
+                interval = min(usual, _BURST_INTERVAL_NS) if now < burst_ends else usual
+                due = max(due + interval, now - BACKLOG * interval)
             else:
                 due = time.monotonic_ns() + round(RETRY_AFTER_S * 1e9)
 

@@ -83,6 +83,25 @@ def test_a_late_acknowledgement_is_recorded(database, administrator, name):
     assert {(op.outcome, op.server) for op in late} == {("ok", "postgresql-1")}
 
 
+def test_a_late_answer_starts_a_burst_at_any_rate(database, administrator):
+    async def run():
+        path = PathSpec("postgresql/patient-direct", 3_600_000, 30_000, connections=1)
+        recorder, stopping = Recorder(Path(database.folder), [path.path]), asyncio.Event()
+        prober = PatientProber(path, path_of(database, path), recorder, "t")
+        waits = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+        with administrator.transaction():
+            administrator.execute("LOCK TABLE chaos_ops")
+            writing = asyncio.create_task(prober.run(time.monotonic_ns(), stopping))
+            await asyncio.to_thread(until, lambda: administrator.execute(waits).fetchone()[0], 20, "a write waits")
+            await asyncio.sleep(2)  # the time after which an answer is late
+        await asyncio.to_thread(until, lambda: recorder.counts[path.path]["ok"] > 1, 20, "it writes again at once")
+        stopping.set()
+        await writing
+        return recorder.counts[path.path]
+
+    assert asyncio.run(run())["ok"] > 1
+
+
 def test_all_connections_are_open_before_a_fault_although_one_would_do(database, administrator):
     def three_are_open(counts):
         until(lambda: counts["ok"] >= 3, 20, "three writes", every=0.02)
