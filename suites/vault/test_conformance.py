@@ -220,21 +220,26 @@ def test_the_root_token_is_gone(target: Target) -> None:
     assert "token-header" not in kept
 
 
+AUDIT_LOGS = ("audit.log", "audit-spare.log")
+
+
 def test_every_request_is_in_the_audit_log_and_no_value_is(target: Target) -> None:
     path, value = f"secret/data/chaos/audited-{secrets.token_hex(4)}", secrets.token_hex(12)
     with vault_as(target, "chaos") as vault:
         assert vault.ask("POST", path, {"data": {"value": value}}).status_code == 200
         assert vault.ask("DELETE", path.replace("/data/", "/metadata/", 1)).status_code == 204
-    log = inside(target, leader_of(target), ["sh", "-c", f'grep -F "{path.rsplit("/")[-1]}" "$DATA/audit.log"'])
-    kinds = [json.loads(line)["type"] for line in log.splitlines() if f'"path":"{path}"' in line]
-    assert kinds.count("request") >= 1, kinds
-    assert kinds.count("response") >= 1, kinds
-    assert value not in log, "the audit log contains the value in plain text"
+    for file in AUDIT_LOGS:
+        search = f'grep -hF "{path.rsplit("/")[-1]}" "$(realpath "$DATA/{file}")"*'  # it may just have been rotated
+        log = inside(target, leader_of(target), ["sh", "-c", search])
+        kinds = {json.loads(line)["type"] for line in log.splitlines() if f'"path":"{path}"' in line}
+        assert kinds >= {"request", "response"}, (file, kinds)
+        assert value not in log, f"{file} contains the value in plain text"
 
 
 def test_the_audit_log_is_private(target: Target) -> None:
     for instance in deployed(target, "vault"):
-        assert inside(target, instance, ["sh", "-c", 'stat -c %a "$DATA/audit.log"']).strip() == "600", instance.name
+        modes = inside(target, instance, ["sh", "-c", f'cd "$DATA" && stat -Lc %a {" ".join(AUDIT_LOGS)}'])
+        assert modes.split() == ["600", "600"], instance.name
 
 
 def test_every_node_shows_a_certificate_of_the_platforms_ca(target: Target) -> None:

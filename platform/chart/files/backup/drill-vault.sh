@@ -36,10 +36,16 @@ storage "raft" {
   node_id = "restored"
   performance_multiplier = 1
 }
-# The copy contains this audit device, and a server with a different one can never lead (platform/chart/files/vault/server.hcl).
+# The copy contains these audit devices, and a server with different ones can never lead (platform/chart/files/vault/server.hcl).
 audit "file" "file" {
   options {
     file_path = "audit.log"
+    mode = "0600"
+  }
+}
+audit "file" "spare" {
+  options {
+    file_path = "audit-spare.log"
     mode = "0600"
   }
 }

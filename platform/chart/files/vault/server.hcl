@@ -24,4 +24,12 @@ audit "file" "file" {
     mode = "0600"
   }
 }
+# A leader that cannot audit refuses every request, but keeps leading. One working device is enough, so start.sh links
+# this file to another disk. On standard output, the entries would push the server's own messages out of its log.
+audit "file" "spare" {
+  options {
+    file_path = "audit-spare.log"
+    mode = "0600"
+  }
+}
 enable_response_header_raft_node_id = true

@@ -143,11 +143,17 @@ step() {
   until_true "$what" on_leader "$@"
 }
 
-# HashiCorp Vault ignores the audit device in server.hcl, and OpenBao refuses one from the API.
+# HashiCorp Vault ignores the audit devices in server.hcl, and OpenBao refuses them from the API.
 enable_audit() {
   [ "${VAULT_PRODUCT:-openbao}" = vault ] || return 0
-  pick '.data["file/"]' api GET sys/audit >/dev/null ||
-    echo '{"type": "file", "options": {"file_path": "audit.log", "mode": "0600"}}' | api_write sys/audit/file
+  audit_device file audit.log
+  audit_device spare audit-spare.log
+}
+
+# audit_device NAME FILE
+audit_device() {
+  pick ".data[\"$1/\"]" api GET sys/audit >/dev/null ||
+    jq -n --arg file_path "$2" '{type: "file", options: {$file_path, mode: "0600"}}' | api_write "sys/audit/$1"
 }
 
 configure_autopilot() {

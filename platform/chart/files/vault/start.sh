@@ -3,12 +3,15 @@
 #
 # Environment: INSTANCE ADDRESS PEERS DATA SECRETS FILES TLS (docs/reference/configuration.md), RUN_AS, BAO (the server's binary),
 # VAULT_PRODUCT (openbao or vault), VAULT_AUTO_UNSEAL (true: unseals itself with $SECRETS/seal-key; false: Shamir shares),
-# VAULT_PERFORMANCE_MULTIPLIER (1), VAULT_LOG_LEVEL (info).
+# VAULT_PERFORMANCE_MULTIPLIER (1), VAULT_LOG_LEVEL (info), VAULT_AUDIT_MAX_MB (rotate.sh).
 set -eu
+
+SPARE=${DATA%/*}/tmp # for the second audit log; in a pod this is /tmp, which is not on the data volume
 
 if [ "$(id -u)" = 0 ] && [ "${RUN_AS:-root}" != root ]; then
   mkdir -p "$DATA"
   chown -R "$RUN_AS" "$DATA"
+  [ -d "$SPARE" ] || install -d -m 700 -o "$RUN_AS" "$SPARE"
   exec setpriv --reuid "$RUN_AS" --regid "$(id -g "$RUN_AS")" --init-groups "$0" "$@"
 fi
 
@@ -82,7 +85,10 @@ HCL
 }
 
 umask 077
-mkdir -p "$DATA/raft"
+mkdir -p "$DATA/raft" "$SPARE"
+SPARE_LOG=$SPARE/audit-$INSTANCE.log
+: >>"$SPARE_LOG"
+ln -sf "$SPARE_LOG" "$DATA/audit-spare.log"
 SELF=$(announced)
 render "$SELF" >"$DATA/instance.hcl"
 
@@ -102,7 +108,7 @@ export GOMAXPROCS="${GOMAXPROCS:-2}" GOMEMLIMIT="${GOMEMLIMIT:-96MiB}" GOGC="${G
 # rare, which saves a third of an idle server's CPU. The server inherits the setting.
 echo 2000000 2>/dev/null >/proc/self/timerslack_ns || true
 export HOME="$DATA"
-# The audit file of server.hcl is relative: see there.
+# The audit files of server.hcl are relative: see there.
 cd "$DATA"
 echo "start.sh: $INSTANCE on $ADDRESS, known as $SELF, auto-unseal ${VAULT_AUTO_UNSEAL:-true}"
 
@@ -112,6 +118,7 @@ trap 'AGAIN=yes; kill -TERM "$SERVER" 2>/dev/null' USR1
 # A server reloads its certificate on SIGHUP, even if it is sealed.
 trap 'kill -HUP "$SERVER" 2>/dev/null' HUP
 "$FILES/on-renewal.sh" kill -HUP $$ &
+"$FILES/rotate.sh" $$ "$DATA/audit.log" "$SPARE_LOG" &
 AGAIN=yes
 while [ "$AGAIN" = yes ]; do
   AGAIN=no
