@@ -333,10 +333,22 @@ promises:
     like: an-empty-disk-loses-nothing
     sentence: No acknowledged write is lost when a server comes back with an empty disk while its leader is down or restarting
     case_name: No acknowledged write is lost when a server comes back empty while its leader is away, or after it
-    applies_to: {tags: [empty-disk-alone]}
+    applies_to: {tags: [empty-disk-alone], except: [redis]}
     reason: >-
       If an empty server became the leader, the others would copy its empty data when they return, and everything would
       be lost.
+
+  - id: redis-empty-disk-loss-is-bounded
+    like: loss-is-bounded
+    sentence: When a Redis master is killed and its replica's disk is lost, at most the last {bound} of writes are lost
+    applies_to: {tags: [empty-disk-alone], components: [redis]}
+    arguments: {stores: under-fault, side: around, copies: {redis: 2}}
+    bound: 2000
+    unit: ms from the fault
+    reason: >-
+      Only the master's file is left, so WAIT cannot help. With appendfsync everysec, Redis acknowledges writes during an
+      fsync, and keeps them in its memory for up to 2 s. With always, it would exit on a full disk. An empty server that
+      became the master would lose older writes too.
 
   - id: writes-go-on-beside-an-empty-disk
     like: writes-never-stop-for-long

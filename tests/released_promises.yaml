@@ -1,4 +1,5 @@
 # The promises of each experiment in the release 77dbbaa.
+# One was wrong for Redis, and redis-empty-disk-loss-is-bounded replaces it (docs/upgrading.md).
 every: [fault-bites, fault-is-gone, sessions-last, recording-counts]
 experiments:
   certificates-replaced: [bystanders-lose-nothing, no-login-fails-while-certificates-change, bystanders-keep-writing]
@@ -134,9 +135,9 @@ experiments:
     no-login-fails-without-cache, bystanders-keep-writing, redis-redundant-again, redis-writes-back-after-its-pod]
   redis-replica-disk-loss: [an-empty-disk-loses-nothing, writes-go-on-beside-an-empty-disk,
     redundant-after-an-empty-disk]
-  redis-replica-disk-loss-master-first: [an-empty-disk-alone-loses-nothing, writes-back-after-an-empty-disk-alone,
+  redis-replica-disk-loss-master-first: [redis-empty-disk-loss-is-bounded, writes-back-after-an-empty-disk-alone,
     redundant-after-an-empty-disk]
-  redis-replica-disk-loss-without-master: [an-empty-disk-alone-loses-nothing, writes-back-after-an-empty-disk-alone,
+  redis-replica-disk-loss-without-master: [redis-empty-disk-loss-is-bounded, writes-back-after-an-empty-disk-alone,
     redundant-after-an-empty-disk]
   redis-replica-down: [nothing-acknowledged-is-lost, alert-reaches-the-receiver]
   redis-replica-kill: [nothing-acknowledged-is-lost, bystanders-lose-nothing, one-leader-acknowledges,
