@@ -66,7 +66,7 @@ def test_manual_failover(trial: Trial) -> None:
 def test_empty_replica(trial: Trial) -> None:
     """Sentinel promotes a replica that never synchronised, and the returning master copies it."""
     trial.misconfigure("redis/start.sh", "replica-priority $(priority)", "replica-priority 100")
-    trial.misconfigure("redis/lease.pl", "refuse_promotion($is_current ? 0 : 1);", "refuse_promotion(0);")
+    trial.misconfigure("redis/lease.pl", "keep_role($is_current ? 0 : 1);", "keep_role(0);")
     master, replica = started(trial)
     with trial.fault("disk-loss", replica, stays_down=True), trial.fault("kill", master, stays_down=True):
         trial.target.start(replica)

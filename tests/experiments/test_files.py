@@ -70,7 +70,7 @@ def test_exactly_the_experiments_in_the_kubernetes_folder_need_a_cluster(one: Ex
 def test_writers_wait_for_the_replica_only_where_a_master_stops_and_may_lose_nothing() -> None:
     staged = {one.name for one in EVERY if one.staging and one.component == "redis"}
     stops = {"redis-master-kill", "redis-master-restart", "redis-master-freeze", "redis-lone-master-dies"}
-    assert {one.name for one in EVERY if one.redis_wait} == stops | staged
+    assert {one.name for one in EVERY if one.redis_wait} == stops | staged | {"redis-old-master-returns"}
 
 
 def test_mail_is_sent_in_an_experiment_that_asks_for_it() -> None:
@@ -110,7 +110,9 @@ def test_a_fault_the_platform_does_not_allow_is_not_run_and_says_why(tmp_path) -
     refused = {one.name: why for one in EVERY if (why := refusals.on(one, target))}
     in_clusters = {one.name for one in EVERY if one.needs_cluster}
     isolated = {"postgresql-primary-isolate", "redis-master-isolate", "vault-leader-isolate", "vault-leader-one-way"}
-    isolated |= {f"{store}-partition-heals" for store in ("postgresql", "redis", "vault")}
+    isolated |= {f"{store}-partition-heals" for store in ("postgresql", "redis", "vault")} | {
+        "redis-old-master-returns"
+    }
     harder = {one.name for one in EVERY if one.faults & {*IN_NAMESPACES}}
     mail = {one.name for one in EVERY if "dovecot" in one.tags}
     assert set(refused) == in_clusters | isolated | harder | mail

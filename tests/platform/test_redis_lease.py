@@ -6,11 +6,13 @@ import os
 import signal
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 import redis
 
+from blinkchamber.locations import CHART
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import Timeout, until
 from tests.chart.redis_set import (
@@ -63,7 +65,7 @@ def never(condition: Callable[[], object], seconds: float) -> None:
 
 
 def last_write_after(address: str) -> float:
-    """Return the seconds from now to the last write that a server accepts."""
+    """Return the seconds from now to the last write that a server accepts. It must then refuse them, not be dead."""
     began = last = time.monotonic()
 
     def has_stopped() -> bool:
@@ -73,7 +75,26 @@ def last_write_after(address: str) -> float:
         return asked - last > 2
 
     until(has_stopped, 15, "it refuses writes", every=0.02)
+    with pytest.raises(redis.ResponseError, match="NOREPLICAS"):
+        until_answered(address)
     return last - began
+
+
+def until_answered(address: str) -> None:
+    """Write, and retry if the connection ends: a master without a lease disconnects its writers."""
+    for _ in range(3):
+        with suppress(redis.ConnectionError, redis.TimeoutError):
+            answer(address, "SET", "probe", "written")
+            return
+
+
+def named() -> set[str]:
+    return {ask_sentinel(address, "MASTER")["ip"] for address in SENTINELS.values()}
+
+
+def test_a_dead_server_does_not_pass_for_one_that_refuses_writes() -> None:
+    with pytest.raises(pytest.fail.Exception):
+        last_write_after(FIRST)
 
 
 def test_a_set_takes_writes_for_a_minute_without_its_master(alone: Set) -> None:
@@ -166,6 +187,52 @@ def test_an_operator_can_give_up_the_writes_of_a_lone_master(alone: Set) -> None
     assert alone.script(MASTER, "accept-loss.sh").wait(10) == 0
     until(lambda: accepts(FIRST), 30, "the old master leads")
     assert answer(FIRST, "GET", "alone") is None
+
+
+def test_an_operator_can_promote_a_replica_that_was_detached_for_long(servers: Set) -> None:
+    answer(SECOND, "CONFIG", "SET", "masterauth", "wrong")
+    answer(FIRST, "CLIENT", "KILL", "TYPE", "replica")
+    until(lambda: answer(SECOND, "INFO").get("master_link_down_since_seconds", 0) > 18, 40, "Sentinel would skip it")
+    servers.stop(MASTER)
+    assert servers.script(REPLICA, "accept-loss.sh").wait(10) == 0
+    until(lambda: accepts(SECOND), 40, "the replica leads")
+
+
+@pytest.fixture
+def superseded(servers: Set) -> Set:
+    """The first master is frozen and no Sentinel tries to demote it any more. Its successor has written alone."""
+    Path(servers.variables("sentinel-0")["FILES"], "demote.sh").write_text(
+        (CHART / "files/sentinel/demote.sh").read_text().replace("+ 50", "+ 0")
+    )
+    servers.signal(MASTER, signal.SIGSTOP)
+    until(lambda: accepts(SECOND, "alone") and named() == {SECOND}, 30, "the promoted replica takes a write")
+    never(lambda: not accepts(SECOND), 4)  # the write is in its file, and demote.sh has ended
+    return servers
+
+
+def promote_the_old_master(servers: Set) -> None:
+    """Thaw the first master, but its lease.pl only when the Sentinels have chosen it."""
+    os.kill(servers.pid_of("redis-server", MASTER)[0], signal.SIGCONT)
+    until(lambda: named() == {FIRST}, 40, "the Sentinels name the old master")
+    servers.signal(MASTER, signal.SIGCONT)
+    never(lambda: accepts(FIRST), 3)
+
+
+@pytest.mark.parametrize("is_killed", [True, False])
+def test_an_old_master_that_the_sentinels_promote_gives_way_to_the_lone_one(superseded: Set, is_killed: bool) -> None:
+    superseded.stop(REPLICA) if is_killed else superseded.signal(REPLICA, signal.SIGSTOP)
+    promote_the_old_master(superseded)
+    superseded.start(REPLICA) if is_killed else superseded.signal(REPLICA, signal.SIGCONT)
+    until(lambda: is_complete(SECOND) and named() == {SECOND} and may_lead(FIRST), 40, "the lone master leads again")
+    assert answer(FIRST, "GET", "alone") == "written"
+
+
+def test_an_operator_can_let_an_old_master_lead_that_has_stepped_down(superseded: Set) -> None:
+    superseded.stop(REPLICA)
+    promote_the_old_master(superseded)
+    until(lambda: role(FIRST) == "slave", 20, "it has stepped down")
+    assert superseded.script(MASTER, "accept-loss.sh").wait(10) == 0
+    until(lambda: accepts(FIRST), 30, "the old master leads")
 
 
 def test_a_lone_master_that_lost_its_disk_says_so_and_makes_way(alone: Set) -> None:

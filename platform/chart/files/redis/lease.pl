@@ -1,14 +1,18 @@
 #!/usr/bin/perl
-# lease.pl SELF SET: lets a master write without a replica, and keeps a replica that missed those writes from being
-# promoted. SELF is this server's announced address. Environment: as start.sh.
+# lease.pl SELF SET OWN: lets a master write without a replica, and keeps a server that missed those writes from
+# replacing it. SELF is this server's announced address. Environment: as start.sh.
 #
 # The lease is a connection that Redis counts as a replica for min-replicas-to-write. It is renewed only while a majority
 # of the Sentinels confirms this master, so Redis itself ends it if this program hangs. It acknowledges offset 0, so WAIT
 # never counts it, and it announces an invalid port, so the Sentinels ignore it.
 #
 # Before the first such write, that majority records that the master is alone. A Sentinel stores only its settings, so
-# the record is `parallel-syncs 2`. The master clears it when a replica has caught up. A replica refuses its promotion
-# unless a majority has no record. An ACL does that, because the Sentinels would see a new priority seconds later.
+# the record is `parallel-syncs OWN`, a number that stands for this server. The master clears it when a replica has
+# caught up. A replica refuses its promotion unless a majority has no other server's record. An ACL does that, because
+# the Sentinels would see a new priority seconds later.
+#
+# An old master that was cut off or frozen cannot refuse: the Sentinels take its role as a finished promotion. So it gets
+# no lease and steps down, while the record's owner refuses to follow it and asks for another failover.
 use strict;
 use warnings;
 use IO::Select;
@@ -17,7 +21,7 @@ use IPC::Open3;
 use List::Util qw(any max);
 
 use constant {
-    TOGETHER => 1, ALONE => 2,    # the values of parallel-syncs
+    TOGETHER => 1, UNNAMED => 2,    # parallel-syncs without a record, and with one of version 0.2.0, which has no owner
     CALM_S => 0.3, URGENT_S => 0.05,    # the time between two looks, while nothing or something is about to change
     OBJECTION_S => 0.15,    # the time for a Sentinel to report a failover, after the replica has gone
     CONFIRMED_S => 1,       # the age up to which an answer renews the lease
@@ -25,12 +29,12 @@ use constant {
     SILENT_S => 3,          # the time after which a Sentinel's last answer says nothing
 };
 
-my ($self, $number) = @ARGV;
+my ($self, $number, $own) = @ARGV;
 my $set = "set-$number";
 my @sentinels = map { { address => s/.*=//r, retry_at => 0 } } split ' ', $ENV{SENTINELS};
 my $majority = int(@sentinels / 2) + 1;
-my ($server, $lease, $renewed_at, $alone_since, $missed_up_to, $refuses, $last_said);
-my ($started_at, $sent_away_at) = (now(), 0);
+my ($server, $lease, $renewed_at, $alone_since, $missed_up_to, $saw_record, $refuses, $last_said);
+my ($started_at, $sent_away_at, $reclaimed_at) = (now(), 0, 0);
 
 sub now {
     open my $uptime, '<', '/proc/uptime' or die "/proc/uptime: $!\n";
@@ -45,7 +49,7 @@ sub report {
 
 sub encoded { return join '', '*' . @_ . "\r\n", map { '$' . length() . "\r\n$_\r\n" } @_ }
 
-# Returns the server's answer to a command, which must be a status, a number, a text or a list of words.
+# Returns the server's answer to a command, which must be a status, a number, a text or a list of words or statuses.
 sub command {
     my ($socket, @words) = @_;
     syswrite $socket, encoded(@words);
@@ -54,6 +58,7 @@ sub command {
         die "is refused $words[0]: $1\n" if $answer =~ /^-(.*)\r\n/;
         return $answer if $answer =~ /^[+:].*\r\n/ or $answer =~ /^\$(\d+)\r\n/ && length $answer >= $+[0] + $1 + 2;
         return $answer if $answer =~ /^\*(\d+)\r\n/ and $answer =~ tr/\n// > 2 * $1;
+        return $answer if $answer =~ /^\*(\d+)\r\n\+/ and $answer =~ tr/\n// > $1;
     }
     die "\n";    # it is starting or frozen, or a Sentinel has closed its connections
 }
@@ -67,14 +72,13 @@ sub connected {
 
 # Each Sentinel has a redis-cli of its own, which speaks TLS, and may hang in a DNS query without delaying the others.
 sub ask {
-    my ($sentinel, $record) = @_;
+    my ($sentinel, @commands) = @_;
     hang_up($sentinel) if $sentinel->{asked_at} and now() - $sentinel->{asked_at} > SILENT_S;
     return if $sentinel->{asked_at} or now() < $sentinel->{retry_at};
     my @client = ('redis-cli', '--csv', '-h', $sentinel->{address}, '-p', 26379);
     $sentinel->{pid} //= open3($sentinel->{input}, $sentinel->{output}, undef, @client);
     @$sentinel{qw(asked_at heard)} = (now(), '');
-    my $change = $record ? "SENTINEL SET $set parallel-syncs $record\n" : '';
-    syswrite $sentinel->{input}, "${change}SENTINEL MASTER $set\n";
+    syswrite $sentinel->{input}, join '', map {"SENTINEL $_\n"} @commands, "MASTER $set";
 }
 
 sub hang_up {
@@ -117,7 +121,15 @@ sub views_since {
     return grep { $_ and $_->{at} >= $moment } map { $_->{view} } @sentinels;
 }
 
-sub says_alone { return $_[0]{'parallel-syncs'} == ALONE }
+sub says_alone { return $_[0]{'parallel-syncs'} != TOGETHER }
+sub is_own     { return $_[0]{'parallel-syncs'} == $own }
+sub is_foreign { return $_[0]{'parallel-syncs'} > UNNAMED && !is_own($_[0]) }
+
+# Returns whether a majority of the Sentinels has a view that meets the condition.
+sub most :prototype(&@) {
+    my ($condition, @views) = @_;
+    return (grep { $condition->() } @views) >= $majority;
+}
 
 # Returns the views that confirm this master; none if they are no majority, or a Sentinel is replacing it or has done so.
 sub confirming {
@@ -131,11 +143,11 @@ sub confirming {
 sub record {
     my ($value, @views) = @_;
     for my $sentinel (grep { $_->{view} and $_->{view}{'parallel-syncs'} != $value } @sentinels) {
-        ask($sentinel, $value) if any { $_ == $sentinel->{view} } @views;
+        ask($sentinel, "SET $set parallel-syncs $value") if any { $_ == $sentinel->{view} } @views;
     }
 }
 
-sub refuse_promotion {
+sub keep_role {
     my ($wanted) = @_;
     return if defined $refuses and $refuses == $wanted;
     command($server, qw(ACL SETUSER default), map { ($wanted ? '-' : '+') . $_ } qw(slaveof replicaof));
@@ -167,15 +179,50 @@ sub send_writers_away {
     }
 }
 
+# A replica of itself keeps its data and gives it to no other server. `follow` then finds its master.
+sub step_down {
+    keep_role(0);
+    command($server, 'REPLICAOF', $self, 6379);
+    keep_role(1);
+    command($server, qw(CLIENT KILL TYPE normal));
+    report('steps down: another master has written alone');
+}
+
+# Without this, the Sentinels would wait over 20 s before they replace a master that has stepped down.
+sub reclaim {
+    my (@views) = @_;
+    return if now() - $reclaimed_at < SILENT_S or any { $_->{ip} eq $self or $_->{flags} =~ /failover_in_progress/ } @views;
+    my @idle = grep { $_->{pid} and !$_->{asked_at} } @sentinels or return;
+    $reclaimed_at = now();
+    ask($idle[ rand @idle ], "FAILOVER $set");
+}
+
+# Sentinel skips a replica whose link broke ten down-after periods before its master went down (sentinelSelectSlave),
+# even after accept-loss.sh. A change of role resets that time. Without a record, another replica may have newer writes.
+sub stand_for_promotion {
+    my ($info, @views) = @_;
+    return if !$saw_record and any { $_->{'num-slaves'} > 1 } @views;
+    my $detached_ms = 1000 * $info->{master_link_down_since_seconds};
+    return unless any { $_->{flags} =~ /o_down/ and $detached_ms - $_->{'s-down-time'} > 9 * $_->{'down-after-milliseconds'} } @views;
+    command($server, @$_) for ['MULTI'], [qw(REPLICAOF NO ONE)], [ 'REPLICAOF', $info->{master_host}, 6379 ], ['EXEC'];
+}
+
 # Each of the next three does what one state needs, and returns whether a change is near.
 sub lead_alone {
     my ($info, @silent) = @_;
     undef $missed_up_to;
     $alone_since //= now();
     return 1 if now() - $alone_since < OBJECTION_S;
-    my @views = confirming(views_since(max($alone_since, now() - CONFIRMED_S)));
-    record(ALONE, @views);
-    if ((grep { says_alone($_) } @views) >= $majority) {
+    my @heard = views_since(max($alone_since, now() - CONFIRMED_S));
+    if (now() - $alone_since > CONFIRMED_S and most { is_foreign($_) } @heard) {    # after a hand-over, the owner attaches sooner
+        step_down();
+        return 1;
+    }
+    reclaim(@heard) if most { is_own($_) } @heard;
+    my @views = confirming(@heard);
+    record($own, @views) if most { !is_foreign($_) } @heard;
+    if (most { is_own($_) } @views) {
+        keep_role(1);
         renew($info);
         return 0;
     }
@@ -204,14 +251,20 @@ sub follow {
     my ($master, $is_attached) = ($info->{master_host}, $info->{master_link_status} eq 'up');
     my @views = views_since(now() - SILENT_S);
     return 1 if @views < $majority and now() - $started_at < SILENT_S;    # start.sh has just asked them
-    my $is_current = (grep { !says_alone($_) } @views) >= $majority;
+    my $is_current = most { !says_alone($_) or is_own($_) } @views;
+    $saw_record = !$is_attached && ($saw_record || any { says_alone($_) } @views);
     my ($named) = map { $_->{ip} } sort { $b->{'config-epoch'} <=> $a->{'config-epoch'} } @views;
+    my $is_agreed = most { $_->{ip} eq $named } @views;
     # The Sentinels cannot redirect a replica that refuses them.
-    if (!$is_current and !$is_attached and (grep { $_->{ip} eq $named } @views) >= $majority and !any { $_ eq $named } $master, $self) {
-        refuse_promotion(0);
+    if (!$is_current and !$is_attached and $is_agreed and !any { $_ eq $named } $master, $self) {
+        keep_role(0);
         command($server, 'REPLICAOF', $named, 6379);
     }
-    refuse_promotion($is_current ? 0 : 1);
+    keep_role($is_current ? 0 : 1);
+    # It stepped down, and accept-loss.sh has run since. The Sentinels do not promote the server that they already name.
+    if ($is_current and $is_agreed and $named eq $self and $master eq $self) { command($server, qw(REPLICAOF NO ONE)) }
+    elsif ($is_current and !$is_attached) { stand_for_promotion($info, @views) }
+    $master = 'the lone master' if $master eq $self;
     if ($is_current) { report('may be promoted') }
     elsif (!any { says_alone($_) } @views) { report('refuses to be promoted until a majority of the Sentinels answers') }
     elsif (!any { $_->{flags} =~ /s_down/ } @views) { report("refuses to be promoted until it has caught up with $master") }
@@ -224,7 +277,7 @@ sub look {
     my $text = command($server, qw(INFO replication));
     my %info = $text =~ /^(\w+):(.*)\r$/mg;
     return follow(\%info) if $info{role} ne 'master';
-    refuse_promotion(0);
+    keep_role(0) if most { !is_own($_) } views_since(now() - CONFIRMED_S);
     my @replicas = grep { $_->{ip} ne 'lease' and $_->{state} eq 'online' }
         map { +{ /(\w+)=([^,]*)/g } } @info{ grep { /^slave\d+$/ } keys %info };
     my @in_touch = grep { $_->{lag} < 2 } @replicas;    # whole seconds, and a replica reports once a second

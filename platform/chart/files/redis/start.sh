@@ -78,12 +78,12 @@ is_alone() {
 recorded() {
   [ "$(for sentinel in $SENTINELS; do
     timeout 1 redis-cli --csv -h "${sentinel#*=}" -p 26379 SENTINEL MASTER "set-$SET" 2>/dev/null || true
-  done | grep -c "\"parallel-syncs\",\"$1\"")" -ge "$(majority)" ]
+  done | grep -Ec "\"parallel-syncs\",\"$1\"")" -ge "$(majority)" ]
 }
 
-# No replica can replace a master that wrote alone.
+# No replica can replace a master that wrote alone. Version 0.2.0 recorded 2 for any master.
 wrote_alone() {
-  recorded 2
+  recorded "(2|$OWN)"
 }
 
 # The supervisor restarts a dead master before the Sentinels have noticed, and they still name it. An immediate start
@@ -117,20 +117,23 @@ last_leader() {
   sed -n 's/^replicaof "\{0,1\}\([^" ]*\)"\{0,1\} .*/\1/p' "$CONF" | tail -n 1
 }
 
+give_up_lone_writes() {
+  say "has lost its data, and with it the only copy of the writes that it took alone"
+  "$FILES/accept-loss.sh"
+}
+
 # First start, without any old data. The Sentinels may only know their own first configuration.
 decide_first() {
   view=$1
   # shellcheck disable=SC2086
   set -- $view
   if [ -n "${2:-}" ] && [ "$2" != "$SELF" ]; then
+    ! recorded "$OWN" || give_up_lone_writes
     LEADER=$2
     say "starts as replica of $LEADER: the Sentinels name it (first start here)"
   elif [ "${5:-0}" -gt 0 ]; then
     # The replica would copy an empty master: let the Sentinels promote the replica first.
-    if wrote_alone; then
-      say "has lost its data, and with it the only copy of the writes that it took alone"
-      "$FILES/accept-loss.sh"
-    fi
+    ! wrote_alone || give_up_lone_writes
     view=$(wait_for_failover "$view")
     # shellcheck disable=SC2086
     set -- $view
@@ -165,6 +168,9 @@ decide_again() {
   set -- $view
   if [ "$2" = "$SELF" ]; then
     say "starts in place as master: no failover within $(($(now_ms) - began)) ms"
+  elif recorded "$OWN"; then
+    RECLAIMS=yes
+    say "starts as master: the Sentinels name $2, which lacks the writes that this server took alone"
   else
     LEADER=$2
     say "starts as replica of $LEADER: the Sentinels name it (waited $(($(now_ms) - began)) ms)"
@@ -231,8 +237,10 @@ until_filled() {
   say "has its master's data and may be promoted"
 }
 
-# A replica that may have missed writes starts without the commands that promote it. lease.pl allows them again.
-unpromotable() {
+# A replica that may have missed writes starts without the commands that change its role, and so does a lone master that
+# the Sentinels would demote. lease.pl allows them again.
+fixed_role() {
+  [ -n "$LEADER$RECLAIMS" ] || return 0
   ! recorded 1 || return 0
   echo "user default on #$(printf %s "$password" | sha256sum | cut -c 1-64) ~* &* +@all -slaveof -replicaof"
 }
@@ -254,7 +262,7 @@ replica-priority $(priority)
 requirepass "$password"
 masterauth "$password"
 ${LEADER:+replicaof $LEADER 6379}
-${LEADER:+$(unpromotable)}
+$(fixed_role)
 $("$FILES/redis-tls.sh" 6379)
 CONF
 }
@@ -262,6 +270,8 @@ CONF
 umask 077
 mkdir -p "$DATA"
 SELF=$(self)
+OWN=$(($(printf %s "$INSTANCE" | cksum | cut -d ' ' -f 1) % 1000000000 + 3)) # this server in the Sentinels' record
+RECLAIMS=
 LEADER=
 if [ -e "$CONF" ]; then
   decide_again
@@ -278,7 +288,7 @@ mv "$CONF.new" "$CONF"
 rm -f "$STOPPED"
 "${REDIS_SERVER:-redis-server}" "$CONF" &
 SERVER=$!
-setpriv --pdeathsig KILL "$FILES/lease.pl" "$SELF" "$SET" &
+setpriv --pdeathsig KILL "$FILES/lease.pl" "$SELF" "$SET" "$OWN" &
 LEASE=$!
 [ ! -e "$DATA/empty" ] || until_filled &
 [ -z "${TRUSTED_CA-}" ] || "$FILES/on-renewal.sh" "$FILES/renew.sh" &

@@ -27,14 +27,13 @@ while still_leads; do
   case $(ask "INFO replication") in
   *role:slave*) exit 0 ;;
   *role:master*)
-    # The same commands as Sentinel's.
+    # The same commands as Sentinel's. A master that has written alone refuses them (redis/lease.pl).
     ask "MULTI
 REPLICAOF $NEW 6379
 CONFIG REWRITE
 CLIENT KILL TYPE normal SKIPME yes
 CLIENT KILL TYPE pubsub
-EXEC" >/dev/null
-    echo "demote.sh: $INSTANCE has $OLD follow $NEW, the new master of $SET"
+EXEC" | grep -q EXECABORT || echo "demote.sh: $INSTANCE has $OLD follow $NEW, the new master of $SET"
     ;;
   esac
   [ "$PART" = leader ] && [ "$(date +%s)" -lt "$deadline" ] || exit 0

@@ -10,7 +10,7 @@
 # failover may take (votes 1 s, start spread 1 s, INFO 1 s, hello 2 s: 5 s), a second Sentinel would start another
 # failover during the first; a higher value makes a split vote more expensive. Hence 3 s.
 # down-after: 1 s can cause a second failover on a loaded machine; 2 s tolerates two lost pings.
-# parallel-syncs: the Redis servers set it to 2 while a master writes alone (redis/lease.pl).
+# parallel-syncs: a master sets it to a number of its own while it writes alone (redis/lease.pl).
 # announce-ip: never a name. Other Sentinels would look it up for every hello message, and answer nobody until the DNS
 # has answered. They recognise a Sentinel with a new address by its id, which follows from its name: after a lost disk
 # they would otherwise count it twice.
