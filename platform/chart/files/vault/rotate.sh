@@ -9,7 +9,7 @@ exec {nothing}<> <(:)
 while ! read -rt 10 -u "$nothing"; do
   for file in "${@:2}"; do
     size=$(stat -c %s "$file" 2>/dev/null) || continue
-    if ((size > ${VAULT_AUDIT_MAX_MB:-64} << 20)) && mv -f "$file" "$file.1"; then
+    if ((size > 10#${VAULT_AUDIT_MAX_MB:-64} << 20)) && mv -f "$file" "$file.1"; then
       true >>"$file" || true # a server that does not audit now would not create it
       kill -HUP "$1"
     fi
