@@ -35,6 +35,8 @@ ROUND_CORES = 1.0
 SPARE_CORES = {FULL: 2 * ROUND_CORES, HALF: 0.4 * ROUND_CORES, QUARTER: 0.0}
 """The spare cores that each pace needs. The full one leaves room for cores that become half as fast."""
 _SHARES = {FULL: "full", HALF: "halved", QUARTER: "quartered", LIGHTEST: "the lightest"}
+MOST_CHANGES = 6
+"""After this many changes, a run's rates only fall, because each change restarts the clients."""
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
 LEAST_LOAD, MOST_LOAD, MOST_ON_PATHS = 2, 5000, 1000
@@ -69,7 +71,7 @@ class Rates:
     given: dict[str, float] = field(default_factory=dict)
     """The rates that the platform's settings state, by their keys."""
     changes: tuple[str, ...] = ()
-    """When and why the run lowered its rates, a sentence each."""
+    """When and why the run changed its rates, a sentence each."""
     load: float = 0.0
     """The requests a second that the user has set. The logins and each of the user's paths get an equal part."""
     capacity: float | None = None
@@ -228,11 +230,25 @@ def lower(run: Path, pace: int, when: str, slowness: float) -> bool:
     before = of_run(run)
     if pace <= before.pace or "pace" in before.given:
         return False
-    change = f"The rates were {_SHARES[before.pace]} at first, and {_SHARES[pace]} {when}"
-    why = f"because work took {slowness:.1f} times as long as on the reference machine"
-    after = replace(before.at(pace), changes=(*before.changes, f"{change}, {why}"))
-    text_files.write_text(run / RUN, json.dumps(read_object(run / RUN, {}) | after.facts(), indent=1))
+    _change(run, before, pace, f"{when}, because work took {slowness:.1f} times as long as on the reference machine")
     return True
+
+
+def rise(run: Path, when: str) -> bool:
+    """Go up one pace, and return whether it changed. Only a run that began at full rates gets more than half."""
+    before = of_run(run)
+    first = HALF if before.spare_cores is None else min(pace_for(before.spare_cores), HALF)
+    if before.pace <= first or "pace" in before.given or len(before.changes) >= MOST_CHANGES:
+        return False
+    quicker = max(pace for pace in _SHARES if pace < before.pace)
+    _change(run, before, quicker, f"{when}, because the machine had time to spare")
+    return True
+
+
+def _change(run: Path, before: Rates, pace: int, why: str) -> None:
+    start = "They were" if before.changes else f"The rates were {_SHARES[before.pace]} at first, and"
+    after = replace(before.at(pace), changes=(*before.changes, f"{start} {_SHARES[pace]} {why}"))
+    text_files.write_text(run / RUN, json.dumps(read_object(run / RUN, {}) | after.facts(), indent=1))
 
 
 def for_all_sets(path: str) -> str:

@@ -120,6 +120,8 @@ class Streams:
         """Whether the clients no longer have the run's rates, so that the next round needs new ones."""
         self._starved = 0.0
         """The machine's slowness if the last round left it no CPU; otherwise 0."""
+        self._had_room = False
+        """Whether the last round had spare CPU and no slow stretch."""
         self.with_logins = False
 
     def __enter__(self) -> Streams:
@@ -159,11 +161,14 @@ class Streams:
         return max(SETTLES_WITHIN, 3 * FEWEST * slowest)
 
     def follow_machine(self, when: str) -> bool:
-        """Lower the run's rates if the machine is too slow for them; return whether the clients are outdated."""
+        """Fit the run's rates to the machine's speed; return whether the clients are outdated."""
         if not self.outdated and (slowness := self.gauge.stays_slow()):
             starved = max(self._starved, self.gauge.starved(self.usage))
             pace = rates.LIGHTEST if starved >= _OVERLOADS else rates.QUARTER if starved else rates.pace_at(slowness)
             self.outdated = rates.lower(self._run, pace, when, slowness)
+        elif not self.outdated and self._had_room:
+            self.outdated = rates.rise(self._run, when)
+        self._had_room = False
         self.outdated |= self._lightened
         return self.outdated
 
@@ -208,6 +213,7 @@ class Streams:
         self._spans[folder] = Span(self._calm_since, injecting)
         self._recovered = self.watch if normal else None
         self._starved = self.gauge.starved(self.usage)
+        self._had_room = not (self.gauge.was_slow(self.usage.since) or self.usage.saturated())
         self.count_from_here()
 
     def read_stock_writes(self) -> tuple[list[Operation], list[FinalRead]]:

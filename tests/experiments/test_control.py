@@ -122,6 +122,21 @@ def test_only_a_machine_that_stays_slow_lowers_the_rates(
     assert rates.of_run(tmp_path).pace == (rates.QUARTER if lowered else rates.FULL)
 
 
+@pytest.mark.parametrize(("saturated", "expected"), [(False, [4, 2, 2]), (True, [16, 16, 16])])
+def test_the_rates_rise_again_after_each_round_with_time_to_spare(
+    saturated: bool, expected: list[int], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Usage, "saturated", lambda _: saturated)
+    experiment: Any = SimpleNamespace(component="vault", name="vault-leader-kill")
+    rates.lower(tmp_path, rates.LIGHTEST, "at once", 4)
+    for pace in expected:
+        clients = streams.Streams(experiment, tmp_path, experiment)
+        assert not clients.follow_machine("before a round")
+        clients.recovered(tmp_path, 0, normal=False)
+        clients.follow_machine("after a round")
+        assert rates.of_run(tmp_path).pace == pace
+
+
 def test_the_lightest_load_of_a_round_needs_new_clients_but_lowers_no_rate(tmp_path: Path) -> None:
     experiment: Any = SimpleNamespace(component="vault", name="vault-leader-kill")
     clients = streams.Streams(experiment, tmp_path, experiment)
