@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import ABOUT_LEADERS, about_data, ignored, not_ignored, only_late, to_repeat
+from chaosblink.judgement.reruns import ABOUT_LEADERS, about_data, is_late, to_repeat
 from chaosblink.judgement.verdicts import Verdict, Word
 
 
@@ -58,18 +58,15 @@ def test_a_good_run_needs_no_second_one(tmp_path: Path) -> None:
 LATE: tuple[str, str, Word] = ("redis-master-kill", "redis-writes-back", "fail")
 
 
-def test_on_a_slow_machine_late_times_cause_no_rerun_and_no_failure(tmp_path: Path) -> None:
+def test_on_a_slow_machine_late_times_cause_no_rerun(tmp_path: Path) -> None:
     run = _judged(tmp_path, LATE, ("vault-leader-kill", "vault-writes-back", "pass"))
     assert to_repeat(run) == ("redis-master-kill",)
     assert to_repeat(run, slow_machine=True) == ()
-    assert [verdict.promise for verdict in only_late(run)] == ["redis-writes-back"]
-    assert ignored(only_late(run)).endswith("--slow-machine ignores: redis-writes-back in redis-master-kill")
-    assert not not_ignored(run)
 
 
-def test_on_a_slow_machine_the_promise_that_fails_the_run_is_named(tmp_path: Path) -> None:
-    run = _judged(tmp_path, LATE, ("vault-leader-kill", "vault-writes-back", "unknown"))
-    assert not_ignored(run).startswith("--slow-machine does not ignore: vault-writes-back in vault-leader-kill (")
+def test_a_known_loss_neither_causes_nor_prevents_a_rerun(tmp_path: Path) -> None:
+    run = _judged(tmp_path, LATE, ("vault-leader-kill", "nothing-acknowledged-is-lost", "fail"))
+    assert to_repeat(run, known=["vault-leader-kill/nothing-acknowledged-is-lost"]) == ("redis-master-kill",)
 
 
 @pytest.mark.parametrize(("time", "repeated"), [("fail", ()), ("not timed", ()), ("pass", ("vault-leader-kill",))])
@@ -89,10 +86,9 @@ def test_no_second_run_makes_up_for_a_late_time_of_a_strict_run(
     ],
     ids=["data was lost", "it is unknown", "it never came back"],
 )
-def test_a_slow_machine_excuses_nothing_else(
-    tmp_path: Path, broken: tuple[str, str, Word], measured: float | None
-) -> None:
-    assert only_late(_judged(tmp_path, LATE, broken, measured=measured)) == []
+def test_a_slow_machine_excuses_nothing_else(broken: tuple[str, str, Word], measured: float | None) -> None:
+    [promise] = [each for each in promises.load() if each.id == broken[1]]
+    assert not is_late(broken[2], {"rounds": [20_000, measured]}, promise.checker)
 
 
 def test_the_data_checkers_exist_and_judge_no_times() -> None:

@@ -22,7 +22,7 @@ SUBJECTS = {
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
     "How much load": ("--load", "--find-load"),
     "Which platform": ("--platform", "--yes", "--name", "--context"),
-    "What fails the run": ("--confirm", "--strict", "--slow-machine"),
+    "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known"),
     "Earlier runs": ("--baseline", "--history"),
 }
 """The options of `run`. Any other is under "Other options"."""

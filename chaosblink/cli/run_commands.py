@@ -42,6 +42,8 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
             kind = {"type": Duration(whole=True)}
         elif choice.name == "load":
             kind = {"metavar": "RATE"}
+        elif choice.name == "known":
+            kind = {"metavar": "FILE"}
         elif choice.name == "experiments":
             kind = {"multiple": True, "metavar": "NAME", "shell_complete": completion.experiments}
         elif isinstance(choice.default, tuple):
@@ -69,7 +71,7 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
 
     With --confirm, the second run gets its own report; lost data fails without a second run.
     If a busy or slow machine explains a missed time limit, that fails the run only with --strict.
-    With --slow-machine, a run fails only if data is lost, a service never recovers or a verdict is unknown.
+    With --slow-machine, missed time limits never fail the run.
     Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when no run was possible.
     """
     if not file:
@@ -144,12 +146,13 @@ def report(run: Path, promises: Path | None, baseline: Path | None, history: Pat
     """Judge a run again from its folder alone, write its report and print the verdict.
 
     A run is judged by the promises stored with it; `--promises FILE` uses others instead.
-    Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when the folder has no run.
+    The exit code is that of the run, or 2 when the folder has no run.
     """
     from chaosblink.judgement.promises import ask
     from chaosblink.judgement.recorded_run import check_folder
     from chaosblink.report.earlier import Earlier, check_distinct
-    from chaosblink.report.publish import kept, print_table, publish
+    from chaosblink.report.outcome import decide
+    from chaosblink.report.publish import print_table, publish
 
     check_folder(run)
     check_distinct(baseline, run)
@@ -159,7 +162,7 @@ def report(run: Path, promises: Path | None, baseline: Path | None, history: Pat
     page = publish(run, earlier)
     print_table(run)
     click.echo(f"report: {page}")
-    sys.exit(earlier.exit_code(run) if kept(run) else 1)
+    sys.exit(decide(run).code)
 
 
 def folder_for_report(run: Path) -> Path:
@@ -191,11 +194,12 @@ def combine(
 
     The runs must have the same commit, target, values, server versions and promises. Their folders are not changed.
     Name all experiments with --expect, so that a folder that is missing cannot go unnoticed.
-    Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when the runs do not fit.
+    The exit code is that of one such run, or 2 when the runs do not fit.
     """
     from chaosblink.report import combining
     from chaosblink.report.earlier import Earlier
-    from chaosblink.report.publish import kept, print_table, publish
+    from chaosblink.report.outcome import decide
+    from chaosblink.report.publish import print_table, publish
 
     if wrong := [name for name in expect if not combining.is_name(name)]:
         raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")
@@ -214,7 +218,7 @@ def combine(
     if absent:
         click.echo(f"no folder has {', '.join(absent)}")
     click.echo(f"report: {page}")
-    sys.exit(earlier.exit_code(run) if kept(run) else 1)
+    sys.exit(decide(run).code)
 
 
 def _new_folder(into: Path | None, inputs: tuple[Path, ...], target: str) -> Path:

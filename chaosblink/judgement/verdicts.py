@@ -11,7 +11,7 @@ from statistics import median
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink.judgement import not_timed, own_making, slowness, unbegun
+from chaosblink.judgement import not_timed, own_making, own_tests, slowness, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import disturbance, stalled_ms
@@ -87,13 +87,18 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     verdicts = [_nothing("", "plan", f"{unplanned}: planned rounds may be missing")] if unplanned else []
     for experiment in recorded.experiments:
         verdicts += judge_experiment(recorded, experiment, known)
-    verdicts += _conformance(run)
+    verdicts += [*_conformance(run), *map(_of_test, own_tests.read(run))]
     if why := recorded.plan.get(STOPPED):
         stopped = _nothing("", MACHINE_CARRIES, str(why))
         verdicts.append(replace(stopped, sentence="This machine can carry the platform", verdict="not timed"))
     if not verdicts:
         verdicts.append(_nothing("", "plan", "the run holds no experiment"))
     return verdicts
+
+
+def _of_test(test: own_tests.Result) -> Verdict:
+    blank, sentence = _nothing(test.experiment, test.name, test.message), f"{test.name} passes"
+    return replace(blank, sentence=sentence, component=own_tests.TESTS, verdict=test.result, seconds=test.seconds)
 
 
 def _conformance(run: Path) -> list[Verdict]:

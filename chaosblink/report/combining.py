@@ -15,11 +15,13 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
-from chaosblink.judgement import promises
+from chaosblink.judgement import own_tests, promises
 from chaosblink.judgement.checkers.rounds import TIMELINE
 from chaosblink.judgement.recorded_run import PLAN, RUN, Run, check_folder, read_run
 from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
+from chaosblink.report import circumstances, outcome
 from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
+from chaosblink.report.known import Known
 from chaosblink.signoff.snapshot import NO_VERSION, started
 
 SHARDS = "shards"
@@ -82,6 +84,28 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
         _dump(folder / VERDICTS, [verdict for shard in shards for verdict in _verdicts(shard.run.folder / VERDICTS)])
     _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
     _dump(folder / RUN, _facts(shards))
+    for test in (test for shard in shards for test in own_tests.read(shard.run.folder)):
+        own_tests.record(folder, test.name, test.result, test.message, test.experiment, test.seconds)
+    _join_circumstances(shards, folder)
+
+
+def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
+    """Keep every shard's failures. A known failure that only some shards list covers only their experiments."""
+    every = [circumstances.read(shard.run.folder) for shard in shards]
+    with circumstances.changed(folder) as joined:
+        for shard, own in zip(shards, every, strict=True):
+            name = shard.run.folder.resolve().name
+            joined.failures += [replace(each, why=f"{name}: {each.why}") for each in own.failures]
+            joined.passed_again += own.passed_again
+            for entry in own.known:
+                joined.known.append(entry if all(entry in other.known for other in every) else _narrowed(entry, shard))
+        joined.known = list(dict.fromkeys(joined.known))
+
+
+def _narrowed(entry: Known, shard: Shard) -> Known:
+    keys = [outcome.key(row) for row in _verdicts(shard.run.folder / VERDICTS)]
+    covered = tuple(name for name in keys if any(waiver.covers(name) for waiver in entry.waivers))
+    return Known(covered, entry.until, entry.reason, entry.verdict)
 
 
 def is_name(name: str) -> bool:
@@ -187,6 +211,7 @@ def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
         if key in ALIKE or (key not in OWN and all(facts.get(key) == value for facts in every))
     }
     options = [facts.get("options") or {} for facts in every]
+    lenient = [told.get("slow_machine") for told, shard in zip(options, shards, strict=True) if shard.ran]
     each = {
         str(number): {"folder": shard.run.folder.resolve().name, "experiments": shard.ran}
         | {key: value for key, value in shard.run.facts.items() if key not in common}
@@ -197,6 +222,7 @@ def _facts(shards: Sequence[Shard]) -> dict[str, Any]:
         "seed": [facts.get("seed") for facts in every],
         "duration_s": round(sum(_seconds(shard.run) for shard in shards), 1),
         "options": _joined(options)
+        | ({"slow_machine": all(lenient)} if any(lenient) else {})
         | {flag: any(told.get(flag) for told in options) for flag in ("strict", "weakened")},
         "versions": _joined([facts.get("versions") or {} for facts in every], ignored=NO_VERSION),
         "machine": _joined([facts.get("machine") or {} for facts in every]),
@@ -234,7 +260,7 @@ def _copy(source: Path, copy: Path) -> None:
     """Copy a folder without its permissions, which may be read-only; links inside it stay links."""
     if not source.is_dir():
         return
-    copy.mkdir()
+    copy.mkdir(exist_ok=True)
     for entry in source.iterdir():
         if entry.is_dir() and not entry.is_symlink():
             _copy(entry, copy / entry.name)

@@ -17,10 +17,10 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import COMPARES, judge
-from chaosblink.report import comparison_view
+from chaosblink.report import circumstances, comparison_view
+from chaosblink.report.circumstances import NOT_WORSE, Failure
 from chaosblink.report.conditions import load, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
-from chaosblink.report.junit import add_failure
 from chaosblink.report.summary import Fault, Summary, summarise
 from chaosblink.report.verdict_view import NOT_RUN, Row, read_rows, sentence, word_of
 from chaosblink.signoff import signature, snapshot, trend
@@ -149,21 +149,17 @@ class Earlier:
                 trend.append(self.history, last)
         trend.write(folder / trend.TREND, trend.until(last, entries))
 
-    def exit_code(self, folder: Path) -> int:
-        """Return 1 if a figure is worse than in the named baseline; PlatformError if that cannot be told.
-
-        Both add a failed case to junit.xml. Broken promises are left to the run's own exit code, which respects
-        `--confirm`.
-        """
+    def judge(self, folder: Path, own: Snapshot) -> None:
+        """Store a failure if a figure is worse than in the named baseline, or if that cannot be told."""
         if not self.baseline:
-            return 0
-        compared = compare(self.baseline, snapshot_of(folder))
-        if compared.of(WORSE) or compared.obstacle:
-            add_failure(folder, "Nothing is worse than in the baseline", comparison_view.sentence(compared))
+            return
+        compared, promised = compare(self.baseline, own), "Nothing is worse than in the baseline"
         if compared.of(WORSE):
-            return 1
-        check_comparable(compared)
-        return 0
+            circumstances.fail(folder, Failure(NOT_WORSE, promised, comparison_view.sentence(compared), verdict="fail"))
+        elif compared.obstacle:
+            circumstances.fail(folder, Failure(NOT_WORSE, promised, _why_not(compared), 2))
+        else:
+            circumstances.clear(folder, NOT_WORSE)
 
 
 def check_distinct(baseline: Path | None, run: Path) -> None:
@@ -175,8 +171,12 @@ def check_distinct(baseline: Path | None, run: Path) -> None:
 def check_comparable(compared: Comparison) -> None:
     """Raise PlatformError with the reason if the runs, or some of their figures, cannot be compared."""
     if compared.obstacle:
-        step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
-        raise PlatformError(f"cannot compare: {compared.obstacle}; {step}")
+        raise PlatformError(_why_not(compared))
+
+
+def _why_not(compared: Comparison) -> str:
+    step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
+    return f"cannot compare: {compared.obstacle}; {step}"
 
 
 def _runs_before(folder: Path, own: Snapshot) -> list[Path]:

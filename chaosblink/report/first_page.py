@@ -34,6 +34,7 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         *(broken.sentence for broken, _ in reasons(summary.broken)),
         *("; ".join([why, *what]) for why, what in summary.not_run.items()),
         timed_again,
+        *summary.notes,
         *summary.left_behind,
         *summary.single_points.sentences(),
         summary.logins_through,

@@ -14,8 +14,9 @@ from typing import Any
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.promises import of_run
-from chaosblink.judgement.recorded_run import is_strict, read_object
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, amount, read_rows, sentence, word_of
+from chaosblink.judgement.recorded_run import read_object
+from chaosblink.report.outcome import Outcome, decide, key
+from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, amount, sentence, word_of
 
 FILE = "junit.xml"
 CONFORMANCE = "conformance"
@@ -27,49 +28,20 @@ _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 
 def junit(run: Path) -> Path:
     """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case."""
-    missing: list[str] = []
-    verdicts = read_rows(run, missing)
-    if all(word_of(verdict) in (NOT_RUN, NOT_TIMED) for verdict in verdicts):
-        why = "; ".join(missing) or "no promise was kept or broken"
-        verdicts.append({"sentence": "The run was judged", "verdict": UNKNOWN, "why": why})
+    outcome = decide(run)
     target = str(read_object(run / "run.json", {}).get("target", "local"))
     # CI systems track a test by its name, so a reworded promise keeps the released one.
     names = {promise.id: promise.on(target).case_name for promise in of_run(run)}
-    failing = (FAIL, UNKNOWN, NOT_TIMED) if is_strict(run) else (FAIL, UNKNOWN)
     suites = ElementTree.Element("testsuites", name="chaosblink")
     by_experiment: dict[str, list[dict[str, Any]]] = {}
-    for verdict in verdicts:
+    for verdict in outcome.rows:
         named = {"name": names.get(str(verdict.get("promise"))) or sentence(verdict)}
         by_experiment.setdefault(str(verdict.get("experiment") or RUN), []).append(verdict | named)
     for experiment, members in by_experiment.items():
         share = _seconds(run, experiment) / max(1, sum(word_of(verdict) != NOT_RUN for verdict in members))
         suite = ElementTree.SubElement(suites, "testsuite", name=_plain(experiment))
-        suite.extend([_case(experiment, verdict, share, failing) for verdict in members])
+        suite.extend([_case(experiment, verdict, share, outcome) for verdict in members])
     return _write(suites, run)
-
-
-def add_failure(run: Path, name: str, why: str) -> None:
-    """Add a failed case for something that fails the command although it is no promise."""
-    suites = _read(run)
-    suite = suites.find(f"testsuite[@name='{RUN}']")
-    if suite is None:
-        suite = ElementTree.SubElement(suites, "testsuite", name=RUN)
-    case = ElementTree.SubElement(suite, "testcase", classname=RUN, name=name, time="0.000")
-    ElementTree.SubElement(case, "failure", type=FAIL, message=_plain(why)).text = _plain(why)
-    _write(suites, run)
-
-
-def excuse_failures(run: Path, why: str) -> None:
-    """Turn every failed case into a skipped one that keeps its reason, because an option made the exit code 0."""
-    suites = _read(run)
-    for failure in suites.iter("failure"):
-        failure.tag, failure.text = "skipped", f"{why}: {failure.text}"
-        failure.attrib = {"message": f"{why}: {failure.get('message')}"}
-    _write(suites, run)
-
-
-def _read(run: Path) -> ElementTree.Element:
-    return ElementTree.parse(run / FILE if (run / FILE).exists() else junit(run)).getroot()
 
 
 def _write(suites: ElementTree.Element, run: Path) -> Path:
@@ -84,17 +56,20 @@ def _write(suites: ElementTree.Element, run: Path) -> Path:
     return run / FILE
 
 
-def _case(experiment: str, verdict: dict[str, Any], share: float, failing: tuple[str, ...]) -> ElementTree.Element:
+def _case(experiment: str, verdict: dict[str, Any], share: float, outcome: Outcome) -> ElementTree.Element:
     """Return a verdict's case; without a time of its own it has its `share` of the rounds, which served all cases."""
     seconds = share if verdict.get("seconds") is None else verdict["seconds"]
     word, why = word_of(verdict), _plain(str(verdict.get("why") or "no reason given"))
     time = f"{0 if word == NOT_RUN else seconds:.3f}"
     case = ElementTree.Element("testcase", classname=_plain(experiment), name=_plain(verdict["name"]), time=time)
-    if word in failing:
+    if key(verdict) in outcome.failing:
         message = f"{word}: {why}"
         ElementTree.SubElement(case, "failure", type=word, message=message).text = _plain(
             f"{message}\n{_details(verdict)}"
         )
+    elif excuse := outcome.let_pass.get(key(verdict)):
+        message = _plain(f"{excuse}: {word}: {why}")
+        ElementTree.SubElement(case, "skipped", message=message).text = _plain(f"{message}\n{_details(verdict)}")
     elif word in (NOT_RUN, NOT_TIMED):
         ElementTree.SubElement(case, "skipped", message=why).text = why
     return case

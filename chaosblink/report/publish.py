@@ -16,7 +16,7 @@ import jinja2
 from markupsafe import Markup
 
 from chaosblink import text_files
-from chaosblink.judgement.recorded_run import Run, is_strict, read_run
+from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report import comparison_view, conditions, first_page, likely_settings, served
 from chaosblink.report.downtime import downtimes
@@ -24,10 +24,11 @@ from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
 from chaosblink.report.figures import measure_run, measured_in_passing
 from chaosblink.report.junit import junit
+from chaosblink.report.outcome import decide
 from chaosblink.report.strip import strip
 from chaosblink.report.summary import FILE, alike, headline, read, reasons, summarise, with_promises, write
 from chaosblink.report.terminal import markdown, print_summary
-from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor, folds, read_rows, unbroken, whole
+from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor, folds, read_rows, unbroken
 from chaosblink.signoff import snapshot, trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
 from chaosblink.signoff.files import SIGNATURE, STATEMENT
@@ -47,7 +48,6 @@ def publish(run: Path, earlier: Earlier | None = None) -> Path:
     with _rare_collections():
         recorded = measured_in_passing(read_run(run))
         write_verdicts(run, recorded)
-        junit(run)
         return _render(recorded, earlier)
 
 
@@ -82,8 +82,8 @@ def mirror(run: Path, parent: Path) -> Path:
 
 
 def kept(run: Path) -> bool:
-    """Return whether a run succeeded: something was kept, nothing broken or unknown, and a strict run timed it all."""
-    return whole(read_rows(run, []), strict=is_strict(run)).succeeded
+    """Return whether a run's exit code is 0."""
+    return decide(run).code == 0
 
 
 def print_table(run: Path) -> None:
@@ -94,7 +94,7 @@ def print_table(run: Path) -> None:
 
 
 def render(run: Path, earlier: Earlier | None = None, decision: Decision | None = None) -> Path:
-    """Write index.html and its summary into the run folder, return the page; NotADirectoryError without a folder.
+    """Write index.html, its summary and junit.xml, and return the page; NotADirectoryError without a folder.
 
     Judges the run again when verdicts.json is missing. Files that are missing are named on the page.
     """
@@ -110,6 +110,11 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     run, experiments = measure_run(run)
     summary = summarise(run, verdicts, experiments)
     own = take(run, verdicts, experiments, summary)
+    if earlier and earlier.baseline:
+        earlier.judge(run.folder, own)
+        summary = summarise(run, verdicts, experiments)
+        own = replace(own, verdict=summary.verdict)
+    junit(run.folder)
     snapshot.write(run.folder / snapshot.FIGURES, own)
     if earlier:
         earlier.attach(run.folder, own)
@@ -134,7 +139,9 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         service=served.rows((fault.title, fault.service) for fault in summary.faults),
         warnings=conditions.warnings(run),
         likely_settings=likely_settings.sentences(run.facts.get("settings"), verdicts),
-        folds=folds(verdicts, {experiment.name: experiment.title for experiment in experiments}),
+        folds=folds(
+            decide(run.folder, verdicts).rows, {experiment.name: experiment.title for experiment in experiments}
+        ),
         experiments=[experiment_view(experiment, verdicts) for experiment in experiments],
         bracket=max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),
         bounds=conditions.bounds(run),

@@ -13,7 +13,8 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import check_folder
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.report.junit import junit
+from chaosblink.report.outcome import JUDGED, Outcome, decide
+from chaosblink.report.outcome import key as _key
 from chaosblink.report.publish import mirror, render
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, Row, read_rows, word_of
 from chaosblink.signoff import signature
@@ -43,9 +44,10 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
         if other := [name for name in shown if judged.get(name) != shown[name]]:
             step = "run `chaosblink report` on it and read the report again"
             raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
-        _check_waivers(decision, rows)
+        outcome = decide(draft, rows)
+        decision = _with_known(decision, outcome)
+        _check_waivers(decision, outcome.rows)
         decision = replace(decision, scope=_scope(rows))
-        junit(draft)
         try:
             render(draft, decision=decision)
         except text_files.FileError as error:  # the user can only repair the original
@@ -56,6 +58,16 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
         signature.sign(draft, Statement(decision, signed, with_lf), key)
         _install(draft, run, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
     return decision
+
+
+def _with_known(decision: Decision, outcome: Outcome) -> Decision:
+    """Add a waiver for each known failure that has not expired by today, unless the signer gave one."""
+    added = [
+        waiver
+        for name, waiver in outcome.known.items()
+        if decision.accepted and not waiver.expired and not any(own.covers(name) for own in decision.waivers)
+    ]
+    return replace(decision, waivers=[*decision.waivers, *added])
 
 
 def _scope(rows: list[Row]) -> Scope:
@@ -76,10 +88,6 @@ def _install(draft: Path, run: Path, files: list[str]) -> None:
 
 def _words(rows: list[Row]) -> dict[str, str]:
     return {_key(row): word_of(row) for row in rows}
-
-
-def _key(row: Row) -> str:
-    return f"{row['experiment']}/{row['promise']}"
 
 
 def _check_wording(decision: Decision) -> None:
@@ -107,11 +115,11 @@ def _check_waivers(decision: Decision, rows: list[Row]) -> None:
             raise PlatformError(f"the run has no promise {waiver.promise}{hint or '; verdicts.json lists them'}")
     if not decision.accepted:
         return
-    if {*words.values()} <= {NOT_RUN, NOT_TIMED}:
+    if f"/{JUDGED}" in words or {*words.values()} <= {NOT_RUN, NOT_TIMED}:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
     amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED)]
     if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
-        named = names(left)
+        named = names([key.lstrip("/") for key in left])
         if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):
             named += f" (could not be judged: {why.partition('; ')[0]})"
         elif all(words[key] == NOT_TIMED for key in left):

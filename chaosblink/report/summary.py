@@ -20,6 +20,7 @@ from chaosblink.report.answers import Answer, Application, applications, data, l
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
+from chaosblink.report.outcome import decide
 from chaosblink.report.single_points import SinglePoints, single_points
 from chaosblink.report.verdict_view import (
     FAIL,
@@ -33,7 +34,6 @@ from chaosblink.report.verdict_view import (
     counted,
     sentence,
     title,
-    whole,
     word_of,
 )
 
@@ -123,6 +123,10 @@ class Summary:
     single_points: SinglePoints = field(default_factory=SinglePoints)
     load: str = ""
     """The offered load, and how many arriving people could not log in."""
+    exit_code: int | None = None
+    """None in the summary of an earlier release."""
+    notes: list[str] = field(default_factory=list)
+    """What an option or the list of known failures lets pass."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -135,9 +139,8 @@ def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
 
 def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
     """Summarise a judged run; faults with a broken promise come first."""
-    options = run.facts.get("options") or {}
     left_out = run.plan.get("not_run") or {}
-    judged = whole(verdicts, bool(options.get("release")), bool(options.get("strict")), left_out)
+    judged, words = decide(run.folder, verdicts), [*map(word_of, verdicts)]
     promised = with_promises(run, verdicts)
     faults = [_fault(experiment, verdicts, promised.get(experiment.name, [])) for experiment in experiments]
     titles = {fault.experiment: fault.title for fault in faults}
@@ -145,8 +148,8 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
     return Summary(
         verdict=judged.word,
         sentence=judged.sentence,
-        kept=judged.counts[PASS],
-        promises=len(verdicts) - judged.counts[NOT_RUN],
+        kept=words.count(PASS),
+        promises=len(verdicts) - words.count(NOT_RUN),
         rounds=len(every),
         disturbed=sum(bool(one.disturbed) for one in every),
         duration=conditions.duration(run),
@@ -154,7 +157,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         commit=conditions.text(run.facts.get("commit"))[:40],
         when=conditions.moment(run.facts.get("wall")),
         faults=sorted(faults, key=lambda fault: ORDER.index(fault.verdict)),
-        broken=_broken(verdict for verdict in verdicts if verdict.get("experiment") not in titles),
+        broken=_broken(verdict for verdict in judged.rows if verdict.get("experiment") not in titles),
         not_run=_not_run(verdicts, left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
@@ -166,6 +169,8 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},
         advice=conditions.advice(run, verdicts) if judged.word == "INCONCLUSIVE" else "",
+        exit_code=judged.code,
+        notes=judged.notes,
         single_points=single_points(promised, experiments),
     )
 

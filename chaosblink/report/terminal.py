@@ -111,8 +111,8 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     console.print(Text("   ".join(headline(summary))))
     if summary.load:
         console.print(Text(summary.load))
-    if summary.advice:
-        console.print(Text(summary.advice, "yellow"))
+    for note in filter(None, [summary.advice, *summary.notes]):
+        console.print(Text(note, "yellow"), soft_wrap=note != summary.advice)
     for position, fault in enumerate(summary.faults):
         console.print()
         console.print(_table(fault, heading=position == 0))
@@ -181,8 +181,7 @@ def markdown(summary: Summary) -> Iterator[str]:
     yield " · ".join(map(plain, headline(summary)))
     if summary.load:
         yield f"\n{plain(summary.load)}"
-    if summary.advice:
-        yield f"\n{plain(summary.advice)}"
+    yield from (f"\n{plain(note)}" for note in [summary.advice, *summary.notes] if note)
     if summary.comparison:
         yield f"\n{plain(summary.comparison)}"
     yield from (f"\n{plain(line)}" for line in summary.single_points.sentences())

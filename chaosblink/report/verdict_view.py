@@ -1,11 +1,11 @@
-"""Prepares verdicts for readers: one word for the whole run, numbers with units, promises folded by component."""
+"""Prepares verdicts for readers: numbers with units, and promises folded by component."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Collection, Mapping
-from dataclasses import asdict, dataclass
+from collections.abc import Mapping
+from dataclasses import asdict
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -15,7 +15,7 @@ from chaosblink.components import KNOWN, Server
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.durability import WEAKER
-from chaosblink.judgement.verdicts import MACHINE_CARRIES, read_verdicts, write_verdicts
+from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.locations import EXPERIMENTS
 from chaosblink.report.canvas import is_number
 
@@ -32,20 +32,10 @@ NO_FIGURE = "\u2013"
 COMPONENTS = {
     "": "The run itself",
     "bystanders": "Stores that were not attacked",
+    "tests": "Tests",
     "clients": "The measurement itself",
 }
 """Titles of the groups of promises that belong to no component."""
-
-
-@dataclass(frozen=True, slots=True)
-class Whole:
-    """The verdict of the whole run: a word of WHOLE, the counts in words, and the count of each verdict."""
-
-    word: str
-    sentence: str
-    counts: dict[str, int]
-    succeeded: bool = False
-    """Whether the exit code is 0."""
 
 
 def read_rows(run: Path, missing: list[str]) -> list[Row]:
@@ -71,36 +61,6 @@ def class_of(component: str) -> type[Server]:
         return KNOWN[component]
     except (KeyError, PlatformError):
         return Server
-
-
-def whole(verdicts: list[Row], release: bool = False, strict: bool = False, left_out: Collection[str] = ()) -> Whole:
-    """Judge the run by its verdicts: any fail breaks it, any unknown leaves it unknown, any *not timed* inconclusive.
-
-    An inconclusive run fails only if it is strict. *Not run* never counts as a pass, and makes a release run unknown.
-    The experiments in `left_out` are counted as faults, not by their promises.
-    """
-    found = Counter(map(word_of, verdicts))
-    tally = {word: found[word] for word in (PASS, FAIL, UNKNOWN, NOT_RUN, NOT_TIMED)}
-    if found[NOT_RUN] + found[NOT_TIMED] == len(verdicts):
-        if any(each.get("promise") == MACHINE_CARRIES for each in verdicts) and not release:
-            return Whole("INCONCLUSIVE", "the machine was too slow to judge anything", tally, succeeded=not strict)
-        return Whole("UNKNOWN", "nothing was judged", tally)
-    others = [f"{found[word]} {WORDS[word]}" for word in (FAIL, UNKNOWN, NOT_TIMED) if found[word]]
-    untested = sum(word_of(each) == NOT_RUN and each.get("experiment") not in left_out for each in verdicts)
-    tallies = {"fault": len(left_out), "promise": untested}
-    parts = [counted(count, noun) for noun, count in tallies.items() if count] if left_out else [f"{untested}"]
-    if found[NOT_RUN]:
-        others.append(f"{' and '.join(parts)} not run")
-    said = ", ".join([f"{found[PASS]} of {len(verdicts) - found[NOT_RUN]} promises kept", *others])
-    if found[FAIL]:
-        return Whole("BROKEN", said, tally)
-    if found[UNKNOWN]:
-        return Whole("UNKNOWN", said, tally)
-    if found[NOT_RUN] and release:
-        return Whole("UNKNOWN", f"{said}, and a release needs all", tally)
-    if found[NOT_TIMED] and strict:
-        return Whole("INCONCLUSIVE", f"{said}, and a strict run needs every time", tally)
-    return Whole("INCONCLUSIVE" if found[NOT_TIMED] else "KEPT", said, tally, succeeded=True)
 
 
 def counted(count: float, noun: str) -> str:

@@ -6,7 +6,7 @@ import random
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
-JUDGING = ("confirm", "slow_machine", "strict", "find_load")
+JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load")
 """Options that change the exit code or the number of runs; the tests below `suites/` lack them."""
 
 
@@ -34,10 +34,16 @@ class Options:
     var_files: tuple[str, ...] = _option((), "--var-file", "The same from a YAML, JSON or .env file (repeatable).")
     load: str | None = _option(None, "--load", "Requests a second (120), or a share of the measured capacity (50%).")
     find_load: bool = _option(False, "--find-load", "Search for the highest load that survives one experiment.")
+    known: str | None = _option(None, "--known", "A YAML list of known failures, which pass until their dates.")
 
     def settled(self) -> Options:
-        """Return the same options with a seed."""
-        return self if self.seed is not None else replace(self, seed=random.randrange(10**6))
+        """Return the same options with a seed, and with the known failures themselves in place of their file."""
+        seeded = self if self.seed is not None else replace(self, seed=random.randrange(10**6))
+        if not self.known:
+            return seeded
+        from chaosblink.report import known  # `--help` does not need its imports
+
+        return replace(seeded, known=known.as_argument(known.read(self.known)))
 
     def arguments(self) -> list[str]:
         """Return the command-line arguments for the same options."""

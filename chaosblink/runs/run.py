@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
-from dataclasses import dataclass
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -13,13 +13,14 @@ import click
 from chaosblink import plugins
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
-from chaosblink.judgement import promises, reruns, verdicts
+from chaosblink.judgement import own_tests, promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
+from chaosblink.judgement.unbegun import EVERY_ROUND
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.report import highest_load, summary
+from chaosblink.report import circumstances, highest_load, known, summary
 from chaosblink.report.earlier import Earlier
-from chaosblink.report.junit import add_failure, excuse_failures
-from chaosblink.report.publish import kept, render
+from chaosblink.report.outcome import BROKEN, INTERRUPTED, decide, key
+from chaosblink.report.publish import render
 from chaosblink.report.terminal import Terminal
 from chaosblink.runs import (
     capacity,
@@ -43,7 +44,6 @@ from chaosblink.runs.watch import Unwell
 from chaosblink.waiting import Timeout
 
 Progress = Callable[[str], None]
-BROKEN, INTERRUPTED = 1, 130
 _STOPPED = "the run stopped, because the machine was too slow"
 
 
@@ -64,10 +64,10 @@ def brought_back(code: int, folders: list[Path], earlier: Earlier) -> int:
     if any(map(highest_load.is_in, folders)):
         return code
     for folder in folders:
-        render(folder, earlier=earlier)
+        render(folder, earlier=earlier if folder == min(folders) else replace(earlier, baseline=None))
         if compared := summary.read(folder).comparison:
             click.echo(compared)
-    return code or (earlier.exit_code(min(folders)) if folders else 0)
+    return (decide(min(folders)).code if folders else 0) or code
 
 
 def on(
@@ -79,7 +79,6 @@ def on(
 ) -> int:
     """Run experiments on any platform that is up, and return the exit code of `run`.
 
-    The code is 1 if a promise was broken or could not be judged, or if the run is worse than the baseline in `earlier`.
     With `options.confirm`, a failed experiment runs again and the second run decides. Lost data, and a late time in a
     strict run, get no second run.
     """
@@ -87,16 +86,26 @@ def on(
         return load_search.search(target, chosen, options, progress, partial(_once, target, chosen))
     folder = run_folder.place(target.kind)
     code = _once(target, chosen, options, folder, earlier)
-    broken = reruns.to_repeat(folder, options.slow_machine) if options.confirm and code == BROKEN else ()
-    if broken:
+    if not options.confirm or code != BROKEN:
+        return code
+    if broken := reruns.to_repeat(folder, options.slow_machine, decide(folder).known):
         progress(f"running again to confirm the failure: {', '.join(broken)}")
         again = [each for each in chosen if each.name in broken]
-        code = _once(target, again, options, reruns.second(folder), earlier)
-        if not code:
-            excuse_failures(folder, "--confirm ran it again, and the second run passed")
-            click.echo(f"The first run failed, and its report stays so: {folder / 'index.html'}")
-            click.echo("The exit code follows the second run only because of --confirm.")
-    return code or earlier.exit_code(folder)
+        if _once(target, again, options, reruns.second(folder), replace(earlier, baseline=None)) == 0:
+            _passed_again(folder, broken)
+    return decide(folder).code
+
+
+def _passed_again(first: Path, repeated: tuple[str, ...]) -> None:
+    """Store which failures of the first run its second run has tried and not confirmed."""
+    tried = {key(row) for row in decide(reruns.second(first)).rows if row["verdict"] != "not run"}
+    tried |= {f"{name}/{EVERY_ROUND}" for name in repeated}
+    with circumstances.changed(first) as stored:
+        stored.passed_again = [
+            name for name in decide(first).failing if name in tried and name.split("/")[0] in repeated
+        ]
+    click.echo(f"The first run failed, and its report stays so: {render(first)}")
+    click.echo("\n".join(decide(first).notes))
 
 
 def _once(
@@ -108,35 +117,29 @@ def _once(
 ) -> int:
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
     terminal = Terminal({each.name: each.title for each in chosen})
-    code = INTERRUPTED
     try:
         with opened(target, chosen, options, terminal.show, folder) as session:
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
-            own = _try_suites(session)
-        code = own  # only now, since undoing leftover faults may fail too
+            _try_suites(session)
     finally:
         terminal.close()
         if run_folder.begun(folder):
             (folder / "index.html").unlink(missing_ok=True)  # of a `chaosblink report` during the run
             run_folder.conclude(folder, earlier)
-            if code == INTERRUPTED:
-                add_failure(folder, "The run comes to its end", "it was interrupted, or ended with an error")
-            elif code:
-                add_failure(folder, "Your own tests pass", f"pytest ended with exit code {code}")
-    if options.slow_machine and code != INTERRUPTED:
-        if late := reruns.only_late(folder):
-            excuse_failures(folder, "--slow-machine ignores it")
-            click.echo(reruns.ignored(late) + ("; it also ignores that your own tests failed" if code else ""))
-            return 0
-        if why := reruns.not_ignored(folder):
-            click.echo(why)
-    return code or (0 if kept(folder) else BROKEN)
+    return decide(folder).code
 
 
-def _try_suites(session: Session) -> int:
-    """Run the tests that other packages add (`chaosblink.suites`), and return the worst exit code."""
-    return max((try_suite(session) for try_suite in plugins.every("suites").values()), default=0)
+def _try_suites(session: Session) -> None:
+    """Run the tests that other packages add (`chaosblink.suites`). A suite that fails leaves a failed test."""
+    for name, try_suite in plugins.every("suites").items():
+        before = own_tests.read(session.folder)
+        if (code := try_suite(session)) == INTERRUPTED:
+            raise KeyboardInterrupt
+        added = {each.result for each in own_tests.read(session.folder) if each not in before}
+        if code and not (code == BROKEN and added & {"fail", "unknown"}):
+            why = f"the suite `{name}` ended with exit code {code}"
+            circumstances.fail(session.folder, circumstances.Failure(f"{name}-tests-pass", "Your own tests pass", why))
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,11 +168,12 @@ def opened(
 
     `options` have a seed (`Options.settled`); without `folder` a new one is made.
     """
-    with target.hold():
+    with target.hold(), ExitStack() as until_undone:
         for undone in rollback(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         try:
             with closing(Session(target, chosen, options, progress, folder)) as session:
+                until_undone.enter_context(circumstances.under_way(session.folder))
                 yield session
         finally:
             for undone in rollback(target):
@@ -207,6 +211,8 @@ class Session:
         self.folder = run_folder.create(target, facts, folder=folder, facts=load)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         promises.store(self.folder, resolved.promises)
+        with circumstances.changed(self.folder) as stored:
+            stored.known = known.read(options.known) if options.known else []
         progress(f"seed {options.seed}, {len(self._plan)} rounds, folder {self.folder}")
 
     def close(self) -> None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import importlib.util
+import json
 import sys
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -11,10 +13,11 @@ import pytest
 from click.testing import CliRunner
 
 from blinkchamber.locations import SCRIPTS
-from chaosblink.yaml_files import read_yaml
+from chaosblink.judgement.verdicts import Verdict
+from chaosblink.report import circumstances, known
 
 FOLDER = SCRIPTS.parent / "platform/upstream/bitnami"
-KILL, LOSS = "redis-master-kill", "nothing-acknowledged-is-lost"
+KILL, ISOLATE, LOSS = "redis-master-kill", "redis-master-isolate", "nothing-acknowledged-is-lost"
 
 
 @pytest.fixture
@@ -29,34 +32,28 @@ def measure(monkeypatch: pytest.MonkeyPatch) -> Any:
     return module
 
 
-def verdicts(loss: str) -> list[dict[str, str]]:
-    found = {LOSS: loss, "fault-is-undone": "pass"}
-    return [{"experiment": KILL, "promise": name, "verdict": word, "why": "7 lost"} for name, word in found.items()]
+@pytest.mark.parametrize(
+    ("experiment", "word", "is_new"), [(KILL, "fail", True), (ISOLATE, "fail", False), (ISOLATE, "unknown", True)]
+)
+def test_only_new_findings_and_missing_data_are_reported(
+    measure: Any, tmp_path: Path, experiment: str, word: Any, is_new: bool
+) -> None:
+    verdict = Verdict(experiment, LOSS, "", "redis", 0, None, "", {}, word, "7 lost", [], "")
+    (tmp_path / "verdicts.json").write_text(json.dumps([asdict(verdict)]))
+    (tmp_path / "run.json").write_text('{"wall": "2026-01-01"}')
+    with circumstances.changed(tmp_path) as stored:
+        stored.known = known.read(measure.known_findings("safest"))
+    assert measure.surprises(tmp_path) == [f"{experiment}/{LOSS}: {word}: 7 lost"] * is_new
 
 
-def test_only_a_finding_that_is_not_known_is_reported(measure: Any) -> None:
-    assert measure.surprises(KILL, verdicts("fail"), {}) == [f"{KILL}: new finding: {LOSS}: 7 lost"]
-    assert measure.surprises(KILL, verdicts("fail"), {"fail": [LOSS]}) == []
-    assert measure.surprises(KILL, verdicts("pass"), {"fail": [LOSS]}) == []
+def test_an_experiment_without_a_run_is_reported(measure: Any) -> None:
+    assert measure.report("redis", [KILL], []) == [f"{KILL}: no run could start"]
 
 
-def test_a_known_finding_does_not_excuse_missing_data(measure: Any) -> None:
-    assert measure.surprises(KILL, verdicts("unknown"), {"fail": [LOSS]}) == [f"{KILL}: missing data: {LOSS}: 7 lost"]
-
-
-def test_an_experiment_without_verdicts_is_missing_data(measure: Any) -> None:
-    other = "redis-master-freeze"
-    assert measure.surprises(other, verdicts("pass"), {}) == [f"{other}: missing data: no promise was judged"]
-
-
-def test_known_findings_name_experiments_and_never_excuse_unread_data(measure: Any) -> None:
-    known = read_yaml(FOLDER / "known.yaml")
-    assert known.keys() == measure.VALUES.keys()
-    for experiments in known.values():
-        assert experiments.keys() <= set(measure.EXPERIMENTS)
-        for findings in experiments.values():
-            assert findings.keys() <= measure.PROBLEMS.keys()
-            assert set(findings.get("unknown", [])) <= {"one-leader-acknowledges"}
+def test_known_findings_name_their_experiments(measure: Any) -> None:
+    for choice in measure.VALUES:
+        waivers = [waiver for entry in known.read(measure.known_findings(choice)) for waiver in entry.waivers]
+        assert {waiver.promise.partition("/")[0] for waiver in waivers} <= {*measure.EXPERIMENTS}
 
 
 def test_the_safest_values_and_other_images_lie_on_top_of_the_owners(measure: Any, tmp_path: Path) -> None:

@@ -14,7 +14,6 @@ from typing import Any
 import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
-from blinkchamber.runs import run as own_run
 from blinkchamber.runs import suites
 from chaosblink.judgement import verdicts
 from chaosblink.judgement.recorded_run import read_run
@@ -94,22 +93,6 @@ def test_a_report_written_during_the_run_is_replaced(
     run._once(session._target, CHOSEN, Options(), session.folder)
     assert rounds.done
     assert (session.folder / "verdicts.json").read_text() != early
-
-
-def test_a_confirming_run_says_that_the_first_one_failed(
-    session: run.Session, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
-    target = session._target
-    target.hold = nullcontext
-    monkeypatch.setattr(own_run.cluster_life, "of", lambda _: None)
-    monkeypatch.setattr(own_run, "at_hand", lambda *_: nullcontext(target))
-    monkeypatch.setattr(run, "rollback", lambda _: [])
-    monkeypatch.setattr(run.run_folder, "place", lambda _: tmp_path / "first")
-    monkeypatch.setattr(run.run_folder, "conclude", lambda folder, _: verdicts.write_verdicts(folder))
-    monkeypatch.setattr(run, "kept", lambda folder: folder.name == "first-again")
-    assert own_run.run("x", Options(("edge-kill",), rounds=1, confirm=True), False, (), print) == 0
-    assert f"The first run failed, and its report stays so: {tmp_path}/first/index.html" in capsys.readouterr().out
-    assert read_run(tmp_path / "first-again").facts["options"]["second_try_after_failed_run"] == "first"
 
 
 def test_a_disturbed_round_is_run_again_at_most_twice(
@@ -301,4 +284,4 @@ def test_a_run_that_the_machine_stopped_at_once_is_inconclusive_and_counts_no_pr
     assert told.advice == "Next, leave out parts of the platform, end other programs, or use a faster machine."
     assert "The rates were full at first, and quartered from round 1 of" in told.rates
     assert all(told.advice in (session.folder / name).read_text() for name in ("index.html", "summary.json"))
-    assert run.kept(session.folder)
+    assert told.exit_code == 2

@@ -18,10 +18,11 @@ from chaosblink.report import conditions, first_page, summary
 from chaosblink.report.answers import writes
 from chaosblink.report.downtime import downtimes
 from chaosblink.report.figures import figures
+from chaosblink.report.outcome import tally
 from chaosblink.report.publish import publish
 from chaosblink.report.strip import BOUND_AT, strip
 from chaosblink.report.terminal import markdown, print_summary
-from chaosblink.report.verdict_view import folds, whole
+from chaosblink.report.verdict_view import folds
 from tests.rendered_page import read
 from tests.synthetic_evidence import EVIDENCE, build
 from tests.synthetic_scenarios import MS, SECOND
@@ -188,7 +189,7 @@ def test_a_platform_that_others_installed_is_not_said_to_run_our_scripts(tmp_pat
 def test_faults_that_were_left_out_are_counted_once_and_are_not_called_unknown():
     left_out = [{"experiment": "redis-master-kill", "component": "unknown", "verdict": "not run"}] * 8
     verdicts = [*left_out, *({"experiment": "kill", "verdict": word} for word in ("pass", "not run", "not run"))]
-    said = whole(verdicts, left_out=["redis-master-kill"]).sentence
+    said = tally(verdicts, left_out=["redis-master-kill"])
     assert said == "1 of 1 promises kept, 1 fault and 2 promises not run"
     assert [fold["name"] for fold in folds(left_out, {})] == ["Faults that were not run"]
 

@@ -1,119 +1,230 @@
-"""However a run ends, junit.xml has a failed case exactly if the exit code is not 0."""
+"""However a run ends, the exit code and all reports agree, also after `report`, `combine` and `sign`."""
 
 from __future__ import annotations
 
 import json
+import subprocess
 import xml.etree.ElementTree as ElementTree
 from contextlib import nullcontext
-from dataclasses import asdict, replace
-from types import SimpleNamespace
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
 
+import click
+import jinja2
 import pytest
+from click.testing import CliRunner
 
-from chaosblink.instances import PlatformError
-from chaosblink.judgement import promises
-from chaosblink.judgement.verdicts import Verdict
-from chaosblink.report import earlier, junit
-from chaosblink.runs import run
+from chaosblink.cli import main
+from chaosblink.cli.options import clear_errors
+from chaosblink.judgement import own_tests, promises, verdicts
+from chaosblink.platforms import PlatformError, Target
+from chaosblink.report import circumstances, known, summary
+from chaosblink.report.earlier import Earlier, snapshot_of
+from chaosblink.report.outcome import decide
+from chaosblink.runs import experiment, run
+from chaosblink.runs.control import TooSlow
 from chaosblink.runs.options import Options
-from chaosblink.signoff.snapshot import Figure, Snapshot
 
-EXPERIMENT = SimpleNamespace(name="redis-master-kill", title="A kill")
-MEASURED = {"rounds": [7000], "median": 7000, "max": 7000, "n": 1}
-KEPT = Verdict(EXPERIMENT.name, "redis-writes-back", "Back", "redis", 6000, None, "ms", MEASURED, "pass", "", [], "")
-BESIDE = replace(KEPT, promise="fault-bites", sentence="It bites")
+KILL, OTHER = "redis-master-kill", "vault-leader-kill"
+TIME, DATA, FAULT = "redis-writes-back", "nothing-acknowledged-is-lost", "fault-bites"
+LATE, LOST, UNTIMED = {TIME: "fail"}, {DATA: "fail"}, {TIME: "not timed"}
+PROMISES = [each for each in promises.load() if each.id in (TIME, DATA, FAULT)]
+TEST = "suites/test_ours.py::test_ours"
+
+
+def listed(promise, until="2999-01-01", **more):
+    return Options(known=json.dumps([{"promise": promise, "until": until, "reason": "<b>ticket 7", **more}]))
+
+
+PLAIN, STRICT, CONFIRM, SLOW = Options(), Options(strict=True), Options(confirm=True), Options(slow_machine=True)
+
+
+@dataclass
+class Case:
+    """What is expected, then what happens: `first` and `second` hold the verdicts that are not `pass`."""
+
+    code: int
+    word: str
+    shown: str = ""
+    first: dict | None = None
+    options: Options = PLAIN
+    then: str = ""
+    second: dict | None = None
+    signs: bool = False
+    """Whether `sign` needs no waiver."""
+
+
+CASES = {
+    "kept": Case(0, "KEPT", signs=True),
+    "late": Case(1, "BROKEN", "1 broken", LATE),
+    "not timed": Case(0, "INCONCLUSIVE", "not timed", UNTIMED),
+    "strict": Case(1, "INCONCLUSIVE", "needs every time", UNTIMED, replace(STRICT, confirm=True)),
+    "nothing judged": Case(1, "UNKNOWN", "no promise was kept", dict.fromkeys((TIME, DATA, FAULT), "not run")),
+    "slow machine": Case(0, "BROKEN", "--slow-machine ignores it", LATE, SLOW),
+    "slow machine, unknown": Case(1, "UNKNOWN", "", {TIME: "unknown"}, SLOW),
+    "slow machine, own test": Case(1, "BROKEN", "still fails because", LATE, SLOW, "test fails"),
+    "passes again": Case(0, "BROKEN", "the second run passed", LATE, CONFIRM),
+    "fails again": Case(1, "BROKEN", "", LATE, CONFIRM, second=LATE),
+    "passes again, own test": Case(1, "BROKEN", "not our criterion", LATE, CONFIRM, "test fails"),
+    "own test": Case(1, "BROKEN", "not our criterion", then="test fails"),
+    "own suite": Case(1, "UNKNOWN", "exit code 4", then="suite fails"),
+    "interrupted": Case(130, "UNKNOWN", "it was interrupted", then="interrupt"),
+    "error": Case(2, "UNKNOWN", "ended with an error", then="error"),
+    "too slow": Case(2, "INCONCLUSIVE", "machine was too slow", {DATA: "unknown"}, SLOW, "stop"),
+    "too slow and broken": Case(1, "BROKEN", "machine was too slow", LOST, then="stop"),
+    "known": Case(0, "BROKEN", "Known until 2999-01-01", LOST, listed(DATA), signs=True),
+    "known and new": Case(1, "BROKEN", "still fails because", LOST | LATE, listed(DATA)),
+    "known elsewhere": Case(1, "BROKEN", "not part of this run", LOST, listed(f"{OTHER}/{DATA}")),
+    "known, but unread": Case(1, "UNKNOWN", "", {DATA: "unknown"}, listed(DATA, verdict="unknown")),
+    "known, but no fault": Case(1, "BROKEN", "", {FAULT: "fail"}, listed(FAULT)),
+    "expired": Case(1, "BROKEN", "ended on 2020-01-01", None, listed(DATA, "2020-01-01")),
+    "not needed": Case(0, "KEPT", "no longer needed", None, listed(DATA), signs=True),
+}
+
+
+@pytest.fixture(scope="module")
+def key(tmp_path_factory):
+    file = tmp_path_factory.mktemp("outcome") / "key"
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "me", "-f", file], check=True)
+    return file
+
+
+def judged(recorded, chosen, _promises):
+    words, ms = json.loads((recorded.folder / chosen.name / "found.json").read_text())
+    measured = {"rounds": [*range(ms, ms + 6)], "median": ms, "max": ms + 5, "n": 6}
+    blank = verdicts.Verdict(chosen.name, "", "", "redis", 6000, None, "ms", measured, "pass", "as seen", [], "")
+    return [replace(blank, promise=each, verdict=words.get(each, "pass")) for each in (TIME, DATA, FAULT)]
 
 
 @pytest.fixture
-def ended(tmp_path, monkeypatch):
-    """Return a function that runs tries with these verdicts, and returns the exit code."""
+def ran(tmp_path, monkeypatch, key):
+    """Return a function that runs a case. Only the platform, its rounds and their checkers are stand-ins."""
+    monkeypatch.chdir(tmp_path)
+    cache = jinja2.FileSystemBytecodeCache(key.parent)
+    monkeypatch.setattr(jinja2, "Environment", partial(jinja2.Environment, bytecode_cache=cache))
+    monkeypatch.setattr(verdicts, "judge_experiment", judged)
+    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [])
+    monkeypatch.setattr(run.costs, "measured_rates", lambda *_: run.rates.Rates())
+    monkeypatch.setattr(run, "rollback", lambda _: [])
+    monkeypatch.setattr(promises, "load", lambda *_: [*PROMISES])  # reading all of them takes long
+    target = Target()
+    vars(target).update(name="x", kind="local", options="", settings={}, facts=dict, hold=nullcontext)
+    vars(target).update(cannot=lambda _: "", instances=lambda name: [name])
+    every = run.plugins.every
 
-    def ended(*tries, own=lambda _: 0, baseline=None, **chosen):
-        verdicts = iter(tries)
+    def ran(case, name="run", chosen=KILL, baseline=None, ms=1000):
+        def rounds(_target, folder, its, due, *_):
+            (folder / due[0].folder).mkdir(parents=True)
+            run.write_round(folder, due[0], its)
+            words = case.first if folder.name == name else case.second
+            (folder / chosen / "found.json").write_text(json.dumps([words or {}, ms]))
+            if case.then == "stop":
+                raise TooSlow(9)
 
-        def opened(_target, _chosen, options, _show, folder):
-            folder.mkdir()
-            (folder / "run.json").write_text(json.dumps({"options": {"strict": options.strict}}))
-            promises.store(folder, [each for each in promises.load() if each.id in (KEPT.promise, BESIDE.promise)])
-            (folder / "verdicts.json").write_text(json.dumps([asdict(each) for each in next(verdicts)]))
-            return nullcontext(SimpleNamespace(experiments=[]))
+        def suite(session):
+            if case.then == "error":
+                raise PlatformError("gone")
+            if case.then == "test fails" and session.folder.name == name:
+                own_tests.record(session.folder, TEST, "fail", "not our criterion", OTHER)
+                return 1
+            own_tests.record(session.folder, "test_more", "pass")
+            return {"suite fails": 4, "interrupt": 130}.get(case.then, 0)
 
-        monkeypatch.setattr(run, "opened", opened)
-        monkeypatch.setattr(run, "_try_suites", own)
-        monkeypatch.setattr(run.run_folder, "place", lambda _: tmp_path / "run")
-        monkeypatch.setattr(run.run_folder, "conclude", lambda folder, _: junit(folder))
-        return run.on(SimpleNamespace(kind="local"), [EXPERIMENT], Options(**chosen), print, earlier.Earlier(baseline))
+        @click.command()
+        @clear_errors
+        def command():
+            options = replace(case.options, rounds=1).settled()
+            raise SystemExit(run.on(target, [experiment.find(chosen)], options, print, Earlier(baseline)))
 
-    return ended
+        monkeypatch.setattr(run, "run_rounds", rounds)
+        monkeypatch.setattr(run.plugins, "every", lambda group: {"own": suite} if group == "suites" else every(group))
+        monkeypatch.setattr(run.run_folder, "place", lambda _: tmp_path / name)
+        return CliRunner().invoke(command, catch_exceptions=False)
 
-
-def failures(tmp_path):
-    files = [ElementTree.parse(file).getroot() for file in tmp_path.glob("*/junit.xml")]
-    assert files
-    for part in (part for suites in files for part in (suites, *suites)):
-        assert int(part.get("failures")) == len(part.findall(".//failure"))
-    return [case.get("name") for suites in files for case in suites.iterfind(".//failure/..")]
+    return ran
 
 
-def with_verdict(word):
-    return [BESIDE, replace(KEPT, verdict=word, why="late")]
+def chaosblink(*words):
+    return CliRunner().invoke(main, [*map(str, words)], catch_exceptions=False)
+
+
+def check(done, folder, case):
+    told = summary.read(folder)
+    assert (done.exit_code, told.exit_code, told.verdict) == (case.code, case.code, case.word), done.output
+    page, markdown = ((folder / name).read_text() for name in ("index.html", "summary.md"))
+    assert f"</span> {case.word}</p>" in page
+    assert f" {case.word}: " in markdown.splitlines()[0]
+    assert f"{case.word}   " in done.output
+    assert "<b>ticket" not in page + markdown
+    for text in (page, markdown, " ".join(done.output.split())):
+        assert case.shown in text
+    suites = ElementTree.parse(folder / "junit.xml").getroot()
+    assert bool(suites.findall(".//failure")) == bool(case.code)
+    assert all(int(part.get("failures")) == len(part.findall(".//failure")) for part in (suites, *suites))
+
+
+def check_all(done, case, key):
+    check(done, Path("run"), case)
+    check(chaosblink("report", "run"), Path("run"), case)
+    check(chaosblink("combine", "run", "--into", "all"), Path("all"), case)
+    signed = chaosblink("sign", "all", "--key", key)
+    assert signed.exit_code == (0 if case.signs else 2), signed.output
+    assert ("with the exceptions noted" in signed.output) == (case.signs and case.word != "KEPT")
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_all_outputs_agree(ran, key, name):
+    check_all(ran(CASES[name]), CASES[name], key)
 
 
 @pytest.mark.parametrize(
-    ("words", "options", "code"),
-    [
-        (["not timed"], {}, 0),
-        (["not timed"], {"strict": True}, 1),
-        (["not timed"], {"strict": True, "confirm": True}, 1),
-        (["fail"], {}, 1),
-        (["fail"], {"slow_machine": True}, 0),
-        (["unknown"], {"slow_machine": True}, 1),
-        (["fail", "pass"], {"confirm": True}, 0),
-        (["fail", "fail"], {"confirm": True}, 1),
-    ],
+    ("target", "case"),
+    [("local", Case(1, "BROKEN", "in the baseline")), ("kind", Case(2, "UNKNOWN", "cannot compare"))],
 )
-def test_options_that_judge(ended, tmp_path, words, options, code):
-    assert ended(*map(with_verdict, words), **options) == code
-    assert bool(failures(tmp_path)) == bool(code)
+def test_a_failed_comparison_is_not_forgotten(ran, key, target, case):
+    ran(CASES["kept"], "before")
+    check_all(ran(case, baseline=replace(snapshot_of(Path("before")), target=target), ms=5000), case, key)
+    assert chaosblink("sign", "all", "--key", key, "--waive", "nothing-is-worse", "2999-01-01", "ok").exit_code == 0
 
 
-def test_an_excused_failure_keeps_its_reason(ended, tmp_path):
-    ended(with_verdict("fail"), slow_machine=True)
-    assert 'skipped message="--slow-machine ignores it: fail: late"' in (tmp_path / "run" / "junit.xml").read_text()
+@pytest.mark.parametrize("options", [SLOW, listed(TIME)])
+def test_one_shard_excuses_no_other(ran, options):
+    assert ran(replace(CASES["late"], options=options)).exit_code == 0
+    ran(CASES["late"], "other", OTHER)
+    assert chaosblink("combine", "run", "other", "--into", "all").exit_code == 1
+    assert f"{OTHER}/{TIME}" in decide(Path("all")).failing
 
 
-def test_a_run_that_judged_nothing(ended, tmp_path):
-    assert ended([replace(KEPT, verdict="not run")]) == 1
-    assert failures(tmp_path) == ["The run was judged"]
+def test_a_confirming_run_says_that_the_first_one_failed(ran, tmp_path):
+    assert f"its report stays so: {tmp_path}/run/index.html" in ran(CASES["passes again"]).output
+    assert json.loads(Path("run-again/run.json").read_text())["options"]["second_try_after_failed_run"] == "run"
 
 
-def test_failed_tests_of_the_user(ended, tmp_path):
-    assert ended([KEPT], own=lambda _: 1) == 1
-    assert failures(tmp_path) == ["Your own tests pass"]
+def test_an_excused_failure_keeps_its_reason(ran):
+    ran(CASES["slow machine"])
+    assert 'skipped message="--slow-machine ignores it: fail: as seen"' in Path("run/junit.xml").read_text()
 
 
-def test_an_interruption_after_the_last_round(ended, tmp_path):
-    def interrupt(_):
-        raise KeyboardInterrupt
-
-    with pytest.raises(KeyboardInterrupt):
-        ended([KEPT], own=interrupt)
-    assert failures(tmp_path) == ["The run comes to its end"]
+def test_a_run_that_is_killed_after_its_last_round_fails(ran):
+    ran(CASES["kept"])
+    with circumstances.under_way(Path("run")):
+        assert decide(Path("run")).code == 1
 
 
-def snapshot(ms, target="local"):
-    figure = Figure("kill", "Back", "ms", 6000, "pass", [ms + number for number in range(6)], True)
-    return Snapshot("run", "", "1", target, "", {}, {}, {}, {}, {}, {"kill/back": figure})
+def test_known_failures_reach_a_job_without_their_file(tmp_path):
+    (file := tmp_path / "known.yaml").write_text("- {promise: [a, b/c], until: 2030-01-31, reason: see $(HOME)}")
+    entries, words = known.read(str(file)), Options(known=str(file)).settled().arguments()
+    file.unlink()
+    assert "$" not in "".join(words)
+    assert known.read(words[words.index("--known") + 1]) == entries
+    assert [each.promise for each in entries[0].waivers] == ["a", "b/c"]
 
 
-def test_a_regression(ended, tmp_path, monkeypatch):
-    monkeypatch.setattr(earlier, "snapshot_of", lambda _: snapshot(5000))
-    assert ended([KEPT], baseline=snapshot(1000)) == 1
-    assert failures(tmp_path) == ["Nothing is worse than in the baseline"]
-
-
-def test_a_baseline_that_cannot_be_compared(ended, tmp_path, monkeypatch):
-    monkeypatch.setattr(earlier, "snapshot_of", lambda _: snapshot(1000))
-    with pytest.raises(PlatformError, match="cannot compare"):
-        ended([KEPT], baseline=snapshot(1000, "kubernetes"))
-    assert failures(tmp_path)
+@pytest.mark.parametrize(
+    "rest", ["reason: r", "until: soon, reason: r", "until: 2030-02-31, reason: r", "until: 2030-01-01, reason: ' '"]
+)
+def test_a_bad_list_is_refused_before_the_run(tmp_path, rest):
+    (file := tmp_path / "known.yaml").write_text(f"- {{promise: a, {rest}}}")
+    with pytest.raises(PlatformError, match=r"known\.yaml"):
+        Options(known=str(file)).settled()

@@ -13,8 +13,9 @@ import pytest
 import yaml
 
 from chaosblink.report import junit, render
+from chaosblink.report.outcome import headline
 from chaosblink.report.publish import publish, writable
-from chaosblink.report.verdict_view import NO_FIGURE, amount, scale, whole
+from chaosblink.report.verdict_view import NO_FIGURE, amount, scale
 from tests.rendered_page import read
 from tests.synthetic_run import build
 
@@ -241,20 +242,19 @@ def test_junit_without_a_verdict_fails(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "release", "expected"),
+    ("words", "expected"),
     [
-        (["pass"], False, "KEPT"),
-        (["pass", "not run"], False, "KEPT"),
-        (["pass", "not run"], True, "UNKNOWN"),
-        (["not run"], False, "UNKNOWN"),
-        ([], False, "UNKNOWN"),
-        (["pass", "unknown"], False, "UNKNOWN"),
-        (["pass", "unknown", "fail"], False, "BROKEN"),
-        (["pass", "a word nobody knows"], False, "UNKNOWN"),
+        (["pass"], "KEPT"),
+        (["pass", "not run"], "KEPT"),
+        (["not run"], "UNKNOWN"),
+        ([], "UNKNOWN"),
+        (["pass", "unknown"], "UNKNOWN"),
+        (["pass", "unknown", "fail"], "BROKEN"),
+        (["pass", "a word nobody knows"], "UNKNOWN"),
     ],
 )
-def test_the_overall_verdict(words: list[str], release: bool, expected: str) -> None:
-    assert whole([{"verdict": word} for word in words], release).word == expected
+def test_the_overall_verdict(words: list[str], expected: str) -> None:
+    assert headline([{"verdict": word} for word in words]) == expected
 
 
 def test_a_missing_figure_is_a_dash_and_never_zero() -> None:

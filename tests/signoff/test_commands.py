@@ -250,7 +250,9 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     cluster = SimpleNamespace(run=lambda *_: (0, [new]))
     monkeypatch.setattr("blinkchamber.cluster.cluster_life.of", lambda _: in_cluster and cluster)
     monkeypatch.setattr("blinkchamber.runs.run.at_hand", lambda *_: nullcontext(SimpleNamespace(kind="local")))
-    monkeypatch.setattr("chaosblink.runs.run.opened", lambda *_: nullcontext(SimpleNamespace(experiments=[])))
+    monkeypatch.setattr(
+        "chaosblink.runs.run.opened", lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new))
+    )
     monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)
     monkeypatch.setattr(run_folder, "place", lambda _: new)
     assert "1 promise worse" in call(1, "run", EXPERIMENT, "--baseline", old, "--history", runs / "all.jsonl")

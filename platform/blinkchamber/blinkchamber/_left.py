@@ -2,6 +2,7 @@
 
 RETIRED = "blinkchamber._retired"
 CLIENTS = "blinkchamber._retired_clients"
+OUTCOME = "blinkchamber._retired_outcome"
 LEFT: dict[str, dict[str, str]] = {
     "blinkchamber.chart.description": {"blinkchamber.chart.as_platform_file": "printed"},
     "blinkchamber.chart.vault_program": {"blinkchamber.chart.programs": "ANSWERS_WITHIN_S"},
@@ -176,14 +177,16 @@ LEFT: dict[str, dict[str, str]] = {
     },
     "products.postgresql.writer": {CLIENTS: "options_of"},
     "products.redis.store": {CLIENTS: "REDIS_KEY"},
-    "judgement.reruns": {RETIRED: "ABOUT_DATA"},
+    "judgement.reruns": {RETIRED: "ABOUT_DATA", OUTCOME: "ignored not_ignored only_late"},
     "report.answers": {RETIRED: "REDIS_WRITES"},
     "report.chart_round": {"blinkchamber.metrics_chart": "metrics"},
     "report.conditions": {"blinkchamber.promised": "FAILOVER_SCRIPTS"},
     "report.experiment_view": {"blinkchamber._retired_recording": "measure"},
     "report.figures": {"report.recovery": "MEANINGS NO_LEADER STAGES Stage victims_of"},
+    "report.junit": {OUTCOME: "add_failure excuse_failures"},
     "report.likely_settings": {"components.advice": "LOST"},
     "report.terminal": {"blinkchamber.promised": "OUR_SCRIPTS"},
+    "report.verdict_view": {OUTCOME: "Whole whole"},
     "runs.control": {CLIENTS: "Overloaded"},
     "runs.experiment": {"judgement.kinds": "SUFFIXES"},
     "runs.experiment_environment": {RETIRED: "DROPPED"},

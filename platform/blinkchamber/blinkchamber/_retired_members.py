@@ -111,6 +111,7 @@ MEMBERS: dict[str, dict[str, Any]] = {
     },
     "products.vault.store": {"Vault.wait_for_log": _wait_for_log},
     "report.chart_round": {"Window.axis": _axis, "Window.over": _over},
+    "report.earlier": {"Earlier.exit_code": _alias("blinkchamber._retired_outcome:exit_code")},
     "runs.experiment": {"Experiment.refused_by": _alias("runs.refusals:on")},
     "runs.from_job": {"refused": _refused_in_a_cluster},
     "runs.plan": {

@@ -1,68 +1,91 @@
-# The findings of docs/findings.md, by values, experiment and verdict. Any other `fail` or `unknown` fails the command.
-# `one-leader-acknowledges` is unknown when two servers led, but the clients did not try both.
+# The findings of docs/findings.md: for each set of values, a list for `chaosblink run --known`.
 owner:
-  postgresql-primary-kill:
-    fail: [postgresql-writes-within, postgresql-applications-within]
-  postgresql-primary-isolate:
-    fail:
-      - nothing-acknowledged-is-lost
-      - one-leader-acknowledges
-      - one-failover-while-held
-      - postgresql-old-leader-steps-down
-      - postgresql-writes-within-after-primary-isolate
-      - postgresql-applications-within-after-primary-isolate
-      - postgresql-redundant-within-after-primary-isolate
-    unknown: [one-leader-acknowledges]
-  postgresql-primary-freeze:
-    fail:
-      - nothing-acknowledged-is-lost
-      - one-leader-acknowledges
-      - one-failover-while-held
-      - postgresql-old-leader-steps-down
-      - postgresql-writes-within-after-primary-freeze
-      - postgresql-applications-within-after-primary-freeze
-      - postgresql-redundant-within-after-primary-freeze
-      - postgresql-reads-never-go-back
-      - postgresql-transfers-keep-their-total
-    unknown: [one-leader-acknowledges]
-  redis-master-kill:
-    fail: [redis-writes-within, redis-applications-within]
-  redis-master-isolate:
-    fail: [nothing-acknowledged-is-lost, one-leader-acknowledges, one-failover-while-held]
-    unknown: [one-leader-acknowledges]
-  redis-master-freeze:
-    fail:
-      - nothing-acknowledged-is-lost
-      - one-leader-acknowledges
-      - one-failover-while-held
-      - redis-writes-within-after-master-freeze
-      - redis-applications-within-after-master-freeze
-    unknown: [one-leader-acknowledges]
+  - reason: The failover after a kill is too slow
+    until: 2027-12-31
+    promise:
+      - postgresql-primary-kill/postgresql-writes-within
+      - postgresql-primary-kill/postgresql-applications-within
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    promise:
+      - postgresql-primary-isolate/nothing-acknowledged-is-lost
+      - postgresql-primary-isolate/one-leader-acknowledges
+      - postgresql-primary-isolate/one-failover-while-held
+      - postgresql-primary-isolate/postgresql-old-leader-steps-down
+      - postgresql-primary-isolate/postgresql-writes-within-after-primary-isolate
+      - postgresql-primary-isolate/postgresql-applications-within-after-primary-isolate
+      - postgresql-primary-isolate/postgresql-redundant-within-after-primary-isolate
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    promise:
+      - postgresql-primary-freeze/nothing-acknowledged-is-lost
+      - postgresql-primary-freeze/one-leader-acknowledges
+      - postgresql-primary-freeze/one-failover-while-held
+      - postgresql-primary-freeze/postgresql-old-leader-steps-down
+      - postgresql-primary-freeze/postgresql-writes-within-after-primary-freeze
+      - postgresql-primary-freeze/postgresql-applications-within-after-primary-freeze
+      - postgresql-primary-freeze/postgresql-redundant-within-after-primary-freeze
+      - postgresql-primary-freeze/postgresql-reads-never-go-back
+      - postgresql-primary-freeze/postgresql-transfers-keep-their-total
+  - reason: The failover after a kill is too slow
+    until: 2027-12-31
+    promise:
+      - redis-master-kill/redis-writes-within
+      - redis-master-kill/redis-applications-within
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    promise:
+      - redis-master-isolate/nothing-acknowledged-is-lost
+      - redis-master-isolate/one-leader-acknowledges
+      - redis-master-isolate/one-failover-while-held
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    promise:
+      - redis-master-freeze/nothing-acknowledged-is-lost
+      - redis-master-freeze/one-leader-acknowledges
+      - redis-master-freeze/one-failover-while-held
+      - redis-master-freeze/redis-writes-within-after-master-freeze
+      - redis-master-freeze/redis-applications-within-after-master-freeze
+  - reason: Two servers led, but the clients did not try both
+    until: 2027-12-31
+    verdict: unknown
+    promise:
+      - postgresql-primary-isolate/one-leader-acknowledges
+      - postgresql-primary-freeze/one-leader-acknowledges
+      - redis-master-isolate/one-leader-acknowledges
+      - redis-master-freeze/one-leader-acknowledges
 safest:
-  postgresql-primary-isolate:
-    fail:
-      - nothing-acknowledged-is-lost
-      - one-leader-acknowledges
-      - one-failover-while-held
-      - postgresql-old-leader-steps-down
-      - postgresql-writes-within-after-primary-isolate
-      - postgresql-applications-within-after-primary-isolate
-      - postgresql-reads-never-go-back
-      - postgresql-transfers-keep-their-total
-    unknown: [one-leader-acknowledges]
-  postgresql-primary-freeze:
-    fail:
-      - nothing-acknowledged-is-lost
-      - one-leader-acknowledges
-      - one-failover-while-held
-      - postgresql-old-leader-steps-down
-      - postgresql-writes-within-after-primary-freeze
-      - postgresql-applications-within-after-primary-freeze
-      - postgresql-reads-never-go-back
-      - postgresql-transfers-keep-their-total
-    unknown: [one-leader-acknowledges]
-  redis-master-isolate:
-    fail: [nothing-acknowledged-is-lost]
-    unknown: [one-leader-acknowledges]
-  redis-master-freeze:
-    unknown: [one-leader-acknowledges]
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    promise:
+      - postgresql-primary-isolate/nothing-acknowledged-is-lost
+      - postgresql-primary-isolate/one-leader-acknowledges
+      - postgresql-primary-isolate/one-failover-while-held
+      - postgresql-primary-isolate/postgresql-old-leader-steps-down
+      - postgresql-primary-isolate/postgresql-writes-within-after-primary-isolate
+      - postgresql-primary-isolate/postgresql-applications-within-after-primary-isolate
+      - postgresql-primary-isolate/postgresql-reads-never-go-back
+      - postgresql-primary-isolate/postgresql-transfers-keep-their-total
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    promise:
+      - postgresql-primary-freeze/nothing-acknowledged-is-lost
+      - postgresql-primary-freeze/one-leader-acknowledges
+      - postgresql-primary-freeze/one-failover-while-held
+      - postgresql-primary-freeze/postgresql-old-leader-steps-down
+      - postgresql-primary-freeze/postgresql-writes-within-after-primary-freeze
+      - postgresql-primary-freeze/postgresql-applications-within-after-primary-freeze
+      - postgresql-primary-freeze/postgresql-reads-never-go-back
+      - postgresql-primary-freeze/postgresql-transfers-keep-their-total
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    promise:
+      - redis-master-isolate/nothing-acknowledged-is-lost
+  - reason: Two servers led, but the clients did not try both
+    until: 2027-12-31
+    verdict: unknown
+    promise:
+      - postgresql-primary-isolate/one-leader-acknowledges
+      - postgresql-primary-freeze/one-leader-acknowledges
+      - redis-master-isolate/one-leader-acknowledges
+      - redis-master-freeze/one-leader-acknowledges

@@ -20,8 +20,10 @@ import click
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster.chart_names import kept
+from chaosblink.judgement.recorded_run import read_run
 from chaosblink.locations import ROOT, RUNS
 from chaosblink.platforms.kubernetes import names
+from chaosblink.report.outcome import decide, key
 from chaosblink.text_files import FileError
 from chaosblink.yaml_files import read_yaml
 
@@ -34,7 +36,6 @@ EXPERIMENTS = [
     f"{leader}-{fault}" for leader in ("postgresql-primary", "redis-master") for fault in ("kill", "isolate", "freeze")
 ]
 VALUES = {"owner": ["owner.yaml"], "safest": ["owner.yaml", "safest.yaml"]}
-PROBLEMS = {"fail": "new finding", "unknown": "missing data"}
 CLUSTER = NAMESPACE = "bitnami"
 STARTS = 3
 """Attempts of a run that stops at its first check, as it may while a new PgPool still looks for the servers."""
@@ -95,6 +96,11 @@ def chosen_values(choice: str, overrides: tuple[Path, ...]) -> dict[str, Any]:
     return reduce(merged, layers)
 
 
+def known_findings(choice: str) -> str:
+    """Return the value of `--known` for these values."""
+    return json.dumps(read_yaml(HERE / "known.yaml")[choice], default=str)
+
+
 @dataclass(frozen=True)
 class Cluster:
     """A kind cluster whose first node runs everything."""
@@ -140,39 +146,37 @@ def kind_cluster(existing: str | None) -> Iterator[Cluster]:
         call(ROOT / "scripts/delete-kind-cluster.sh", "--name", CLUSTER)
 
 
-def run(cluster: Cluster, image: str, store: str, experiment: str) -> list[Path]:
+def run(cluster: Cluster, image: str, store: str, experiment: str, known: str) -> list[Path]:
     """Run one round, and return its folder; none if the suite could not start."""
     where = ("--context", cluster.context, "--platform", str(HERE / f"{store}.yaml"))
     call("chaosblink", "allow", *where, "--image", image, "--yes")
     before = set(RUNS.glob("*/verdicts.json"))
     for _ in range(STARTS):
-        done = subprocess.run(["chaosblink", "run", *where, "--rounds", "1", "--slow-machine", experiment])
+        done = subprocess.run(
+            ["chaosblink", "run", *where, "--rounds", "1", "--slow-machine", "--known", known, experiment]
+        )
         folders = [file.parent for file in set(RUNS.glob("*/verdicts.json")) - before]
         if folders or done.returncode != Refusal.exit_code:
             break
     return folders
 
 
-def surprises(experiment: str, verdicts: list[dict[str, Any]], known: dict[str, list[str]]) -> list[str]:
-    """Return a line for each promise that is broken or not judged, unless `known` lists it under that verdict."""
-    own = [each for each in verdicts if each["experiment"] == experiment]
-    if not any(each["verdict"] in ("pass", "fail") for each in own):
-        return [f"{experiment}: missing data: no promise was judged"]
-    return [
-        f"{experiment}: {PROBLEMS[each['verdict']]}: {each['promise']}: {each['why']}"
-        for each in own
-        if each["verdict"] in PROBLEMS and each["promise"] not in known.get(each["verdict"], [])
-    ]
+def surprises(folder: Path) -> list[str]:
+    """Return a line for each failure that is not known. Late times count: `--slow-machine` only prevents repeats."""
+    outcome = decide(folder)
+    new = {*outcome.failing, *outcome.let_pass} - {*outcome.known}
+    return [f"{key(row)}: {row['verdict']}: {row['why']}" for row in outcome.rows if key(row) in new]
 
 
-def report(name: str, experiments: list[str], folders: list[Path]) -> list[dict[str, Any]]:
-    """Combine a store's runs into one report, and return its verdicts."""
+def report(name: str, experiments: list[str], folders: list[Path]) -> list[str]:
+    """Combine a store's runs into one report, and return its surprises."""
     if not folders:
-        return []
+        return [f"{each}: no run could start" for each in experiments]
     into = RUNS / f"{datetime.now():%Y%m%d-%H%M%S}-{name}"
     subprocess.run(["chaosblink", "combine", *folders, "--into", into, *(f"--expect={each}" for each in experiments)])
-    verdicts = into / "verdicts.json"
-    return json.loads(verdicts.read_text()) if verdicts.exists() else []
+    if not into.exists():
+        return [f"{name}: the runs could not be combined"]
+    return [*surprises(into), *(f"{each.name}: {each.not_run}" for each in read_run(into).experiments if each.not_run)]
 
 
 @click.command()
@@ -200,7 +204,7 @@ def main(
     Each experiment gets a new installation. Exit code 0 when all findings are known, 1 for a new finding or missing
     data, 2 when no measurement was possible.
     """
-    values, known = chosen_values(choice, overrides), read_yaml(HERE / "known.yaml")[choice]
+    values, known = chosen_values(choice, overrides), known_findings(choice)
     os.environ["PATH"] += f"{os.pathsep}{kept() / 'bin'}"  # kubectl, if the cluster was built without a registry
     lines = []
     with tempfile.TemporaryDirectory() as scratch:
@@ -216,9 +220,8 @@ def main(
                 for experiment in wanted:
                     click.echo(f"Installing {chart.name} for {experiment}")
                     with cluster.installed(chart, values[chart.name]):
-                        folders += run(cluster, image, store, experiment)
-                verdicts = report(f"bitnami-{choice}-{store}", wanted, folders)
-                lines += [line for each in wanted for line in surprises(each, verdicts, known.get(each, {}))]
+                        folders += run(cluster, image, store, experiment, known)
+                lines += report(f"bitnami-{choice}-{store}", wanted, folders)
     click.echo("\n".join(lines) or "No new finding, and no data is missing.")
     if lines:
         raise SystemExit(1)

@@ -7,6 +7,9 @@ import subprocess
 
 import pytest
 
+from chaosblink.judgement.recorded_run import read_run
+from chaosblink.judgement.verdicts import read_verdicts
+from chaosblink.locations import RUNS
 from tests.platform.conftest import CHAOSBLINK
 
 LEADERS = ("vault-leader-kill", "postgresql-primary-kill", "redis-master-kill")
@@ -20,6 +23,7 @@ def test_every_promise_is_kept_while_each_leader_is_killed_once(
     platform: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     chosen = [f"--experiment={leader}" for leader in LEADERS]
+    before = {*RUNS.glob("*/verdicts.json")}
     with capfd.disabled():  # show progress and verdicts to the waiting user
         print(flush=True)
         done = subprocess.run(
@@ -28,3 +32,8 @@ def test_every_promise_is_kept_while_each_leader_is_killed_once(
             check=False,
         )
     assert done.returncode == 0
+    new = [file.parent for file in {*RUNS.glob("*/verdicts.json")} - before]
+    runs = [folder for folder in new if read_run(folder).facts["platform"] == platform]  # two after --confirm
+    kept = [each for folder in runs for each in read_verdicts(folder) if each.verdict == "pass"]
+    for promise in ("fault-bites", "nothing-acknowledged-is-lost"):
+        assert {each.experiment for each in kept if each.promise == promise} == {*LEADERS}, promise

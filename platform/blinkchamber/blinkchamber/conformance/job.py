@@ -24,7 +24,8 @@ from blinkchamber.runs.suites import INTERRUPTED, try_files
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms import PlatformError, Target, open_target
-from chaosblink.report.junit import add_failure
+from chaosblink.report import circumstances
+from chaosblink.report.outcome import decide
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
 from chaosblink.waiting import Timeout, until
@@ -170,17 +171,22 @@ def _try(
     if not into:
         facts = json.loads((folder / "run.json").read_text()) | {"duration_s": round(time.monotonic() - began, 1)}
         (folder / "run.json").write_text(json.dumps(facts, indent=1))
+    _store_ending(folder, code, {verdict.verdict for verdict in verdicts})
     page = publish(folder)
     _print(verdicts)
     click.echo(f"report: {page}")
-    words = {verdict.verdict for verdict in verdicts}
-    none_broken = words <= {"pass", "not run", "not timed"}
-    held = code == 0 and "pass" in words and none_broken
-    if not held and none_broken:
-        add_failure(folder, "The suites come to their end, and a test passes", f"pytest ended with exit code {code}")
+    return decide(folder).code
+
+
+def _store_ending(folder: Path, code: int, words: set[str]) -> None:
+    """Fail the run if pytest was interrupted, or if it failed or passed nothing and no verdict says so."""
+    ending = "suites-end", "The suites come to their end, and a test passes", f"pytest ended with exit code {code}"
     if code == INTERRUPTED:
-        return code
-    return 0 if held else 1
+        circumstances.fail(folder, circumstances.Failure(*ending, code=130))
+    elif (code or "pass" not in words) and not words & {"fail", "unknown"}:
+        circumstances.fail(folder, circumstances.Failure(*ending))
+    else:
+        circumstances.clear(folder, ending[0])
 
 
 def _again(target: Target, test: str) -> str:
