@@ -24,7 +24,10 @@ def refusal(recorded: Round, found: Finding, check: Callable[[Round], Finding]) 
     """Return an unknown finding in place of one that would pass without such refusals."""
     if found.verdict not in ("fail", "unknown") or recorded.t0 is None:
         return None
-    own = [each for path, each in recorded.clients.items() if path.startswith(OWN_PATH) and path != OWN_LOAD]
+    try:
+        own = [each for path, each in recorded.clients.items() if path.startswith(OWN_PATH) and path != OWN_LOAD]
+    except (AttributeError, KeyError, TypeError, ValueError):  # the finding already names the unexpected format
+        return None
     refused = [op for each in own for op in _refused(each, recorded.t0)]
     if not refused or check(replace(recorded, excused=frozenset(op.id for op in refused))).verdict != "pass":
         return None

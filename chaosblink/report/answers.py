@@ -70,7 +70,8 @@ class Application:
 def applications(judged: Sequence[Judged], rounds: Measured) -> list[Application]:
     """Return the answers for each of the user's paths, and for the locustfile."""
     found = []
-    for path in dict.fromkeys(path for one in rounds for path in one.recorded.paths() if path.startswith(OWN_PATH)):
+    readable = [one.recorded for one in rounds if isinstance(one.recorded.settings.get("paths"), dict)]
+    for path in dict.fromkeys(path for recorded in readable for path in recorded.paths() if path.startswith(OWN_PATH)):
         store = store_of(path)
         answer = _time_away([pair for pair in judged if path in pair[1].arguments.get("paths", [])])
         worse = sorted({f"it {how}" for each, how in _worse(judged, rounds) if each == path})

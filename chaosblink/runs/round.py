@@ -55,7 +55,7 @@ from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
 from chaosblink.runs.plan import PlannedRound
-from chaosblink.runs.streams import SETTLES_WITHIN, STARVES_FOR_S, Interlude, Streams, own_locustfile, waited_in_vain
+from chaosblink.runs.streams import SETTLES_WITHIN, STARVES_FOR_S, Interlude, Streams, own_locustfile
 from chaosblink.runs.watch import Tail, Unwell
 from chaosblink.runs.without import Without
 from chaosblink.waiting import Timeout, until
@@ -307,7 +307,9 @@ class RoundUnderWay:
         calm = self._streams.watch.calm_since(over)
         if doubts := self._streams.watch.doubts(calm):
             self._progress(f"  watching for up to {WATCH_S:g} s more: {names(doubts)}")
-            if waited_in_vain(partial(self._streams.watch.doubts, calm), WATCH_S):
+            try:
+                until(lambda: not self._streams.watch.doubts(calm), WATCH_S, "rare failures have ceased", every=2)
+            except Timeout:
                 self._doubt = {IN_DOUBT_SINCE: calm}
         return bool(doubts)
 

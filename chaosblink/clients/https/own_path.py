@@ -11,7 +11,7 @@ import uuid
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from math import inf
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import parse_qsl, quote, urljoin, urlsplit
 
 import aiohttp
@@ -57,7 +57,7 @@ class Reply(NamedTuple):
         """Return the text or number that a placeholder such as `{answer.data.id}` stands for, or nothing."""
         keys = placeholder.strip("{}").split(".")[1:]
         try:
-            found = json.loads(self.text) if keys else self.text.decode().strip().strip('"')
+            found: Any = json.loads(self.text) if keys else self.text.decode().strip().strip('"')
             for key in keys:
                 found = found[int(key) if isinstance(found, list) else key]
         except (ValueError, LookupError, TypeError, RecursionError):
