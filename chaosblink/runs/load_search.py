@@ -91,7 +91,7 @@ def bisection(most: float, step: Callable[[float], Step]) -> Iterator[Step]:
 
 def _shares_cores(target: Target) -> bool | None:
     """Return whether servers run on this machine; None if that is unknown, as for the nodes of a cluster."""
-    return any(map(target.whereabouts, target.instances())) or None
+    return any(target.whereabouts(each) or each.address.startswith("127.") for each in target.instances()) or None
 
 
 def _stays_unwell(target: Target, experiment: Experiment, progress: Progress) -> str:
