@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from chaosblink import __version__, environment, terminal
-from chaosblink.cli import cluster_commands, completion, run_commands, signoff_commands
+from chaosblink.cli import cluster_commands, completion, run_commands, showing, signoff_commands
 from chaosblink.cli.help_page import ByTask, Tasks
 from chaosblink.locations import ROOT, RUNS
 from chaosblink.ownership import give_back_at_exit
@@ -18,6 +18,7 @@ TASKS: Tasks = {
     "Test your servers": {
         cluster_commands.describe: "Print a first file for --platform.",
         cluster_commands.check: "Try a file for --platform without a fault.",
+        showing.show: "Print an experiment's steps and promises.",
         run_commands.run: "Inject faults under load and write the report.",
         run_commands.rollback: "Undo every fault that a run left behind.",
     },

@@ -16,6 +16,7 @@ from chaosblink.injection.journal import awaited
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS
 from chaosblink.platforms.method_settings import BOUNDS_HELD
+from chaosblink.runs import for_pytest
 from chaosblink.runs.streams import LOOK_EVERY_S
 from chaosblink.runs.watch import Watch
 
@@ -36,6 +37,7 @@ class Hold:
         self._asked = self._deadline = self._next_look = 0
         self.ended = 0
         """When the fault was allowed to end; 0 until then, and if the experiment never asks."""
+        for_pytest.announce(folder)
 
     def tend(self, needs_time: Callable[[], bool] = bool, giving_up: Callable[[], object] = bool) -> list[str]:
         """Let the fault end if it is time; return what is still wrong with clients if it ends without them.
@@ -51,6 +53,8 @@ class Hold:
         self._next_look = now + int(LOOK_EVERY_S * 1e9)
         unserved = self._watch.unserved(self._asked, self._victims)
         if unserved and (now < self._deadline or needs_time()):
+            return []
+        if for_pytest.keeps_fault(unserved):
             return []
         if unserved:
             giving_up()

@@ -15,7 +15,7 @@ from chaosblink.methods import Description
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.platform_file import Parts
-from chaosblink.runs import experiment, file_choice, for_platform, refusals, without
+from chaosblink.runs import experiment, file_choice, for_platform, for_pytest, refusals, without
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
@@ -41,8 +41,11 @@ class Resolved:
 def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
     """Return the experiments that the options ask for, and what the platform file lacks for them."""
     if parts is None:
-        return Resolved(experiment.chosen(options, complain))
-    return _by_file(file_choice.experiments(parts, options, complain), parts)
+        resolved = Resolved(experiment.chosen(options, complain))
+    else:
+        resolved = _by_file(file_choice.experiments(parts, options, complain), parts)
+    for_pytest.check_block(resolved.possible, parts)
+    return resolved
 
 
 def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:

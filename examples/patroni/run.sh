@@ -1,6 +1,7 @@
 #!/bin/sh
 # From nothing to a report: builds the image, starts the servers, cuts off the primary, and removes the servers again.
 # Arguments replace the experiment, as in `./run.sh postgresql-primary-kill --rounds 3`.
+# `./run.sh pytest` runs test_failover.py instead.
 # ENGINE chooses docker or podman, and COMPOSE the command of Compose. BASE names another Debian 12 image.
 set -eu
 here=$(dirname "$0")
@@ -44,4 +45,8 @@ until [ "$("$ENGINE" exec patroni-db1 patronictl -c /etc/patroni.yaml list -f ts
 done
 
 [ $# -gt 0 ] || set -- postgresql-primary-isolate --rounds 1
-chaosblink run --platform "$here/platform.yaml" --yes "$@"
+if [ "$1" = pytest ]; then
+  "$@" --chaos-yes "$here"
+else
+  chaosblink run --platform "$here/platform.yaml" --yes "$@"
+fi

@@ -20,7 +20,7 @@ from suites.identity.name_resolution import resolving  # noqa: E402 - after the 
 from suites.identity.stand_in_only import instead  # noqa: E402 - after the line that makes their assertions speak
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def stand_in(request: pytest.FixtureRequest, shared_platform: Target) -> None:
     """On ZITADEL itself, skip a test that describes only the stand-in."""
     case = request.node.callspec.params if hasattr(request.node, "callspec") else {}

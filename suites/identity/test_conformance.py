@@ -17,6 +17,7 @@ from suites.identity.contract_machines import *  # noqa: F403
 from suites.identity.contract_parties import Issuer, Login, Person
 from suites.identity.contract_refusals import *  # noqa: F403
 
+pytestmark = pytest.mark.usefixtures("stand_in")
 OWNERS_METRICS = (
     "zitadel_auth_requests_total",
     "zitadel_auth_failures_total",

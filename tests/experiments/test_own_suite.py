@@ -11,7 +11,9 @@ from pathlib import Path
 import pytest
 
 from blinkchamber.locations import SUITES
+from chaosblink.judgement import own_tests
 from chaosblink.runs import plan
+from tests import synthetic_run
 
 SUITE = """
 from chaosblink.runs.run import Recording
@@ -33,24 +35,28 @@ def test_the_platform_cannot_be_shared_with_a_run(target) -> None:
 """
 RUN = """
 import sys
+from dataclasses import replace
+from pathlib import Path
 from types import SimpleNamespace
-from chaosblink.judgement.verdicts import Verdict
+from chaosblink.judgement.verdicts import read_verdicts
 from blinkchamber.runs import suites
 from chaosblink.runs.run import Recording
 
 def recording(name):
-    measured = {"rounds": [9000], "median": 9000, "max": 9000, "n": 1}
-    about = [name, "vault-writes-back", "Vault writes", "vault", 8000, None, "ms", measured]
-    return Recording(name, [Verdict(*about, sys.argv[1], "away 9 s", [], "")])
+    changed = {"vault-writes-back": {"verdict": sys.argv[1], "why": "away 9 s"}}
+    return Recording(name, [replace(each, **changed.get(each.promise, {})) for each in read_verdicts(Path("run"))])
 
-sys.exit(suites.try_own(SimpleNamespace(experiments=["vault-leader-kill"], recording=recording)))
+sys.exit(suites.try_own(SimpleNamespace(folder=Path("run"), experiments=["vault-leader-kill"], recording=recording)))
 """
 
 
 @pytest.mark.changes_checkout
-@pytest.mark.parametrize(("verdict", "code"), [("pass", 0), ("fail", 1), ("not run", 0)])
-def test_it_is_judged_whatever_settings_the_current_folder_has(verdict: str, code: int, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("verdict", "code", "ours"), [("pass", 0, 3), ("fail", 1, 0), ("not timed", 0, 2)])
+def test_it_is_judged_whatever_settings_the_current_folder_has(
+    verdict: str, code: int, ours: int, tmp_path: Path
+) -> None:
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --no-such-option\n")
+    run = synthetic_run.build(tmp_path / "run", ["vault-leader-kill"], rounds=1)
     with tempfile.TemporaryDirectory(dir=SUITES, prefix="own-") as folder:
         (Path(folder) / "test_own.py").write_text(SUITE)
         command = [sys.executable, "-c", RUN, verdict]
@@ -58,6 +64,10 @@ def test_it_is_judged_whatever_settings_the_current_folder_has(verdict: str, cod
     assert done.returncode == code, done.stdout + done.stderr
     assert ("away 9 s" in done.stdout) == (verdict == "fail")
     assert "1 deselected" in done.stdout
+    stored = own_tests.read(run)
+    assert {each.experiment for each in stored} == {"vault-leader-kill"}
+    assert [each.result for each in stored if "test_failover" in each.name] == ["pass"] * ours
+    assert [each.result for each in stored if "test_own" in each.name] == [verdict.replace("timed", "run")]
 
 
 def test_pytest_alone_checks_the_promises_in_the_order_of_the_seed() -> None:

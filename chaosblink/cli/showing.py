@@ -1,0 +1,75 @@
+"""`chaosblink show`: prints an experiment as plain Chaos Toolkit YAML, with its promises."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from chaosblink.cli import completion
+from chaosblink.cli.options import platform_option
+from chaosblink.runs.options import Options
+
+if TYPE_CHECKING:
+    from chaosblink.judgement.promises import Promise
+    from chaosblink.platforms.platform_file import Parts
+    from chaosblink.runs.experiment import Experiment
+
+_ORDER = ("title", "description", "tags", "configuration", "steady-state-hypothesis", "method", "rollbacks")
+_UNDO = {
+    "type": "action",
+    "name": "undo every fault that is left",
+    "provider": {"type": "python", "module": "chaosblink.actions", "func": "revert"},
+}
+"""What our control does at the end of every experiment, written as a step."""
+
+
+@click.command()
+@click.argument("experiment", shell_complete=completion.experiments)
+@platform_option
+def show(experiment: str, file: Path | None) -> None:
+    """Print an experiment as Chaos Toolkit YAML: its steady state, method and rollbacks.
+
+    Its promises follow as comments. No server is touched. `chaosblink run --list` names the experiments.
+    """
+    import yaml
+
+    from chaosblink.instances import refuse
+    from chaosblink.platforms import platform_file
+    from chaosblink.runs import resolver
+
+    parts = platform_file.read(file) if file else None
+    resolved = resolver.choose(Options((experiment,)), parts)
+    refuse(f"{name} cannot be run: {why}" for name, why in resolved.refusals.items())
+    [chosen] = resolved.experiments
+    click.echo(yaml.safe_dump(_plain(chosen), sort_keys=False, allow_unicode=True, width=116))
+    click.echo("# `chaosblink run` judges every round by these promises:")
+    for promise in _promises(chosen, parts):
+        click.echo(" ".join(f"# - {promise.id}: {promise.sentence}".split()))
+
+
+def _plain(chosen: Experiment) -> dict[str, Any]:
+    """Return the content in the order of its execution. The copy shares no objects, so YAML needs no anchors."""
+    content = json.loads(json.dumps(chosen.content, default=str))
+    if _UNDO not in content.setdefault("rollbacks", []):
+        content["rollbacks"].append(_UNDO)
+    content.setdefault("runtime", {})["rollbacks"] = {"strategy": "always"}
+    return {key: content[key] for key in (*_ORDER, *content) if key in content}
+
+
+def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
+    from chaosblink.judgement import promises
+    from chaosblink.methods import Description
+    from chaosblink.runs import for_platform
+
+    if parts is None:
+        every, place = promises.load(), "local"
+    else:
+        copies = {kind: len(part.servers) for kind, part in parts.items()}
+        every = for_platform.promised([chosen], Description(parts.content), copies)
+        place = next(iter(parts.values())).place
+    named = {name for each in every for name in each.experiments}
+    wanted, own = ({chosen.name}, []) if chosen.name in named else (named, promises.for_own_experiments())
+    return [*(each.on(place) for each in every if wanted <= set(each.experiments)), *own]

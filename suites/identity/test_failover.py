@@ -1,0 +1,25 @@
+"""An identity node is killed while users log in. The bounds are in platform/promises.yaml."""
+
+import pytest
+
+from chaosblink.testing import Chaos, Result
+
+EXPERIMENT = "identity-node-kill"
+
+
+@pytest.fixture(scope="module")
+def kill(chaos: Chaos) -> Result:
+    return chaos.run(EXPERIMENT)
+
+
+def test_both_nodes_are_back_in_time(kill: Result) -> None:
+    kill.keeps("identity-redundant-again")
+
+
+def test_no_write_and_no_session_is_lost(kill: Result) -> None:
+    assert kill.lost_writes == []
+    kill.keeps("sessions-last")
+
+
+def test_only_logins_in_flight_fail(kill: Result) -> None:
+    assert kill.failed_logins == 0

@@ -1,0 +1,271 @@
+"""Options and fixtures of every suite: a platform that is up, and the recording of a suite's experiment."""
+
+from __future__ import annotations
+
+import shlex
+import warnings
+from collections.abc import Callable, Generator, Iterator
+from contextlib import ExitStack, contextmanager, nullcontext
+from dataclasses import fields, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from chaosblink import components, scalars
+from chaosblink.platforms import DEFAULT_NAME, PlatformError, Target, open_target
+from chaosblink.pytest_plugin import SHARED, UNDER_WAY
+from chaosblink.runs import plan
+from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.options import JUDGING, Options
+from chaosblink.waiting import Timeout
+
+if TYPE_CHECKING:
+    from blinkchamber.conformance.soak_clients import Sent
+    from chaosblink.runs.run import Recording, Session
+
+BAD_INPUT = 2
+TARGET = pytest.StashKey[Target]()
+WITH_KILLS = pytest.StashKey[bool]()
+CHOICES = [option for option in fields(Options) if option.name not in JUDGING]
+"""Options of a chaos run that a suite knows as well."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Options of a chaos run, the same ones as those of `chaosblink run`."""
+    group = parser.getgroup("chaosblink")
+    group.addoption("--platform", default=DEFAULT_NAME, help="name of the platform that is up")
+    for option in CHOICES:
+        kind: dict[str, Any] = {"type": int, "default": option.default}
+        if option.name == "storm":
+            kind["type"] = scalars.whole_duration
+        if option.name == "load":
+            kind["type"] = str
+        if isinstance(option.default, bool):
+            kind = {"action": "store_true"}
+        elif isinstance(option.default, tuple):
+            kind = {"action": "append", "default": []}
+        text = option.metadata["help"].replace("%", "%%")
+        group.addoption(option.metadata["flag"], dest=option.name, help=text, **kind)
+    group.addoption(
+        "--soak",
+        type=int,
+        default=0,
+        help="send this many during a series of kills (not by default)",
+    )
+    group.addoption("--run-dir", type=Path, default=None, help="folder of the run (default: a new one in reports/runs)")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Register the markers of the conformance suites, and of long tests that need their own option."""
+    config.addinivalue_line(
+        "markers", "soak: sends many events, mails or films during a series of kills; needs --soak NUMBER"
+    )
+    config.addinivalue_line("markers", "disturbs: takes an instance away for a moment, so no other test runs beside it")
+    config.addinivalue_line("markers", "measures_time: is sensitive to a busy machine's delays, so it runs alone")
+    config.addinivalue_line("markers", "changes_checkout: adds files that other tests would read, so it runs alone")
+    config.addinivalue_line("markers", "long: runs in `make test-long`, to keep `make test` short")
+    config.addinivalue_line("markers", "kind: creates a kind cluster of its own; runs only with -m kind")
+    config.addinivalue_line("markers", "only_on(kind, why): what is tested exists on this kind of target alone")
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Keep the tests of the chosen experiments, in the order that the seed draws; those marked `soak` if asked for.
+
+    Tests that need the platform exclusively run first, beside those that need no platform. If they ran last, all
+    workers would wait for them. The kills follow conformance. Recordings keep the platform, so they are last.
+    """
+    chosen: list[str] = []
+    under_way = getattr(config, UNDER_WAY, None)
+    if under_way:  # it holds the platform, so that no conformance test can run beside it
+        chosen, items[:] = under_way.experiments, [item for item in items if not _uses_platform(item)]
+    elif any(map(_experiment, items)):  # reading all experiments takes a second
+        with _refusals():
+            options = _options(config)
+            chosen = [each.name for each in plan.ordered(_chosen(options, warnings.warn), options.seed)]
+
+    def turn(item: pytest.Item) -> tuple[int, int]:
+        if item.get_closest_marker("disturbs"):
+            return 0, 0
+        if name := _experiment(item):
+            return 4, chosen.index(name)
+        return 3 if _kills(item) else 2 if _uses_platform(item) else 1, 0
+
+    soak = config.getoption("--soak")
+    left = [
+        item for item in items if _experiment(item) in (None, *chosen) and (soak or not item.get_closest_marker("soak"))
+    ]
+    if config.option.markexpr != "kind":
+        left = [item for item in left if not item.get_closest_marker("kind")]
+    config.hook.pytest_deselected(items=[item for item in items if item not in left])
+    items[:] = sorted(left, key=turn)
+    config.stash[WITH_KILLS] = any(map(_kills, items))
+    if config.stash[WITH_KILLS] and not under_way:
+        _hand_on_options(config)
+
+
+def _hand_on_options(config: pytest.Config) -> None:
+    """Give the suites' own options to the fixture `chaos`, except those that choose experiments."""
+    with _refusals():
+        words = replace(_options(config), experiments=(), everything=False, storm=None).arguments()
+    if (name := config.getoption("--platform")) != DEFAULT_NAME:
+        words.append(f"--name={name}")
+    config.option.chaos_options = [shlex.join(words), *config.option.chaos_options]
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Lock the platform for a conformance test before its first fixture, exclusively if it is marked `disturbs`.
+
+    A fixture could not do that, because module fixtures, which also log in, are set up before those of a test.
+    """
+    if not _uses_platform(item):
+        return (yield)
+    from blinkchamber.conformance import job  # the engine's tests run without the plug-in
+
+    with _refusals(), ExitStack() as held:
+        target = _opened(item.config)
+        if item.config.stash[WITH_KILLS] and not _kills(item):
+            from chaosblink.testing import command
+
+            held.enter_context(command.turn(item.config.stash[SHARED], alone=False))
+            held.enter_context(job.shared(target))
+        if not _not_here(item, target):
+            held.enter_context(job.turn(target, alone=item.get_closest_marker("disturbs") is not None))
+        return (yield)
+
+
+@pytest.fixture(scope="session")
+def session(request: pytest.FixtureRequest) -> Iterator[Session]:
+    """The run: holds the platform's lock, its plan and its folder. Exit code 2 when the platform cannot be used."""
+    if under_way := getattr(request.config, UNDER_WAY, None):
+        yield under_way
+        return
+    from chaosblink.runs.run import opened  # no worker of a conformance run needs its imports
+
+    options, progress = _options(request.config), _progress(request.config)
+    with _refusals():
+        chosen = _chosen(options, progress)
+        with opened(_opened(request.config), chosen, options, progress, request.config.getoption("--run-dir")) as run:
+            yield run
+
+
+@pytest.fixture(scope="class")
+def recording(request: pytest.FixtureRequest, session: Session) -> Recording:
+    """The class's experiment, run once a round under load, and its verdicts."""
+    return session.recording(request.cls.experiment)
+
+
+@pytest.fixture(scope="session")
+def shared_platform(request: pytest.FixtureRequest) -> Iterator[Target]:
+    """The platform that is up, held together with other conformance tests and never beside a chaos run.
+
+    In a session with kills, each test holds it only while it runs.
+    """
+    from blinkchamber.conformance import job
+
+    with _refusals():
+        target = _opened(request.config)
+        with nullcontext() if request.config.stash[WITH_KILLS] else job.shared(target):
+            yield target
+
+
+@pytest.fixture
+def target(request: pytest.FixtureRequest, shared_platform: Target) -> Target:
+    """The platform for one conformance test; skips the test if this platform lacks what it needs."""
+    if why := _not_here(request.node, shared_platform):
+        pytest.skip(why)
+    return shared_platform
+
+
+@contextmanager
+def _refusals() -> Iterator[None]:
+    """End pytest with one line and exit code 2 where the platform or the options cannot be used."""
+    try:
+        yield
+    except (PlatformError, Timeout) as error:
+        pytest.exit(f"chaosblink: {error}", returncode=BAD_INPUT)
+
+
+def _options(config: pytest.Config) -> Options:
+    """Return what was chosen; a seed that is drawn stays the same from the order of the tests to the run's plan."""
+    chosen: dict[str, Any] = {option.name: getattr(config.option, option.name) for option in CHOICES}
+    chosen = {name: tuple(value) if isinstance(value, list) else value for name, value in chosen.items()}
+    options = Options(**chosen).settled()
+    config.option.seed = options.seed
+    return options
+
+
+def _opened(config: pytest.Config) -> Target:
+    """Return the platform that was named, opened once a process."""
+    if TARGET not in config.stash:
+        config.stash[TARGET] = open_target(config.getoption("--platform"))
+    return config.stash[TARGET]
+
+
+def _chosen(options: Options, complain: Callable[[str], None]) -> list[Experiment]:
+    from chaosblink.runs import resolver  # no worker of a conformance run needs its imports
+
+    return resolver.choose(options, complain=complain).experiments
+
+
+def _uses_platform(item: pytest.Item) -> bool:
+    return "shared_platform" in getattr(item, "fixturenames", ())
+
+
+def _kills(item: pytest.Item) -> bool:
+    return "chaos" in getattr(item, "fixturenames", ())
+
+
+def _not_here(item: pytest.Item, target: Target) -> str:
+    """Return why a test cannot run on this platform; empty when it can.
+
+    A component may be switched off: that of the parameter `component`, or one after which a fixture is named.
+    """
+    needed = [item.callspec.params.get("component")] if hasattr(item, "callspec") else []
+    for name in [*needed, *getattr(item, "fixturenames", ())]:
+        if name in components.KNOWN and not target.instances(name):
+            return f"{name} is not deployed"
+    needs = [marker.args for marker in item.iter_markers("only_on") if marker.args[0] != target.kind]
+    return "; ".join(f"needs a {kind} platform, this one is {target.kind}: {why}" for kind, why in needs)
+
+
+def _experiment(item: pytest.Item) -> str | None:
+    """Return the experiment a test judges: a parameter of suites/test_promises.py, an attribute of any other class."""
+    parameters = item.callspec.params if hasattr(item, "callspec") else {}
+    return parameters.get("experiment") or getattr(getattr(item, "cls", None), "experiment", None)
+
+
+def _progress(config: pytest.Config) -> Callable[[str], None]:
+    """Return what prints past pytest's capture: a silent half minute of a round looks like a hang."""
+    capture = config.pluginmanager.getplugin("capturemanager")
+    terminal: Any = config.pluginmanager.getplugin("terminalreporter")
+
+    def line(text: str) -> None:
+        with capture.global_and_fixture_disabled():
+            terminal.ensure_newline()
+            terminal.write_line(f"  {text}")
+
+    return line
+
+
+@pytest.fixture(scope="class")
+def told(request: pytest.FixtureRequest) -> Callable[[str], None]:
+    """Print the progress of a long test."""
+    capture: Any = request.config.pluginmanager.getplugin("capturemanager")
+
+    def tell(text: str) -> None:
+        with capture.global_and_fixture_disabled():
+            print(f"\n  {text}", end="", flush=True)
+
+    return tell
+
+
+@pytest.fixture(scope="class")
+def sent(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, told: Callable[[str], None]) -> Sent:
+    """Send the class's mails or films (`sent_are`) during a series of kills, once for all its tests."""
+    from blinkchamber.conformance.soak_clients import soak_clients  # no other run needs its imports
+
+    option, folder = request.config.getoption, tmp_path_factory.mktemp("soak")
+    target, seed = open_target(option("--platform")), option("--seed") or 1
+    return soak_clients(target, request.cls.sent_are, option("--soak"), seed, folder, told)

@@ -1,0 +1,24 @@
+"""The PostgreSQL primary is killed while users log in. The bounds are in platform/promises.yaml."""
+
+import pytest
+
+from chaosblink.testing import Chaos, Result
+
+EXPERIMENT = "postgresql-primary-kill"
+
+
+@pytest.fixture(scope="module")
+def kill(chaos: Chaos) -> Result:
+    return chaos.run(EXPERIMENT)
+
+
+def test_writes_are_back_in_time(kill: Result) -> None:
+    assert kill.outage_s <= kill.promised_s("postgresql-writes-back")
+
+
+def test_no_acknowledged_commit_is_lost(kill: Result) -> None:
+    assert kill.lost_writes == []
+
+
+def test_logins_are_back_in_time(kill: Result) -> None:
+    kill.keeps("logins-recover-with-postgresql")

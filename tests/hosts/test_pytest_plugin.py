@@ -1,0 +1,176 @@
+"""The fixture `chaos` in a user's project, on real Redis servers: the guide's examples, and every way of ending."""
+
+import json
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager
+from pathlib import Path
+
+import psutil
+import pytest
+import redis
+
+from chaosblink.injection import journal
+from chaosblink.judgement import own_tests
+from chaosblink.judgement.recorded_run import read_run
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.waiting import until
+from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
+from tests.hosts.support import holds, written
+
+pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
+GUIDE = Path(__file__).parents[2] / "docs/guides/pytest.md"
+SHOP = """
+import pytest, redis
+
+class Shop:
+    sentinel = redis.Sentinel({sentinels}, password={password!r}, socket_timeout=20, decode_responses=True)
+
+    def fill_cart(self):
+        return "a book"
+
+    def checkout(self, cart):
+        self.sentinel.master_for("mymaster").rpush("orders", cart)
+        return cart
+
+    def orders(self):
+        return self.sentinel.master_for("mymaster").lrange("orders", 0, -1)
+
+@pytest.fixture
+def shop():
+    return Shop()
+"""
+HOLDS = """
+from pathlib import Path
+from chaosblink.waiting import until
+
+def test_it(chaos):
+    with chaos.during("redis-master-kill") as fault:
+        {first}
+        Path("inside").touch()
+        until(Path("go-on").exists, 600, "the outer test lets it go on")
+        assert not "the shop is open"
+"""
+
+
+@pytest.fixture
+def file(tmp_path):
+    (tmp_path / "servers").mkdir()
+    with on_loopback(tmp_path / "servers") as (content, sentinels):
+        until_steady(sentinels)
+        (tmp_path / "conftest.py").write_text(SHOP.format(sentinels=sentinels, password=PASSWORD))
+        yield written(tmp_path, content)
+
+
+@contextmanager
+def session(file, tests, *options):
+    file.with_name("test_it.py").write_text(tests)
+    words = [sys.executable, "-m", "pytest", f"--chaos-platform={file.name}", "-ra", *options]
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job would hand on SIG_IGN
+    with psutil.Popen(words, cwd=file.parent, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        signal.signal(signal.SIGINT, before)
+        try:
+            yield process
+        finally:
+            if process.poll() is None:
+                process.kill()
+
+
+def output(process):
+    print(said := process.communicate(timeout=900)[0])
+    return said
+
+
+def folder_in(said):
+    [page] = set(re.findall(r"^report: (.+)$", said, re.MULTILINE))
+    assert Path(page).exists()
+    return Path(page).parent
+
+
+def alive(file):
+    def answers(address):
+        try:
+            return redis.Redis.from_url(f"redis://{address}", password=PASSWORD, socket_timeout=20).ping()
+        except redis.ConnectionError:
+            return False
+
+    return sum(map(answers, platform_file.read(file).content["redis"]["processes"].values()))
+
+
+def until_inside(file, process):
+    until(lambda: process.poll() is not None or file.with_name("inside").exists(), 400, "the block runs")
+    assert process.poll() is None, output(process)
+    assert alive(file) == 2
+
+
+def assert_undone(file):
+    assert not journal.open_faults(HostsTarget.of(file, platform_file.read(file)))
+    until(lambda: alive(file) == 3, 30, "the victim answers")
+
+
+def test_nothing_is_broken_without_consent(file):
+    with session(file, HOLDS.format(first="pass")) as process:
+        assert "nothing was changed; --chaos-yes allows it" in output(process)
+    assert process.returncode == 2
+    assert not file.with_name("inside").exists()
+
+
+@pytest.mark.long
+def test_the_guides_examples_take_turns_on_two_workers_and_share_one_folder(file):
+    examples = "\n".join(re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL))
+    with session(file, examples, "--chaos-yes", "-n2", "-v") as process:
+        said = output(process)
+    assert {*re.findall(r"\[(gw\d)]", said)} == {"gw0", "gw1"}
+    folder = folder_in(said)
+    assert sorted(each.result for each in own_tests.read(folder)) in (["pass", "pass"], ["not timed", "pass"])
+    [experiment] = read_run(folder).experiments
+    first, second = (each for each in experiment.rounds if not each.repeats)
+    assert first.reverted < second.t0
+    assert not holds(folder, PASSWORD)
+    assert_undone(file)
+
+
+@pytest.mark.long
+def test_after_a_failed_assertion_the_fault_is_undone_and_the_data_is_checked(file):
+    tests = HOLDS.format(first="fault.wait_until_served()")
+    with session(file, tests, "--chaos-yes", "--chaos-options=--slow-machine") as process:
+        until_inside(file, process)
+        file.with_name("go-on").touch()
+        said = output(process)
+    assert process.returncode == 1
+    assert_undone(file)
+    assert "without writes: " in said
+    assert "repeat it with: chaosblink run --experiment redis-master-kill" in said
+    folder = folder_in(said)
+    assert [each.result for each in own_tests.read(folder)] == ["fail"]
+    judged = {each["promise"]: each["verdict"] for each in json.loads((folder / "verdicts.json").read_text())}
+    assert judged["nothing-acknowledged-is-lost"] in ("pass", "fail")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("ending", "words"), [(signal.SIGINT, "KeyboardInterrupt"), (signal.SIGALRM, "Timeout")], ids=["ctrl-c", "timeout"]
+)
+def test_the_fault_is_undone_before_an_interrupted_pytest_ends(file, ending, words):
+    with session(file, HOLDS.format(first="pass"), "--chaos-yes", "--timeout=900") as process:
+        until_inside(file, process)
+        process.send_signal(ending)  # SIGALRM is pytest-timeout's timer
+        said = output(process)
+    assert process.returncode
+    assert words in said
+    assert_undone(file)
+    assert [each.result for each in own_tests.read(folder_in(said))] in (["fail"], ["unknown"])
+
+
+@pytest.mark.long
+def test_the_run_of_a_killed_pytest_undoes_its_fault_and_ends(file):
+    with session(file, HOLDS.format(first="pass"), "--chaos-yes") as process:
+        until_inside(file, process)
+        [run] = process.children()
+        process.kill()
+    until(lambda: not run.is_running() or run.status() == psutil.STATUS_ZOMBIE, 180, "the run ends")
+    assert_undone(file)
