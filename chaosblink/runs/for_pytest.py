@@ -34,7 +34,8 @@ def end_with_it() -> None:
         until(lambda: os.getppid() != parent, inf, "pytest ends", every=0.5)
         os.kill(os.getpid(), signal.SIGTERM)
 
-    if pid := os.environ.pop(PYTEST, ""):
+    if pid := os.environ.get(PYTEST):
+        os.environ[PYTEST] = ""  # our own children have another parent
         threading.Thread(target=watch, args=[int(pid)], daemon=True).start()
 
 

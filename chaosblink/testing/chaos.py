@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from chaosblink.runs.run import Session
 
 __tracebackhide__ = True
-_NOT_FOR_TESTS = ("--all", "--baseline", "--confirm", "--experiment", "--history", "--list", "--storm")
+_NOT_FOR_TESTS = ("--all", "--baseline", "--confirm", "--experiment", "--find-load", "--history", "--list", "--storm")
 """Options of `run` that choose the experiments, or need a whole run."""
 _IN_PYTEST = {"--yes allows": "--chaos-yes allows", "with --platform FILE;": "with --chaos-platform FILE;"}
 

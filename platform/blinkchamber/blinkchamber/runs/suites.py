@@ -13,6 +13,7 @@ import pytest
 from blinkchamber.locations import SUITES
 from chaosblink.locations import ROOT
 from chaosblink.pytest_plugin import UNDER_WAY
+from chaosblink.runs.for_pytest import PYTEST
 
 _FAILOVER = [f"suites/{name}/test_failover.py" for name in ("identity", "postgresql", "redis", "vault")]
 SHIPPED = ("test_conformance*.py", "findings/*", "procedures/*", "test_promises.py", "*/test_soak.py", *_FAILOVER)
@@ -91,6 +92,8 @@ def own() -> list[Path]:
 
 def try_own(session: object) -> int:
     """Run our tests of failovers and the users' own on the current run's rounds; return 0 unless one failed."""
+    if PYTEST in os.environ:  # the pytest that started this run chooses the tests
+        return 0
     files = [*(ROOT / name for name in _FAILOVER), *own()]
     options = ["-n", "0", "-qq" if len(files) == len(_FAILOVER) else "-q", "-rN", "--tb=line", "--no-header"]
     code = try_files(files, [*options, "--disable-warnings"], [_SaidOnce(session)], session)
