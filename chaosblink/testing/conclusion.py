@@ -20,8 +20,7 @@ from chaosblink.judgement import own_tests
 from chaosblink.judgement.checkers.finding import Judgement
 from chaosblink.judgement.recorded_run import PLAN
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.report import combining
-from chaosblink.report.publish import kept
+from chaosblink.report import combining, outcome
 from chaosblink.report.verdict_view import NOT_TIMED
 from chaosblink.runs import run_folder
 from chaosblink.testing import command
@@ -62,7 +61,7 @@ def conclude(shared: Path, reports: list[pytest.TestReport], code: int) -> tuple
         own_tests.record(folder, "pytest", "unknown", "a run ended without a recording")
     with redirect_stdout(io.StringIO()) as text:
         run_folder.conclude(folder)
-        ours = 0 if kept(folder) else 1
+        ours = outcome.decide(folder).code
         if ours and not code:
             print("No test failed, but the session fails because of the verdict above.")
     return BAD_INPUT if refused else max(code, ours), text.getvalue().strip()

@@ -4,12 +4,10 @@ import pytest
 
 from chaosblink.testing import Chaos, Result
 
-EXPERIMENT = "identity-node-kill"
-
 
 @pytest.fixture(scope="module")
 def kill(chaos: Chaos) -> Result:
-    return chaos.run(EXPERIMENT)
+    return chaos.run("identity-node-kill")
 
 
 def test_both_nodes_are_back_in_time(kill: Result) -> None:

@@ -4,12 +4,10 @@ import pytest
 
 from chaosblink.testing import Chaos, Result
 
-EXPERIMENT = "redis-master-kill"
-
 
 @pytest.fixture(scope="module")
 def kill(chaos: Chaos) -> Result:
-    return chaos.run(EXPERIMENT)
+    return chaos.run("redis-master-kill")
 
 
 def test_writes_are_back_in_time(kill: Result) -> None:

@@ -7,10 +7,13 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from blinkchamber.locations import SUITES
+from blinkchamber.runs import suites
+from chaosblink.environment import DESCRIPTION
 from chaosblink.judgement import own_tests
 from chaosblink.runs import plan
 from tests import synthetic_run
@@ -68,6 +71,14 @@ def test_it_is_judged_whatever_settings_the_current_folder_has(
     assert {each.experiment for each in stored} == {"vault-leader-kill"}
     assert [each.result for each in stored if "test_failover" in each.name] == ["pass"] * ours
     assert [each.result for each in stored if "test_own" in each.name] == [verdict.replace("timed", "run")]
+
+
+def test_our_tests_of_failovers_do_not_judge_the_servers_of_a_platform_file(monkeypatch: pytest.MonkeyPatch) -> None:
+    kept = SimpleNamespace(verdicts=[SimpleNamespace(verdict="pass")])
+    session = SimpleNamespace(experiments=["redis-master-kill"], recording=lambda _: kept)
+    assert suites._failovers(session) == [SUITES / "redis/test_failover.py"]
+    monkeypatch.setenv(DESCRIPTION, "servers.json")
+    assert suites._failovers(session) == []
 
 
 def test_pytest_alone_checks_the_promises_in_the_order_of_the_seed() -> None:

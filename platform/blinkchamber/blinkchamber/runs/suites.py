@@ -11,11 +11,19 @@ from typing import Any
 import pytest
 
 from blinkchamber.locations import SUITES
+from chaosblink.environment import DESCRIPTION
 from chaosblink.locations import ROOT
+from chaosblink.platforms import TARGET
 from chaosblink.pytest_plugin import UNDER_WAY
 from chaosblink.runs.for_pytest import PYTEST
 
-_FAILOVER = [f"suites/{name}/test_failover.py" for name in ("identity", "postgresql", "redis", "vault")]
+_FAILOVER = {
+    "suites/identity/test_failover.py": "identity-node-kill",
+    "suites/postgresql/test_failover.py": "postgresql-primary-kill",
+    "suites/redis/test_failover.py": "redis-master-kill",
+    "suites/vault/test_failover.py": "vault-leader-kill",
+}
+"""Our tests of failovers, and the experiment of each file."""
 SHIPPED = ("test_conformance*.py", "findings/*", "procedures/*", "test_promises.py", "*/test_soak.py", *_FAILOVER)
 """The product's own suites; all other files are the users' rules for experiments (docs/extending.md)."""
 SESSION = pytest.StashKey[Any]()
@@ -43,34 +51,13 @@ class _Run:
         """Called by pytest for both: its own exit code is 2 for either."""
         self.interrupted = isinstance(excinfo.value, KeyboardInterrupt)
 
-
-class _SaidOnce:
-    """A pytest plugin that keeps our tests of failovers from repeating what a run's verdicts already say.
-
-    They assert promises. If one counted twice, `--slow-machine` or a known failure would cover only half of it.
-    """
-
-    def __init__(self, session: Any) -> None:
-        self._session = session
-
-    def pytest_collection_modifyitems(self, items: list[Any]) -> None:
-        items[:] = [each for each in items if not _is_ours(each) or self._is_sound(each.module.EXPERIMENT)]
-
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        """Store no result if one of our tests of failovers skips: its promise says whether the time counts."""
         report = yield
-        if report.skipped and _is_ours(item):
-            vars(report).pop("chaos_experiment", None)  # the engine's plugin then stores no result
+        if report.skipped and any(map(item.path.match, _FAILOVER)):
+            vars(report).pop("chaos_experiment", None)
         return report
-
-    def _is_sound(self, experiment: str) -> bool:
-        if experiment not in self._session.experiments:
-            return False
-        return all(each.verdict not in ("fail", "unknown") for each in self._session.recording(experiment).verdicts)
-
-
-def _is_ours(item: pytest.Item) -> bool:
-    return any(map(item.path.match, _FAILOVER)) and hasattr(getattr(item, "module", None), "EXPERIMENT")
 
 
 def try_files(
@@ -94,7 +81,20 @@ def try_own(session: object) -> int:
     """Run our tests of failovers and the users' own on the current run's rounds; return 0 unless one failed."""
     if PYTEST in os.environ:  # the pytest that started this run chooses the tests
         return 0
-    files = [*(ROOT / name for name in _FAILOVER), *own()]
-    options = ["-n", "0", "-qq" if len(files) == len(_FAILOVER) else "-q", "-rN", "--tb=line", "--no-header"]
-    code = try_files(files, [*options, "--disable-warnings"], [_SaidOnce(session)], session)
+    files = [*_failovers(session), *own()]
+    if not files:
+        return 0
+    code = try_files(files, ["-n", "0", "-q", "-rN", "--tb=line", "--no-header", "--disable-warnings"], session=session)
     return 0 if code == pytest.ExitCode.NO_TESTS_COLLECTED else code
+
+
+def _failovers(session: Any) -> list[Path]:
+    """Return our tests of the run's experiments, unless the servers are not BlinkChamber.
+
+    They assert promises, so they are left out where one is broken: a known failure would have to be listed twice.
+    """
+    if os.environ.get(DESCRIPTION) or os.environ.get(TARGET, "local") not in ("local", "kind", "kubernetes"):
+        return []
+    judged = {file: session.recording(name).verdicts for file, name in _FAILOVER.items() if name in session.experiments}
+    words = {file: {each.verdict for each in verdicts} for file, verdicts in judged.items()}
+    return [ROOT / file for file, found in words.items() if "pass" in found and not found & {"fail", "unknown"}]
