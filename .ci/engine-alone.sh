@@ -42,7 +42,7 @@ for module in pkgutil.walk_packages(chaosblink.__path__, "chaosblink."):
 PYTHON
 mapfile -t files < <(python tests/engine_tests.py)
 ((${#files[@]})) || fail "tests/engine_tests.py names no tests"
-# The markers are registered by the whole product's conftest.py.
+# The markers are registered by the whole product's suites/plugin.py.
 python -m pytest "${files[@]}" --import-mode=importlib -q -rfE -W ignore::pytest.PytestUnknownMarkWarning \
   -m "not measures_time and not changes_checkout and not kind and not long" -n 3 --dist loadfile --timeout 600 "$@"
 echo "engine-alone.sh: the engine takes $size MB and passes its tests, $SECONDS s"

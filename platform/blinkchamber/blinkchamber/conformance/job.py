@@ -156,7 +156,7 @@ def _try(
         # an empty plan shows that no round is missing
         (folder / "plan.json").write_text(json.dumps({"seed": None, "rounds": []}))
     listed = VerdictList()
-    # conftest.py sets the order. xdist's loadgroup never ends if a dead worker is replaced, so it is not, and the tests
+    # plugin.py sets the order. xdist's loadgroup never ends if a dead worker is replaced, so it is not, and the tests
     # that did not run are unknown.
     shared_options = [
         f"--platform={target.name}",
