@@ -104,6 +104,7 @@ def _height(fault: Fault, compared: bool) -> int:
     found = [broken for broken, _ in reasons(fault.broken)]
     shown = [f"{each.sentence} {each.measured} {_shown_reason(each)}" for each in found[:REASONS]]
     notes = [fault.explanation, " ".join(fault.stages), fault.caveat, fault.two_leaders, fault.claimed]
+    notes += [fault.evidence, *fault.likely_settings]
     below = sum(map(_lines, [*notes, *shown])) + STRIP * len(fault.applications)
     if len(found) > REASONS:
         below += 1

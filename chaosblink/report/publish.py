@@ -18,7 +18,7 @@ from markupsafe import Markup
 from chaosblink import text_files
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.judgement.verdicts import write_verdicts
-from chaosblink.report import comparison_view, conditions, first_page, likely_settings, served
+from chaosblink.report import comparison_view, conditions, first_page, served
 from chaosblink.report.downtime import downtimes
 from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
@@ -138,7 +138,6 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         stand_ins=conditions.stand_ins(run),
         service=served.rows((fault.title, fault.service) for fault in summary.faults),
         warnings=conditions.warnings(run),
-        likely_settings=likely_settings.sentences(run.facts.get("settings"), verdicts),
         folds=folds(
             decide(run.folder, verdicts).rows, {experiment.name: experiment.title for experiment in experiments}
         ),

@@ -7,21 +7,23 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 import msgspec
 
 from chaosblink import text_files
 from chaosblink.judgement import promises
+from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import conditions, offered, served, staged
 from chaosblink.report.answers import Answer, Application, applications, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
+from chaosblink.report.likely_settings import advice_for, evidence_of
 from chaosblink.report.outcome import decide
-from chaosblink.report.single_points import SinglePoints, single_points
+from chaosblink.report.single_points import CHECKER, SinglePoints, single_points
 from chaosblink.report.verdict_view import (
     FAIL,
     NOT_RUN,
@@ -52,6 +54,8 @@ class Broken:
     reproduce: str
     measured: str = ""
     """The worst round's time, or its share of another time; empty for a count, which the answers show."""
+    follows_from: str = ""
+    """The reason of another promise, if this one broke only as a consequence."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,6 +86,10 @@ class Fault:
     """Where the seconds of the worst round went; the names of settings are in backticks."""
     spent: list[Spent] = field(default_factory=list)
     """The stages of that sentence."""
+    evidence: str = ""
+    """What the worst round recorded about the cause, if a promise was not kept."""
+    likely_settings: list[str] = field(default_factory=list)
+    """A sentence for each setting that this evidence points to."""
     applications: list[Application] = field(default_factory=list)
 
 
@@ -133,7 +141,7 @@ def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
     """Return one broken promise for each reason, and how many more have the same one."""
     alike: dict[tuple[str, str, str], list[Broken]] = {}
     for one in broken:
-        alike.setdefault((one.experiment, one.verdict, one.why), []).append(one)
+        alike.setdefault((one.experiment, one.verdict, one.follows_from or one.why), []).append(one)
     return [(first, len(more)) for first, *more in alike.values()]
 
 
@@ -142,7 +150,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
     left_out = run.plan.get("not_run") or {}
     judged, words = decide(run.folder, verdicts), [*map(word_of, verdicts)]
     promised = with_promises(run, verdicts)
-    faults = [_fault(experiment, verdicts, promised.get(experiment.name, [])) for experiment in experiments]
+    faults = [_fault(run, experiment, verdicts, promised.get(experiment.name, [])) for experiment in experiments]
     titles = {fault.experiment: fault.title for fault in faults}
     every = [one for experiment in experiments for one in experiment.rounds if one.recorded.t0 is not None]
     return Summary(
@@ -211,7 +219,7 @@ def read(run: Path) -> Summary:
     return msgspec.convert(text_files.read_json(run / FILE), Summary)
 
 
-def _fault(experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged]) -> Fault:
+def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged]) -> Fault:
     mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
     words = [word_of(verdict) for verdict in mine]
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
@@ -227,7 +235,7 @@ def _fault(experiment: ExperimentFigures, verdicts: list[Row], promised: list[Ju
         writes=writes(promised, experiment.rounds),
         logins=logins(promised, experiment.rounds),
         data=data(promised, experiment.rounds),
-        broken=_broken(mine),
+        broken=_with_one_cause(_broken(mine), promised),
         stages=staged.sentences([one.hits for one in hit]),
         caveat=_restarts(hit, downtime),
         two_leaders=_overlaps(hit, "Two leaders at once", only_claimed=False),
@@ -235,8 +243,20 @@ def _fault(experiment: ExperimentFigures, verdicts: list[Row], promised: list[Ju
         service=served.over_rounds([one.served for one in hit]),
         explanation=explanation,
         spent=spent,
+        evidence=evidence_of(promised, hit),
+        likely_settings=advice_for(run.facts.get("settings"), promised, hit),
         applications=applications(promised, experiment.rounds),
     )
+
+
+def _with_one_cause(broken: list[Broken], promised: list[Judged]) -> list[Broken]:
+    """Show a single point of failure once, together with the times that are late because we kept it away."""
+    checkers = {promise.id: promise.checker for _, promise in promised}
+    cause = next((one for one in broken if checkers.get(one.promise) == CHECKER and one.verdict == FAIL), None)
+    if cause is None:
+        return broken
+    others = (one for one in broken if one is not cause)
+    return [cause, *(replace(one, follows_from=cause.why) if ONLY_AFTER_UNDO in one.why else one for one in others)]
 
 
 def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> str:

@@ -30,7 +30,7 @@ LEFT = "Left on your systems"
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
-PASSING = re.compile(r"^\s|: round \d+ (of \d+|again)$")
+PASSING = re.compile(r"^\s|: (round|server) \d+ (of \d+|again)$")
 """Lines that the next one replaces on a terminal: a round, and its steps (indented)."""
 
 
@@ -162,7 +162,20 @@ def _cell(answer: Answer) -> Text:
 
 
 def _notes(fault: Fault) -> list[str]:
-    return list(filter(None, [fault.two_leaders, fault.explanation, *fault.stages, fault.caveat, fault.claimed]))
+    return list(
+        filter(
+            None,
+            [
+                fault.two_leaders,
+                fault.explanation,
+                *fault.stages,
+                fault.caveat,
+                fault.claimed,
+                fault.evidence,
+                *fault.likely_settings,
+            ],
+        )
+    )
 
 
 def _promise(broken: Broken, more: int) -> str:

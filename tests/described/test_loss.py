@@ -1,14 +1,16 @@
 """A loss that the file tolerates, and the setting that the report names for a failure."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import FinalRead, Operation
+from chaosblink.history import FinalRead, Operation, write_lines
 from chaosblink.judgement import promises as stored
 from chaosblink.judgement.checkers import checker
-from chaosblink.report import render
+from chaosblink.judgement.checkers.rounds import load
 from chaosblink.report.likely_settings import sentences
+from chaosblink.report.publish import print_table, publish
 from tests.described.test_experiments import promised
 from tests.described.test_file import SHOP
 from tests.synthetic_history import MS, T0, a_round
@@ -61,15 +63,22 @@ def test_a_duplicate_fails_and_is_not_blamed_on_replication(tmp_path, more):
     assert not sentences({"postgresql": ASYNCHRONOUS}, [row])
 
 
-def test_the_report_shows_the_settings_and_the_likely_one(tmp_path):
+def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_path, capsys):
     run = build(tmp_path, [KILL], rounds=1)
-    facts, verdicts = (json.loads((run / name).read_text()) for name in ("run.json", "verdicts.json"))
+    facts = json.loads((run / "run.json").read_text())
     (run / "run.json").write_text(json.dumps(facts | {"settings": {"postgresql": ASYNCHRONOUS}}))
-    verdicts[0] |= {"verdict": "fail", "why": "postgresql-1 (primary): 1 lost (a)"}
-    (run / "verdicts.json").write_text(json.dumps(verdicts))
-    page = render(run).read_text()
+    recorded = load(run / KILL / "round-01")
+    times = [recorded.hit_at + ms * MS for ms in (-3, -2, -1)]
+    lost = Operation("postgresql/fresh", "insert", "gone", *times, "ok")
+    refused = replace(lost, id="refused", end=recorded.hit_at + MS, outcome="fail", said="<b>no")
+    write_lines(recorded.folder / "history.jsonl", [lost, refused])
+    page = publish(run).read_text()
+    print_table(run)
     assert "Settings, read from the servers" in page
-    assert "commits wait for no standby: synchronous_standby_names is empty." in page
+    assert "&lt;b&gt;no" in page
+    for shown in (page, (run / "summary.md").read_text().replace("\\", ""), " ".join(capsys.readouterr().out.split())):
+        assert "Lost: 1 write to postgresql" in shown
+        assert "commits wait for no standby: synchronous_standby_names is empty." in shown
 
 
 @pytest.mark.parametrize(
