@@ -16,7 +16,7 @@ from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.promises import of_run
 from chaosblink.judgement.recorded_run import read_object
 from chaosblink.report.outcome import Outcome, decide, key
-from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, amount, sentence, word_of
+from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, PASS, amount, sentence, word_of
 
 FILE = "junit.xml"
 CONFORMANCE = "conformance"
@@ -62,7 +62,7 @@ def _case(experiment: str, verdict: dict[str, Any], share: float, outcome: Outco
     word, why = word_of(verdict), _plain(str(verdict.get("why") or "no reason given"))
     time = f"{0 if word == NOT_RUN else seconds:.3f}"
     case = ElementTree.Element("testcase", classname=_plain(experiment), name=_plain(verdict["name"]), time=time)
-    if key(verdict) in outcome.failing:
+    if word not in (PASS, NOT_RUN) and key(verdict) in outcome.failing:
         message = f"{word}: {why}"
         ElementTree.SubElement(case, "failure", type=word, message=message).text = _plain(
             f"{message}\n{_details(verdict)}"
