@@ -64,7 +64,7 @@ def conclude(shared: Path, reports: list[pytest.TestReport], code: int) -> tuple
         ours = outcome.decide(folder).code
         if ours and not code:
             print("No test failed, but the session fails because of the verdict above.")
-    return BAD_INPUT if refused else max(code, ours), text.getvalue().strip()
+    return BAD_INPUT if refused else code or ours, text.getvalue().strip()
 
 
 def record(folder: Path, reports: list[pytest.TestReport]) -> None:

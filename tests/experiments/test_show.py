@@ -24,7 +24,7 @@ def test_it_is_valid_and_has_the_platforms_bounds(options, bound):
     ensure_experiment_is_valid(content := yaml.safe_load(text))
     assert [content[part][0]["provider"]["func"] for part in ("method", "rollbacks")] == ["kill", "revert"]
     assert content["steady-state-hypothesis"]["probes"]
-    assert f"accepts writes again within {bound}" in text
+    assert f"again within {bound} after" in text
 
 
 def test_the_readme_quotes_it():
