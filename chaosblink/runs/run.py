@@ -241,7 +241,7 @@ class Session:
 
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
         """Run the rounds. Retry a round up to twice if the machine disturbed it, whether it passed or failed."""
-        due, done = planned, 0
+        due = planned
         for _ in range(1 + (self._repeats if chosen.sees_recovery else 0)):
             try:
                 if not self._finish(chosen, due):
@@ -249,10 +249,10 @@ class Session:
             except KeyboardInterrupt:
                 self._interrupted(due)
                 raise
-            done += len(due)
+            last = max(each.round for each in due)
             disturbed = verdicts.still_disturbed(read_run(self.folder, only=chosen.name))
             repeated = [each for each in planned if each.round in disturbed]
-            due = [plan.repeat(each, done + number) for number, each in enumerate(repeated, 1)]
+            due = [plan.repeat(each, last + number) for number, each in enumerate(repeated, 1)]
             if not due or chosen.storm_s:  # a storm lasts as long as the user asked
                 return
 

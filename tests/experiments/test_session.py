@@ -105,6 +105,13 @@ def test_a_disturbed_round_is_run_again_at_most_twice(
     assert repeats == [2, 2]
 
 
+def test_the_repeat_of_a_chosen_round_gets_a_later_number(session, rounds, monkeypatch):
+    monkeypatch.setattr(verdicts, "still_disturbed", lambda _: [2])
+    session._plan = [each for each in session._plan if each.round == 2]
+    session.recording("edge-kill")
+    assert rounds.done == [("edge-kill", number) for number in (2, 3, 4)]
+
+
 def test_a_slow_machine_repeats_no_round(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
