@@ -11,34 +11,32 @@ import pytest
 from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import BUDGETS, budgets, covered
-from chaosblink import components
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
+from suites.procedures.survey import WHOLE_WITHIN_S, roles_when_redundant
 
 pytestmark = pytest.mark.only_on("kubernetes", "evictions, budgets and Services are Kubernetes' own")
 
 ENDED_WITHIN_S = 25.0
 """Pods that do not end in time are killed after 30 s."""
-WHOLE_WITHIN_S = 120.0
 NOTICED_WITHIN_S = 20.0
 LEADING = ("leader", "primary", "master", "active")
 
 
 class Served(NamedTuple):
-    """A component behind a Service, and the server that the test freezes."""
+    """A component behind a Service."""
 
     component: str
     namespace: str
     service: str
-    victim: str
 
 
 SERVED = (
-    Served("identity", "identity", "zitadel", "identity/any"),
-    Served("edge", "ingress", "edge", "edge/any"),
-    Served("vault", "blinkchamber", "vault", "vault/standby"),
+    Served("identity", "identity", "zitadel"),
+    Served("edge", "ingress", "edge"),
+    Served("vault", "blinkchamber", "vault"),
 )
 
 
@@ -60,11 +58,9 @@ class Fellows(NamedTuple):
     budget: dict[str, Any]
 
 
-def fellows(target: Target, component: str) -> Fellows:
+def fellows(target: Target, component: str, roles: dict[str, str]) -> Fellows:
     """Return the pods of a component's largest budget."""
     budget = max(budgets(target, component), key=lambda one: one["status"]["expectedPods"])
-    answer = components.of(target, component)
-    roles = {instance.name: answer.role(instance) for instance in target.instances(component)}
     first, *others = sorted(covered(target, budget), key=lambda pod: roles[pod["metadata"]["name"]] in LEADING)
     return Fellows(first, others, budget)
 
@@ -74,7 +70,8 @@ def test_a_second_eviction_waits_for_the_first(target: Target) -> None:
     """Evict one pod of each component at the same time; the others may not be evicted until it is back."""
     unserved = set(PORTS) - {one.component for one in SERVED}  # the others are tested with a frozen pod below
     redundant = [component for component in sorted(unserved) if len(target.instances(component)) > 1]
-    held = {component: fellows(target, component) for component in redundant}
+    roles = roles_when_redundant(target)
+    held = {component: fellows(target, component, roles) for component in redundant}
     held = {component: pods for component, pods in held.items() if pods.others}
     assert held, "every component has only one pod here, so there is no second eviction"
     codes: dict[str, set[int]] = {}
@@ -88,9 +85,9 @@ def test_a_second_eviction_waits_for_the_first(target: Target) -> None:
         finally:
             evicted = {pods.first["metadata"]["uid"] for pods in held.values()}
             until(lambda: not evicted & uids(target), ENDED_WITHIN_S, "the evicted pods end in time", 0.5)
-            for component, pods in held.items():
+            for pods in held.values():
                 until(partial(replaced, target, pods), WHOLE_WITHIN_S, f"{cluster.called(pods.first)} is replaced", 0.5)
-                whole(target, component)
+            roles_when_redundant(target)
     assert codes == {component: {429} for component in held}
 
 
@@ -110,12 +107,6 @@ def replaced(target: Target, pods: Fellows) -> bool:
     return pods.first["metadata"]["uid"] not in uids(target) and told["status"]["disruptionsAllowed"] >= 1
 
 
-def whole(target: Target, component: str) -> None:
-    """Wait until a component is redundant."""
-    answer = components.of(target, component)
-    until(lambda: answer.redundant().ok, WHOLE_WITHIN_S, f"{component} is redundant", 0.5)
-
-
 def addresses(target: Target, served: Served) -> set[str]:
     """Return a Service's ready endpoints."""
     slices = cluster.listed(target, "apis/discovery.k8s.io/v1:endpointslices", (served.namespace,))
@@ -127,15 +118,15 @@ def addresses(target: Target, served: Served) -> set[str]:
 @pytest.mark.disturbs
 def test_a_pod_that_is_not_ready_leaves_its_service_and_holds_its_fellows(target: Target) -> None:
     """Freeze one server behind each Service: until it thaws, it gets no requests and no other may be evicted."""
+    roles = roles_when_redundant(target)
     everybody = {one: {instance.address for instance in target.instances(one.component)} for one in SERVED}
     assert {one: addresses(target, one) for one in SERVED} == everybody
     others: dict[Served, list[dict[str, Any]]] = {}
     codes: dict[str, set[int]] = {}
     try:
         for one in SERVED:
-            (frozen,) = inject(target, "pause", one.victim, ttl=60.0, seed=1).victims
-            pods = covered(target, *budgets(target, one.component))
-            others[one] = [pod for pod in pods if pod["metadata"]["name"] != frozen.instance]
+            frozen, others[one], _ = fellows(target, one.component, roles)
+            inject(target, "pause", f"{one.component}/={frozen['metadata']['name']}", ttl=60.0)
         with cluster.asking(target) as client:
             for one, pods in others.items():
                 sends_to(target, one, {pod["status"]["podIP"] for pod in pods}, "omits the frozen server")
@@ -144,7 +135,7 @@ def test_a_pod_that_is_not_ready_leaves_its_service_and_holds_its_fellows(target
         rollback(target)
     for one in SERVED:
         sends_to(target, one, everybody[one], "has all servers again")
-        whole(target, one.component)
+    roles_when_redundant(target)
     assert codes == {one.component: {429} for one in SERVED}
 
 

@@ -6,9 +6,9 @@ import secrets
 
 import pytest
 
-from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.conformance.cluster import Kubectl, Where, executing, with_secret
 from chaosblink.platforms import Target
+from suites.procedures.survey import roles_when_redundant
 
 pytestmark = pytest.mark.only_on("kubernetes", "the owner's commands are kubectl's and Helm's")
 
@@ -49,8 +49,8 @@ class Server:
 
 def test_a_dump_is_restored_row_for_row(target: Target, kubectl: Kubectl) -> None:
     """Dump as in the document, then restore through the primary's address (finding 15) into a new database."""
-    postgresql = Postgresql(target)
-    primary = next(i for i in postgresql.instances() if postgresql.role(i) == "primary")
+    roles = roles_when_redundant(target)
+    primary = next(i for i in target.instances("postgresql") if roles[i.name] == "primary")
     server, fresh = Server(target, kubectl, primary.name), f"restored_{secrets.token_hex(4)}"
     before = server.digests(NAMED, "zitadel")
     backup = server("pg_dump", "-h", NAMED, "-U", "postgres", "-d", "zitadel")
@@ -68,8 +68,8 @@ def test_a_dump_is_restored_row_for_row(target: Target, kubectl: Kubectl) -> Non
 
 def test_the_documents_restore_by_a_standbys_address_is_refused(target: Target, kubectl: Kubectl) -> None:
     """Finding 15: the name resolves to all servers, and standbys refuse writes."""
-    postgresql = Postgresql(target)
-    standby = next(i for i in postgresql.instances() if postgresql.role(i) == "standby")
+    roles = roles_when_redundant(target)
+    standby = next(i for i in target.instances("postgresql") if roles[i.name] == "standby")
     server = Server(target, kubectl, standby.name)
     line = with_secret("PGPASSWORD", "psql", "-h", f"{standby.name}.{NAMED}", "-U", "postgres", "-d", "zitadel")
     stdin = f"{target.secret('postgres-password')}\nCREATE TABLE nobody_wants (id int);\n"
