@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import threading
+from collections.abc import Collection
 from functools import cached_property
 from pathlib import Path
 from typing import Any, NoReturn
@@ -20,6 +21,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.agent_client import Agent
 from chaosblink.platforms.kubernetes.api import CORE, Api
+from chaosblink.platforms.kubernetes.names import in_pod
 from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
 from chaosblink.state import state_root, write_private
 
@@ -55,17 +57,21 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     """The pods of the Helm release."""
 
     def __init__(self, api: Api, name: str, options: str) -> None:
-        state = names.KEPT / "state" if names.in_pod() else state_of(api.cluster)
+        state = names.KEPT / "state" if in_pod() else state_of(api.cluster)
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         super().__init__(api, name, options, state, ReleaseListing(api))
         self._keep_shared_files()
-        if names.in_pod():
+        if in_pod():
             os.environ[BY_ADDRESS] = "yes"
             os.environ[TRUSTED_CA] = str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
 
     def facts(self) -> dict[str, Any]:
         facts = super().facts()
         return facts | {"versions": {"kubernetes": self.version(), **facts["versions"]}}
+
+    def versions(self, names: Collection[str]) -> dict[str, str]:
+        """Ask the servers only from a pod: the user's machine may have no route to them, and no policy admits it."""
+        return super().versions(names) if in_pod() else {}
 
     def why_absent(self, component: str) -> str:
         where = "kind" if chart_names.selects_kind(self.options) else self.kind
@@ -78,12 +84,12 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     @cached_property
     def settings(self) -> dict[str, Any]:  # type: ignore[override]
         """The release's values."""
-        return values.mounted() if names.in_pod() else values.of_release(self.api)
+        return values.mounted() if in_pod() else values.of_release(self.api)
 
     @property
     def ca_file(self) -> Path:
         """PEM file of the platform's CA."""
-        if names.in_pod():
+        if in_pod():
             return names.mounted("ca", "ca.crt")
         path = self.state / "ca.crt"
         _keep(path, self.api.config_map(names.NAMESPACE, chart_names.CA)["ca.crt"].encode())
@@ -101,12 +107,12 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
 
     def secret(self, name: str) -> str:
         """Return a secret by its file name; if it is not mounted, query the API and do not store it in a file."""
-        if names.in_pod() and not names.MOUNTED.joinpath("secrets", name).exists():
+        if in_pod() and not names.MOUNTED.joinpath("secrets", name).exists():
             return self.every_secret().get(name, b"").decode().strip() or self._lacks(name)
         return self.secret_file(name).read_text().strip()
 
     def secret_file(self, name: str) -> Path:
-        if names.in_pod():
+        if in_pod():
             return names.mounted("secrets", name)
         held = self.api.secret(names.NAMESPACE, chart_names.SECRETS)
         if name not in held:
