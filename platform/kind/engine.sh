@@ -49,9 +49,9 @@ build() {
     --tag "$tag" --file "$file" "$@" "$context"
 }
 
-# Clean up after podman, which leaves its store's mount and its runtime files behind.
+# Clean up after podman, which leaves its store's mount and its runtime files behind, and more mounts if a build is killed.
 engine_down() {
-  if mountpoint -q "$CACHE/podman/overlay"; then umount "$CACHE/podman/overlay"; fi
+  if mountpoint -q "$CACHE/podman/overlay"; then umount --recursive "$CACHE/podman/overlay"; fi
   rm -rf "$RUN"
   # remove its control groups; those of another podman are in use and stay
   find /sys/fs/cgroup -depth -type d -path '*/libpod_parent*' -exec rmdir {} + 2>/dev/null || true
