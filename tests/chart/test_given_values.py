@@ -122,7 +122,7 @@ def test_a_start_script_gets_the_same_text_on_both_targets(tmp_path, setting):
 
 
 SCRIPTS = {
-    "vault.env": "vault/start.sh vault/setup.sh",
+    "vault.env": "vault/rotate.sh vault/start.sh vault/setup.sh",
     "postgresql-ha.postgresql.env": "postgresql/*.sh",
     "postgresql-ha.pgpool.env": "pgpool/*.sh",
     "redis.env": "redis/start.sh",

@@ -31,11 +31,11 @@ def test_a_sound_round_has_every_figure(tmp_path):
 
 
 @pytest.mark.parametrize("broken", ["lost", "lost-on-replica"])
-def test_a_lost_write_is_named_with_the_report_and_the_command(tmp_path, broken):
+def test_a_lost_write_is_counted_with_the_report_and_the_command(tmp_path, broken):
     found = result(tmp_path, broken)
-    [write] = found.lost_writes
-    assert all(words in str(found) for words in (write, "without writes: ", "index.html", "repeat it with: "))
-    with pytest.raises(AssertionError, match=write):
+    assert len(found.lost_writes) == 1
+    assert all(words in str(found) for words in ("1 lost", "without writes: ", "index.html", "repeat it with: "))
+    with pytest.raises(AssertionError, match="1 lost"):
         found.keeps("nothing-acknowledged-is-lost")
 
 
