@@ -167,7 +167,7 @@ def test_a_round_that_starves_the_machine_leads_to_the_lightest_load(slowness, s
     experiment: Any = SimpleNamespace(component="vault", name="vault-leader-kill")
     clients = streams.Streams(experiment, tmp_path, experiment)
     clients.gauge, clients.usage.since = gauge_of(tmp_path, (slowness, 20)), 0
-    clients.recovered(tmp_path, 0)
+    clients.recovered(tmp_path, 0, normal=False)
     assert clients.follow_machine("after round 1")
     assert rates.of_run(tmp_path).pace == pace
 
