@@ -35,6 +35,10 @@ class Extras:
         """The file of the CA that signed the certificates of those components."""
         return ""
 
+    def takes_arrivals(self, spare_cores: float) -> bool:  # noqa: ARG002
+        """Return whether Locust's people may arrive at a rate although the user has set no load."""
+        return False
+
     def services(self) -> Services:
         """Return the description's services, with whatever only the clients need."""
         return self.target.services()

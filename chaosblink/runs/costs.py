@@ -15,7 +15,7 @@ from statistics import median
 
 import psutil
 
-from chaosblink.clients import stores, workload
+from chaosblink.clients import extras, stores, workload
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
@@ -44,7 +44,8 @@ def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
         spare = spare_cores()
     elif names.in_pod():  # its node may be that of the servers, as on kind; if not, theirs may be fuller
         spare = min(spare_cores(), rates.ROUND_CORES)
-    return rates.chosen(costs(target, progress), spare, target.settings)
+    found = rates.chosen(costs(target, progress), spare, target.settings)
+    return replace(found, takes_arrivals=extras.of(target).takes_arrivals(spare or 0))
 
 
 def spare_cores() -> float:

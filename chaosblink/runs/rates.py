@@ -39,6 +39,10 @@ MOST_CHANGES = 6
 """After this many changes, a run's rates only fall, because each change restarts the clients."""
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
+DEFAULT_LOADS = {16: 176.0, 8: 88.0, 2: 44.0, 0: 22.0}
+"""Locust's requests a second by the spare cores that they need. One process can send each of them."""
+CHEAP_LOGIN_MS = 300.0
+"""A slower login, as with a strong password hash, leaves no room for those loads."""
 LEAST_LOAD, MOST_LOAD, MOST_ON_PATHS = 2, 5000, 1000
 """The limits of `--load` in requests a second. One process sends the requests of all `paths`."""
 NOTHING_TO_LOAD = "a load needs logins or an application: add `identity` or `paths` to the platform file"
@@ -76,6 +80,8 @@ class Rates:
     """The requests a second that the user has set. The logins and each of the user's paths get an equal part."""
     capacity: float | None = None
     """The requests a second that the platform served without a fault, if the load is a share of them."""
+    takes_arrivals: bool = False
+    """Whether the platform gets one of `DEFAULT_LOADS` if the user sets none."""
 
     @property
     def loaded(self) -> list[str]:
@@ -85,7 +91,15 @@ class Rates:
     @property
     def arriving(self) -> float:
         """The requests a second of Locust's arriving people; 0 if it has `users`, who wait for each answer."""
-        return self.load / len(self.loaded) if LOGIN in self.paths else 0.0
+        if (login := self.paths.get(LOGIN)) is None:
+            return 0.0
+        if self.load:
+            return self.load / len(self.loaded)
+        affordable = self.pace != LIGHTEST and login.cost_ms is not None and login.cost_ms <= CHEAP_LOGIN_MS
+        if not (self.takes_arrivals and affordable) or self.given.keys() & {"users", "logins"}:
+            return 0.0
+        spare = (self.spare_cores or 0) if self.pace == FULL and "pace" not in self.given else 0
+        return next(load for needed, load in DEFAULT_LOADS.items() if spare >= needed)
 
     @property
     def stated(self) -> str:
@@ -128,7 +142,8 @@ class Rates:
 
     def at(self, pace: int) -> Rates:
         """Return the rates for another pace. Those that the user has set stay as they are."""
-        paced = replace(_rates(self.paths, pace, self.spare_cores, self.given), changes=self.changes)
+        paced = _rates(self.paths, pace, self.spare_cores, self.given)
+        paced = replace(paced, changes=self.changes, takes_arrivals=self.takes_arrivals)
         return paced.under(self.load, self.capacity) if self.load else paced
 
     @property

@@ -183,6 +183,8 @@ class Streams:
         self._lightened = True
         if self._logins:
             self._logins.lighten()
+        if self.rates.arriving and not self.rates.load:
+            next(each for each in self._clients if each.name == "locust").lighten()
 
     def until_ready(self, writers: Companion, within: float, stop: Callable[[], bool] = bool) -> None:
         """Wait until every client is served normally, and as quickly as before the last fault.

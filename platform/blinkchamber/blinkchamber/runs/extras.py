@@ -17,6 +17,7 @@ from chaosblink.clients.workload import DEADLINE
 from chaosblink.companions.companion import Companion
 from chaosblink.history import EDGE_REDIS, METRICS, write_lines
 from chaosblink.instances import Services
+from chaosblink.limits import allowed_cores
 from chaosblink.waiting import until
 
 MOVER = "blinkchamber.cluster.move_to_worker"
@@ -63,6 +64,10 @@ class PlatformExtras(Extras):
     @cached_property
     def ca_file(self) -> str:
         return str(self.target.ca_file)
+
+    def takes_arrivals(self, spare_cores: float) -> bool:
+        # kind needs three cores even without them
+        return self.target.kind == "local" or (allowed_cores() > 3 and spare_cores >= 1)
 
     def services(self) -> Services:
         return self.target.services() | routes.services_of_users(self.target)
