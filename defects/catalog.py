@@ -44,6 +44,7 @@ class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     wait_s: Annotated[int, msgspec.Meta(ge=1)] | None = None
     configuration: bool = False
     ci: Literal["", "fault", "conformance", "chart"] = ""
+    load: str = ""
 
     def __post_init__(self) -> None:
         if sum(map(bool, (self.experiment, self.suite, self.test))) != 1:

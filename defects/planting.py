@@ -113,6 +113,7 @@ def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
     name = f"defects-{os.getpid()}"
     values = [f"--set={each}" for each in (SMALL, *defect.values)]
     check = ["run", defect.experiment, "--rounds=1", f"--seed={seed}"]
+    check += ["--load", defect.load] if defect.load else []
     if defect.suite:
         check = ["conformance", f"--suite={defect.suite}", "--workers=0"]
     with copied([NO_REPEATS, *defect.patches], Path(f"{folder}.log")) as copy:
