@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Generator, Iterable
 from pathlib import Path
@@ -64,7 +65,8 @@ def try_files(
     files: Iterable[Path], options: Iterable[str], plugins: Iterable[object] = (), session: object = None
 ) -> int:
     """Run pytest on test files and return its exit code, 130 when it was interrupted."""
-    fixed = ["-c", os.devnull, f"--rootdir={ROOT}", f"--confcutdir={ROOT}", "-o", f"pythonpath={ROOT}"]
+    fixed = ["-c", os.devnull, f"--rootdir={ROOT}", f"--confcutdir={ROOT}"]
+    fixed += ["-o", f"pythonpath={shlex.quote(str(ROOT))}"]  # pytest splits it at spaces
     fixed += ["--import-mode=importlib", "-p", "no:cacheprovider", "-W", "ignore::pytest.PytestAssertRewriteWarning"]
     run = _Run(session)
     code = int(pytest.main([*map(str, files), *fixed, *options], plugins=[run, *plugins]))
