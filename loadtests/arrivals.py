@@ -27,14 +27,14 @@ LONGEST_GAP_S = 5.0
 
 
 class Arrivals(User):
-    """The source of people in one process. `--users` such sources share `--rate`."""
+    """The source of people in one process. `--users` such sources, or one on each worker, share `--rate`."""
 
     person: type[IdentityUser]
 
     def on_start(self) -> None:
         """Start without any people."""
         self._options = options = self.environment.parsed_options
-        self._rate, self._sources = options.rate, options.num_users or 1
+        self._rate, self._sources = options.rate, options.num_users or options.expect_workers
         self._present = Pool(options.most_open)
         self._idle: list[IdentityUser] = []
         self._requests = 0

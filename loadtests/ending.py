@@ -45,14 +45,14 @@ def _end() -> None:
     os._exit(0)
 
 
-def end_together(options: Any) -> None:
+def end_together(runner: Any, options: Any) -> None:
     """End a forked worker with its master, and the master with any worker, whose share of the load would be missing."""
     if options.worker:
-        while os.getppid() == _FIRST_PROCESS:
+        while not options.processes or os.getppid() == _FIRST_PROCESS:
             gevent.sleep(LOOK_EVERY_S)
         _end()
-    workers = psutil.Process().children()
-    while all(each.is_running() for each in workers):
+    forked = psutil.Process().children()
+    while all(each.is_running() for each in forked) if forked else runner.worker_count >= options.expect_workers:
         gevent.sleep(LOOK_EVERY_S)
     print("a worker of Locust has ended", file=sys.stderr, flush=True)
     os._exit(1)

@@ -46,7 +46,7 @@ def _add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--retries", type=int, default=2, help="with --rate: how often a failed login is retried")
     parser.add_argument("--most-open", type=int, default=800, help="with --rate: the most people at once per user")
     parser.add_argument("--precedence", action="store_true", help="with --rate: get the CPU before the servers do")
-    parser.add_argument("--together", action="store_true", help="with --processes: end all when one of them ends")
+    parser.add_argument("--together", action="store_true", help="with workers: end all when one of them ends")
 
 
 @events.init.add_listener
@@ -54,9 +54,11 @@ def _choose_users(environment: Any, **_: Any) -> None:
     """Choose between users who only log in, those of a mix, and people who arrive at a rate."""
     seeded = LoginUser if environment.parsed_options.mix == "logins" else MixedUser
     environment.user_classes = [OpenIdUser if "LOGIN_ISSUER" in os.environ else seeded]
+    Arrivals.person = OpenIdUser if "LOGIN_ISSUER" in os.environ else LoginUser
     if environment.parsed_options.rate > 0:
-        Arrivals.person = OpenIdUser if "LOGIN_ISSUER" in os.environ else LoginUser
         environment.user_classes = [Arrivals]
+    elif environment.parsed_options.worker:  # its master may have a rate
+        environment.user_classes.append(Arrivals)
 
 
 @events.test_start.add_listener
@@ -65,7 +67,7 @@ def _start(environment: Any, **_: Any) -> None:
     if "LOGIN_ISSUER" in os.environ:
         ending.end_on_sigterm()
     if environment.parsed_options.together:
-        gevent.spawn(ending.end_together, environment.parsed_options)
+        gevent.spawn(ending.end_together, environment.runner, environment.parsed_options)
     if environment.parsed_options.logins:
         log = LoginLog(environment.parsed_options.logins)
         environment.events.request.add_listener(log.request)

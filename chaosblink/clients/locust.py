@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
+import os
 import socket
 import sys
 from pathlib import Path
 
 from chaosblink.clients import workload
+from chaosblink.environment import WORKER_PODS
 from chaosblink.instances import authority
 from chaosblink.limits import allowed_cores
 from chaosblink.locations import LOADTESTS
@@ -19,6 +21,8 @@ RETRIES = 2
 """How often an arriving person retries a failed login."""
 WORKER_RATE = 300
 """The requests a second that one process sends; that leaves it time for the retries after an outage."""
+MASTER_PORT = 5557
+"""Locust's default, at which worker pods find their master."""
 SCRIPT = LOADTESTS / "locustfile.py"
 
 
@@ -51,9 +55,11 @@ def headless(
 
 def arriving(target: Target, logins: Path, rate: float, workers: int = 0) -> tuple[list[str], dict[str, str]]:
     """Return the same for people who arrive with `rate` requests a second; without `workers`, as many as it needs."""
-    workers = workers or min(math.ceil(rate / WORKER_RATE), most_workers())
+    pods = int(os.environ.get(WORKER_PODS, 0))
+    workers = pods or workers or min(math.ceil(rate / WORKER_RATE), most_workers())
     command, variables = headless(target, logins, workers)
-    return [*command, "--rate", str(rate), "--retries", str(RETRIES), "--precedence", *in_processes(workers)], variables
+    command += ["--master", "--expect-workers", str(pods), "--together"] if pods else in_processes(workers)
+    return [*command, "--rate", str(rate), "--retries", str(RETRIES), "--precedence"], variables
 
 
 def most_workers() -> int:

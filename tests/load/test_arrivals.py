@@ -6,8 +6,8 @@ import json
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -28,6 +28,7 @@ class Scene:
     """A provider that answers, refuses or hangs, and the people who arrive there. A login has three requests."""
 
     load: Companion
+    workers: list[Companion]
 
     def __init__(self, folder: Path) -> None:
         self.folder, self.status, self.answers = folder, 200, threading.Event()
@@ -55,13 +56,16 @@ class Scene:
 
 
 @contextmanager
-def arriving(folder: Path, *options: str) -> Iterator[Scene]:
+def arriving(folder: Path, *options: str, workers: Sequence[list[str]] = ()) -> Iterator[Scene]:
     scene, account = Scene(folder), folder / "account"
     account.write_text(json.dumps({"username": "tester", "password": "example", "client_id": "shop"}))
-    with serving(scene) as port:
+    with serving(scene) as port, ExitStack() as started:
         command = [sys.executable, str(locust.SCRIPT.with_name("alone.py")), "-f", str(locust.SCRIPT), "--headless"]
         command += [f"--host=http://127.0.0.1:{port}", f"--logins={folder}/logins.jsonl", "--rate=30", "-t300"]
         told = {"LOGIN_ISSUER": ISSUER, "LOGIN_ACCOUNT_FILE": str(account)}
+        scene.workers = [
+            started.enter_context(Companion("worker", command[:4] + each, folder / "log", told)) for each in workers
+        ]
         with Companion("locust", [*command, *options], folder / "log", told) as scene.load:
             try:
                 scene.people(lambda each: each.outcome == "in", 3)
@@ -103,3 +107,14 @@ def test_workers_share_the_rate_and_all_end_when_one_dies(tmp_path: Path) -> Non
     assert len({due % 200_000_000 for due in dues}) == 2, "each of two workers sends a person every 200 ms"
     assert len(processes) == 3
     assert not psutil.wait_procs(processes, 30)[1]
+
+
+@pytest.mark.long
+def test_separate_workers_get_the_rate_from_their_master(tmp_path: Path) -> None:
+    *_, host, port, master = locust.in_processes(2)
+    options = ["--users=2", "--spawn-rate=2", "--master", "--expect-workers=2", "--together", host, port]
+    with arriving(tmp_path, *options, workers=[["--worker", master]] * 2) as scene:
+        dues = [each.due for each in scene.people(bool, 14)]
+        scene.workers[0].stop()
+        assert scene.load.wait(60) == 1
+    assert len({due % 200_000_000 for due in dues}) == 2

@@ -84,8 +84,17 @@ def procedures(name: str, only: str) -> None:
 @click.option("--step-s", default=None, type=Duration(5), help="Time per step [with --find-knee: 12s].")
 @click.option("--mix", default="everyday", help="What users do: everyday, or logins alone (loadtests/mix.py).")
 @click.option("--workers", default="", metavar="N[,N...]", help="In a cluster: use N Locust pods, each number in turn.")
+@click.option("--worker-of", default="", hidden=True, help="In a pod: generate the load of the run in this Job.")
 @click.argument("options", nargs=-1, type=click.UNPROCESSED, metavar="[LOCUST_OPTIONS]...")
-def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: str, options: tuple[str, ...]) -> None:
+def load(
+    name: str,
+    find_knee: bool,
+    step_s: float | None,
+    mix: str,
+    workers: str,
+    options: tuple[str, ...],
+    worker_of: str = "",
+) -> None:
     """Put load on a platform that is up, from Locust's web page or headless, or search for the platform's knee.
 
     \b
@@ -99,6 +108,12 @@ def load(name: str, find_knee: bool, step_s: float | None, mix: str, workers: st
     from blinkchamber.load import measure
     from chaosblink.clients import locust
 
+    if worker_of:
+        from blinkchamber.load import run_workers
+        from chaosblink.platforms.kubernetes.api import of_this_pod
+
+        run_workers.serve(of_this_pod(), open_target(name), worker_of)
+        return
     if mix not in measure.mixes():
         raise PlatformError(f"no mix {mix!r}; there are {', '.join(measure.mixes())}")
     if find_knee and options:

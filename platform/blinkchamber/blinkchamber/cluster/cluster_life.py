@@ -137,10 +137,14 @@ class Cluster:
         return drive(api, options, [int(each) for each in counts], Load(mix=mix), folder, progress)
 
     def _run(self, api: Api, command: list[str], progress: Progress, host: str) -> tuple[int, list[Path]]:
+        from blinkchamber.load import run_workers
+
         what = "" if command[0] == "run" else f"-{command[0]}"
         folder = f"{datetime.datetime.now():%Y%m%d-%H%M%S}-{self.kind}{what}"
-        job = ReleaseJob(api, command, command_options(self.name), folder=folder, host=host)
-        return follow(api, job, folder, progress)
+        options, workers = command_options(self.name), run_workers.needed(command, values.of_release(api))
+        job = ReleaseJob(api, command, options, folder=folder, host=host, workers=workers)
+        with run_workers.beside(api, job, workers, options):
+            return follow(api, job, folder, progress)
 
     def _opened(self) -> Api:
         """Return the cluster's API; PlatformError unless the platform is there and allows chaos."""

@@ -14,6 +14,7 @@ import yaml
 from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.release_listing import namespaces
 from blinkchamber.locations import SCRIPTS
+from chaosblink.environment import WORKER_PODS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, manifests, names
@@ -138,12 +139,25 @@ def drop_refused_priority(api: Api, agents: Json) -> None:
 class ReleaseJob(Job):
     """A Job with the release's image. A conformance run has its own account, which may run commands in pods."""
 
-    def __init__(self, api: Api, arguments: list[str], options: str, folder: str = "", host: str = "") -> None:
-        """`arguments` are those of `chaosblink`; `host` is the address of the driver of node faults."""
+    def __init__(
+        self,
+        api: Api,
+        arguments: list[str],
+        options: str,
+        folder: str = "",
+        host: str = "",
+        workers: int = 0,
+        beside: str = "",
+    ) -> None:
+        """`arguments` are those of `chaosblink`; `host` is the address of the driver of node faults.
+
+        `workers` is the number of a run's worker pods, and `beside` the Job whose node this one must share.
+        """
         name = f"chaosblink-{arguments[0]}-{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
         found = values.of_release(api)
         image = values.suite_image(found)
-        pod = pod_variables(api, image, arguments, options, folder) | {"variables": {chart_names.HOST: host}}
+        variables = {chart_names.HOST: host} | ({WORKER_PODS: str(workers)} if workers else {})
+        pod = pod_variables(api, image, arguments, options, folder) | {"variables": variables, "beside": beside}
         granted = []
         if arguments[0] == "conformance":
             pod["account"] = chart_names.CONFORMANCE_ACCOUNT

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import sys
 from contextlib import AbstractContextManager
 from functools import cached_property
@@ -17,7 +18,6 @@ from chaosblink.clients.workload import DEADLINE
 from chaosblink.companions.companion import Companion
 from chaosblink.history import EDGE_REDIS, METRICS, write_lines
 from chaosblink.instances import Services
-from chaosblink.limits import allowed_cores
 from chaosblink.waiting import until
 
 MOVER = "blinkchamber.cluster.move_to_worker"
@@ -66,8 +66,8 @@ class PlatformExtras(Extras):
         return str(self.target.ca_file)
 
     def takes_arrivals(self, spare_cores: float) -> bool:
-        # kind needs three cores even without them
-        return self.target.kind == "local" or (allowed_cores() > 3 and spare_cores >= 1)
+        # kind needs three cores even without them. These are the node's cores: the run's pod may use only one.
+        return self.target.kind == "local" or (len(os.sched_getaffinity(0)) > 3 and spare_cores >= 1)
 
     def services(self) -> Services:
         return self.target.services() | routes.services_of_users(self.target)
