@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import time
 from pathlib import Path
 
 from blinkchamber.local.layout import Layout, load_values
@@ -46,3 +47,13 @@ def test_the_stores_and_the_servers_of_a_login_have_precedence_if_root_starts_th
     for name in ("edge-0", "identity-0", "pgpool-0", "postgresql-0", "redis-master-0", "sentinel-0", "vault-0"):
         assert ("nice -n -10" in (tmp_path / "programs" / name).read_text()) == (os.geteuid() == 0)
     assert "nice" not in (tmp_path / "programs" / "eventrelay-0").read_text()
+
+
+def test_a_restarted_server_that_lost_its_signal_is_killed(tmp_path: Path) -> None:
+    """It would otherwise serve for ten seconds of a fault that should keep it down."""
+    supervisor = Supervisor(tmp_path)
+    with subprocess.Popen(["sleep", "5"], process_group=0) as deaf:
+        told = {"pid": deaf.pid, "start": int(time.time()) - 1}
+        supervisor._call = lambda *_, **__: told | {"statename": "STOPPING" if deaf.poll() is None else "STOPPED"}
+        supervisor.stop("redis-master-0")
+    assert deaf.returncode == -9

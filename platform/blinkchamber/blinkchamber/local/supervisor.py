@@ -67,6 +67,8 @@ ALIVE = ("STARTING", "RUNNING", "STOPPING")
 AUTOGROUP = "-10"
 """Nice value of the servers' session, a weight of nine processes. The kernel shares the CPU among sessions (sched(7)):
 each PostgreSQL process has its own, and all other servers together would get only as much CPU as one of them."""
+EXECS_WITHIN_S = 3
+"""Seconds from supervisord's fork to the exec, on saturated cores."""
 STOPS_WITHIN_S = 20.0
 """supervisord kills a program after 10 s."""
 
@@ -106,14 +108,15 @@ class Supervisor:
         supervisord's own wait would use a whole core. A process that has just started may have lost the signal before
         its exec; it has nothing to finish, and is killed.
         """
+        young_since = int(time.time()) - EXECS_WITHIN_S  # supervisord rounds a start down to whole seconds
         self._call("stopProcess", name, False, tolerate=Faults.NOT_RUNNING)
-        asked, began = time.monotonic(), time.time()
+        asked = time.monotonic()
 
         def gone() -> bool:
             found = self._call("getProcessInfo", name)
             if found["statename"] not in ALIVE:
                 return True
-            if found["pid"] and found["start"] >= began - 1 and time.monotonic() - asked > 0.5:
+            if found["pid"] and found["start"] >= young_since and time.monotonic() - asked > 0.5:
                 with contextlib.suppress(ProcessLookupError):
                     os.killpg(found["pid"], signal.SIGKILL)
             return False
