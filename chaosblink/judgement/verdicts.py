@@ -325,17 +325,21 @@ def still_disturbed(run: Run) -> list[int]:
     [experiment] = run.experiments
     if not any(checker(each.checker).TIMING for each in _about(run, experiment, promise_file.of_run(run.folder))):
         return []
-    pace = run.facts.get("rates", {}).get("pace", 0)
-    last_try = {each.repeats or each.number: _worth_repeating(each, pace) for each in experiment.rounds}
+    rates = run.facts.get("rates", {})
+    last_try = {each.repeats or each.number: _worth_repeating(each, rates) for each in experiment.rounds}
     return [number for number, disturbed in last_try.items() if disturbed]
 
 
-def _worth_repeating(recorded: Round, pace: int) -> bool:
-    """Return whether a retry may be timed better. If the machine stayed slow, that takes lower rates than before."""
+def _worth_repeating(recorded: Round, rates: dict[str, Any]) -> bool:
+    """Return whether a retry may be timed better. If the machine stayed slow, that takes lower rates than before.
+
+    A load that the user has set would be the same again.
+    """
+    pace = rates.get("pace", 0)
     if pace == slowness.LIGHTEST:
         return False
     if not_timed.slow_for_long(recorded):
-        return bool(recorded.settings.get("pace", pace) < pace)
+        return not rates.get("load") and recorded.settings.get("pace", pace) < pace
     return wants_repeat(recorded)
 
 

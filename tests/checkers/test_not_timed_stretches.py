@@ -252,6 +252,7 @@ def test_a_slow_round_is_repeated_if_the_rates_are_lower_now_whatever_it_found(
     rounds = [replace(recorded(each, ("fail", away_s), pace=pace), number=n) for n, (each, pace) in enumerate(tries, 1)]
     run = Run(Path(), {"rates": {"pace": 4}}, experiments=[RunExperiment(EXPERIMENT, rounds)])
     assert still_disturbed(run) == [2, 4]
+    assert still_disturbed(replace(run, facts={"rates": {"pace": 4, "load": 50}})) == [4]
 
 
 def test_the_chart_of_a_round_shows_when_the_machine_was_slow() -> None:
