@@ -233,8 +233,8 @@ def test_the_folder_of_a_job_that_died_comes_back_and_is_judged(
 
 
 def _named(made: Any) -> Any:
-    def init(self: Any, *arguments: Any, folder: str, host: str) -> None:
-        made(self, *arguments, folder=folder, host=host)
+    def init(self: Any, *arguments: Any, folder: str, **more: Any) -> None:
+        made(self, *arguments, folder=folder, **more)
         (Path(execution.RUNS) / "20260101-000000-kind").rename(Path(execution.RUNS) / folder)
 
     return init
