@@ -8,13 +8,14 @@ here=$(dirname "$0")
 if [ -z "${ENGINE:-}" ]; then
   if docker ps >/dev/null 2>&1; then ENGINE=docker; else ENGINE=podman; fi
 fi
-for each in "$ENGINE compose" docker-compose podman-compose; do
-  if [ -z "${COMPOSE:-}" ] && $each version >/dev/null 2>&1; then COMPOSE=$each; fi
-done
-[ -n "${COMPOSE:-}" ] || { echo "Compose is missing: install it for $ENGINE, or name its command in COMPOSE" >&2 && exit 2; }
-compose() { $COMPOSE --file "$here/compose.yaml" "$@"; }
 PATRONI_PASSWORD=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
 export PATRONI_PASSWORD
+# Debian 12's docker-compose is version 1, which cannot read the file.
+for each in "$ENGINE compose" docker-compose podman-compose; do
+  if [ -z "${COMPOSE:-}" ] && $each --file "$here/compose.yaml" config >/dev/null 2>&1; then COMPOSE=$each; fi
+done
+[ -n "${COMPOSE:-}" ] || { echo "Compose is missing or too old: install Docker Compose 2 or podman-compose, or name it in COMPOSE" >&2 && exit 2; }
+compose() { $COMPOSE --file "$here/compose.yaml" "$@"; }
 
 if ! "$ENGINE" image inspect localhost/chaosblink-patroni >/dev/null 2>&1; then
   "$ENGINE" build --tag localhost/chaosblink-patroni ${BASE:+--build-arg "BASE=$BASE"} --file "$here/Containerfile" "$here"

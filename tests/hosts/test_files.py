@@ -215,12 +215,13 @@ def test_without_a_kubeconfig_the_other_places_are_named(tmp_path, caller):
     assert all(words in said for words in ("no kubeconfig", "--compose", "ssh", "processes"))
 
 
-def test_the_example_says_that_compose_is_missing(tmp_path):
+@pytest.mark.parametrize("works", ['[ "$1" = ps ]', '[ "$1" != --file ] && [ "$2" != --file ]'], ids=["none", "old"])
+def test_the_example_says_that_compose_is_missing(tmp_path, works):
     for program in ("docker", "docker-compose", "podman-compose"):
-        (tmp_path / program).write_text('#!/bin/sh\n[ "$1" = ps ]\n')
+        (tmp_path / program).write_text(f"#!/bin/sh\n{works}\n")
         (tmp_path / program).chmod(0o755)
     variables = {"PATH": f"{tmp_path}:{os.defpath}"}
     done = subprocess.run(
         [ROOT / "examples/patroni/run.sh"], env=variables, capture_output=True, text=True, check=False
     )
-    assert (done.returncode, done.stderr.partition(":")[0]) == (2, "Compose is missing")
+    assert (done.returncode, done.stderr.partition(":")[0]) == (2, "Compose is missing or too old")
