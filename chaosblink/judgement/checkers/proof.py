@@ -124,7 +124,7 @@ def _left_behind(recorded: Round) -> Finding | None:
         if not read.complete:
             return unknown(f"{read.instance} was not seen to get the writes of {leaders[0].instance}: {read.why}")
         if missing := acknowledged.difference(read.ids, read.removed):
-            return Finding("fail", None, f"{read.instance} did not get {len(missing)} writes of {leaders[0].instance}")
+            return Finding("fail", None, f"{read.instance} lacks {len(missing)} of {leaders[0].instance}'s writes")
     return None
 
 
