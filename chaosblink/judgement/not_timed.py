@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from math import inf
 
-from chaosblink.history import STAGE, Operation
+from chaosblink.history import STAGE, Operation, store_of
 from chaosblink.judgement import slowness
 from chaosblink.judgement.checkers import checker, service
 from chaosblink.judgement.checkers.coverage import stalls
@@ -173,6 +173,19 @@ def _punctual(recorded: Round, slow: list[Span]) -> Round:
                 late.append(op)
             else:
                 (stopped if lightened and op.start < window[0].start else prompt).append(op)
-    waits = joined((op.start, op.end + SHORTEST_NS) for op in late)
-    beside = [op for op in prompt if covered(waits, op.start, op.end + 1)]
-    return replace(recorded, excused=frozenset(op.id for op in (*late, *stopped, *beside)))
+    return replace(recorded, excused=frozenset(op.id for op in (*late, *stopped, *_beside(recorded, late, prompt))))
+
+
+def _beside(recorded: Round, late: list[Operation], prompt: list[Operation]) -> list[Operation]:
+    """Return the prompt errors that came while an operation was late.
+
+    Clients of the store under fault wait for its failover on any machine, so that wait excuses no other client.
+    """
+    served_at = {
+        path: next((op.start for op in client.operations if op.outcome == "ok" and op.start > recorded.hit_at), inf)
+        for path, client in recorded.clients.items()
+        if store_of(path) == recorded.store
+    }
+    unexpected = [op for op in late if not (op.end > recorded.hit_at and op.start < served_at.get(op.path, -inf))]
+    own, others = (joined((op.start, op.end + SHORTEST_NS) for op in each) for each in (late, unexpected))
+    return [op for op in prompt if covered(own if op.path in served_at else others, op.start, op.end + 1)]

@@ -158,6 +158,15 @@ def test_a_prompt_error_is_excused_only_beside_a_timeout(pause_s: int, verdict: 
     assert judged(NONE_FAILS, made).verdict == verdict
 
 
+@pytest.mark.parametrize(("served_s", "verdict"), [(0, "fail"), (1, "not timed")])
+def test_the_wait_for_a_failover_excuses_no_prompt_error_of_another_store(served_s: int, verdict: str) -> None:
+    made = timing_out(recorded(machine(ALWAYS), ("ok", served_s), ("fail", 3)))
+    other = "vault/persistent"
+    made.operations += history([("ok", 14), ("fail", 0.5), ("ok", 37.5)], other, 100, T0 - 12 * SECOND)
+    made.settings["paths"][other] = made.settings["paths"][PATH]
+    assert judged(promise("steady", 0, "writes", paths=[other]), made).verdict == verdict
+
+
 @pytest.mark.parametrize("control", ["", RECOVERED])
 def test_every_fifth_operation_failing_for_good_is_broken_on_a_slow_machine(control: str) -> None:
     made = recorded(machine(ALWAYS), *[("fail", 0.1), ("ok", 0.4)] * 79, control=control)
