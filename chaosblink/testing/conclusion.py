@@ -18,7 +18,7 @@ from chaosblink import text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import own_tests
 from chaosblink.judgement.checkers.finding import Judgement
-from chaosblink.judgement.recorded_run import PLAN
+from chaosblink.judgement.recorded_run import PLAN, RUN, read_object
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.report import combining, outcome
 from chaosblink.report.verdict_view import NOT_TIMED
@@ -69,21 +69,24 @@ def conclude(shared: Path, reports: list[pytest.TestReport], code: int) -> tuple
 
 def record(folder: Path, reports: list[pytest.TestReport]) -> None:
     """Store the tests' results in a run's folder."""
+    strict = bool((read_object(folder / RUN, {}).get("options") or {}).get("strict"))
     for report in reports:
         message = _message(report)
-        if (word := _word(report, message)) and not message.endswith(NOT_CHOSEN):
+        if (word := _word(report, message, strict)) and not message.endswith(NOT_CHOSEN):
             name, bracket, parameters = report.nodeid.partition("[")
             message = " ".join(without_secrets(message).split())[:_LONGEST]
             about, seconds = getattr(report, "chaos_experiment", ""), round(report.duration, 3)
             own_tests.record(folder, name + bracket + without_secrets(parameters), word, message, about, seconds)
 
 
-def _word(report: pytest.TestReport, message: str) -> Judgement | None:
-    """Return the verdict on a phase of a test; a fixture's error says nothing about the platform."""
+def _word(report: pytest.TestReport, message: str, strict: bool) -> Judgement | None:
+    """Return the verdict on a phase of a test. Neither a slow machine nor a fixture's error breaks the platform."""
+    if message.startswith(NOT_TIMED) and (report.skipped or strict):
+        return "not timed"
     if report.failed:
         return "fail" if report.when == "call" else "unknown"
     if report.skipped:
-        return "not timed" if message.startswith(NOT_TIMED) else "not run"
+        return "not run"
     return "pass" if report.passed and report.when == "call" else None
 
 

@@ -49,6 +49,8 @@ class Result:
         self._run = read_run(folder, only=verdicts[0].experiment if verdicts else None)
         self._experiments = [each.name for each in self._run.experiments]
         self._options = self._run.facts.get("options") or {}
+        self._fails_untimed = self._options.get("strict") and verdicts is None
+        """Inside `chaosblink run`, such a test skips, and the run's outcome applies `--strict`."""
         self.report = report
         """The session's page, which is written when the session ends."""
 
@@ -217,7 +219,7 @@ class Result:
         return self.verdicts[promise]
 
     def _not_timed(self, why: str) -> NoReturn:
-        if self._options.get("strict"):
+        if self._fails_untimed:
             raise AssertionError(f"{NOT_TIMED}: {why}")
         pytest.skip(f"{NOT_TIMED}: {why}")
 

@@ -6,6 +6,7 @@ import pytest
 
 from chaosblink.judgement import own_tests
 from chaosblink.judgement.recorded_run import read_run
+from chaosblink.report.outcome import decide
 from chaosblink.report.publish import kept
 from chaosblink.testing import command, conclusion
 from tests import synthetic_run
@@ -37,6 +38,15 @@ def test_a_failed_test_fails_the_folder_and_keeps_its_secret(tmp_path):
     [folder] = (tmp_path / "runs").iterdir()
     assert [each.message for each in own_tests.read(folder)] == ["no answer from redis://[left out]@shop"]
     assert not kept(folder)
+
+
+@pytest.mark.parametrize(("strict", "word"), [(True, "INCONCLUSIVE"), (False, "BROKEN")])
+def test_a_strict_session_fails_for_a_slow_machine_without_blaming_the_platform(tmp_path, strict, word):
+    shared, file = ran(tmp_path, None), tmp_path / "runs/0/run.json"
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"options": {"strict": strict}}))
+    conclusion.conclude(shared, [report("failed", "AssertionError: not timed: the machine was slow")], 1)
+    [folder] = (tmp_path / "runs").iterdir()
+    assert (decide(folder).code, decide(folder).word) == (1, word)
 
 
 def test_runs_of_different_versions_stay_separate(tmp_path):
