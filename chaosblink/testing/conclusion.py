@@ -18,7 +18,7 @@ from chaosblink import text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import own_tests
 from chaosblink.judgement.checkers.finding import Judgement
-from chaosblink.judgement.recorded_run import PLAN, RUN, read_object
+from chaosblink.judgement.recorded_run import PLAN, is_strict
 from chaosblink.platforms.redaction import without_secrets
 from chaosblink.report import combining, outcome
 from chaosblink.report.verdict_view import NOT_TIMED
@@ -69,7 +69,7 @@ def conclude(shared: Path, reports: list[pytest.TestReport], code: int) -> tuple
 
 def record(folder: Path, reports: list[pytest.TestReport]) -> None:
     """Store the tests' results in a run's folder."""
-    strict = bool((read_object(folder / RUN, {}).get("options") or {}).get("strict"))
+    strict = is_strict(folder)
     for report in reports:
         message = _message(report)
         if (word := _word(report, message, strict)) and not message.endswith(NOT_CHOSEN):
