@@ -79,7 +79,7 @@ image() {
   while [[ $1 != -- ]]; do inputs+=("$1") && shift; done
   shift
   while (($#)); do arguments+=(--build-arg "$1") && shift; done
-  content=$({ printf '%s\n' "${arguments[@]}" && fingerprint "$recipe" "${inputs[@]}"; } | sha256sum)
+  content=$({ printf '%s\n' "${arguments[@]}" && fingerprint "${inputs[@]}" "$recipe"; } | sha256sum)
   TAG[$name]=blinkchamber.test/$name:${content:0:12}
   have "${TAG[$name]}" || forget "image $name"
   local step=(once "image $name" "${TAG[$name]}" build "${TAG[$name]}" "$context" "$recipe" "${arguments[@]}")
@@ -161,7 +161,7 @@ one() {
     ;;
   eventrelay | videoapp)
     need python
-    image "$1" "$ROOT/platform/$1" "$ROOT/platform/$1"/{pyproject.toml,README.md,"$1"} -- PYTHON="${TAG[python]}"
+    image "$1" "$ROOT/platform/$1" "$ROOT/platform/$1"/{README.md,"$1",pyproject.toml} -- PYTHON="${TAG[python]}"
     ;;
   injector)
     need base

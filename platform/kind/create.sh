@@ -146,8 +146,8 @@ parts() {
   base="$DEBIAN $(fingerprint "$KIND_DIR"/{debian.sh,engine.sh})"
   debian="$base $(fingerprint "$KIND_DIR"/{node-base.sh,node/base.Containerfile})"
   programs="$KUBERNETES $ETCD $COREDNS $LOCAL_PATH $METRICS_SERVER $NETWORK_POLICIES $(fingerprint "$KIND_DIR/programs")"
-  system="$debian $programs $(fingerprint "$KIND_DIR"/{system-images.sh,kube-proxy.Containerfile})"
-  node="$debian $programs $(grep podSubnet "$KIND_DIR/cluster.yaml") $(fingerprint "$KIND_DIR"/{node-image.sh,node,manifests})"
+  system="$debian $programs $(fingerprint "$KIND_DIR"/{kube-proxy.Containerfile,system-images.sh})"
+  node="$debian $programs $(grep podSubnet "$KIND_DIR/cluster.yaml") $(fingerprint "$KIND_DIR"/{manifests,node-image.sh,node})"
   { once "base image" "$base" "$KIND_DIR/debian.sh" && once "node base image" "$debian" "$KIND_DIR/node-base.sh"; } &
   once "build programs" "$programs" "$KIND_DIR/programs/build.sh" "${PROGRAMS[@]}"
   wait $!

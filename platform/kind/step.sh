@@ -69,4 +69,10 @@ once() {
 }
 
 # Print the fingerprint of files and folders, for `once`.
-fingerprint() { find "$@" -type f -not -path '*/__pycache__/*' -print0 | sort -z | xargs -0 cat | sha256sum | cut -c1-16; }
+# They are read in the given order, so that checkouts in other places and with other locales can share a cache.
+fingerprint() {
+  local path
+  for path in "$@"; do
+    find "$path" -type f -not -path '*/__pycache__/*' -print0 | LC_ALL=C sort -z
+  done | xargs -0 cat | sha256sum | cut -c1-16
+}

@@ -58,6 +58,18 @@ def test_a_second_cluster_gets_the_images_that_were_built_for_the_first(laptop: 
     assert len(laptop.calls("docker build")) == 2, "the base and Redis are built once"
 
 
+def test_checkouts_in_other_places_share_their_images(laptop: Laptop) -> None:
+    laptop.has("install", f'exec {shutil.which("install")} "$@"')
+    for name in ("before-the-cache", "past-the-cache"):  # in the order of the alphabet
+        checkout = laptop.folder / name
+        for folder in ("platform/kind", "platform/images", "platform/chart/files"):
+            shutil.copytree(ROOT / folder, checkout / folder)
+        shutil.copy(ROOT / "constraints.txt", checkout)
+        done = laptop.run(str(checkout / "platform/images/build.sh"), "--build-only", "python")
+        assert done.returncode == 0, done.stderr
+    assert len(laptop.calls("docker build")) == 2, "the base and Python are built once"
+
+
 def test_every_node_mounts_its_settings_from_the_cache(tmp_path: Path) -> None:
     (folder := tmp_path / "it's, here").mkdir()
     assert Laptop(folder).run("scripts/create-kind-cluster.sh").returncode == 0
