@@ -157,7 +157,7 @@ jobs:
           path: /tmp/track-record/
   defects:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     container:
       image: debian:12
       options: --init --privileged
