@@ -49,7 +49,7 @@ from chaosblink.judgement.not_timed import NORMAL_AGAIN
 from chaosblink.judgement.slowness import WATCHED
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
-from chaosblink.runs import evidence, false_start, ledger, rates, scratch, storm_plan, wholeness
+from chaosblink.runs import evidence, extra_time, false_start, ledger, rates, scratch, storm_plan, wholeness
 from chaosblink.runs.control import Control
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
@@ -193,6 +193,7 @@ class RoundUnderWay:
                 self._until_over(toolkit, timeline)
             fault = self._fault()
             normal = self._until_normal(fault)
+        self._until_redundant(fault)
         self._progress("  reading every store on every server")
         self._final_reads(since)
         for instance in self._target.instances():  # keep the whole log of a new instance
@@ -299,6 +300,14 @@ class RoundUnderWay:
         watch.forget([path.path for path in self._paths])
         self._streams.recovered(self._folder, fault["injecting"], normal=not left)
         return not left
+
+    def _until_redundant(self, fault: dict[str, int]) -> None:
+        if self._streams.gauge.was_slow(fault["injecting"]) and not self.control.too_slow:
+            name, timeline = self._experiment.component, self._folder / "timeline.jsonl"
+            within = extra_time.bound_s(self._run, self._experiment.name, self._target.kind)
+            extra_time.until_redundant(
+                timeline, name, lambda: components.of(self._target, name).redundant(), within, self._progress
+            )
 
     def _watched_longer(self) -> bool:
         """Go on while rare failures may still be coming, and return whether there was such a doubt."""
