@@ -15,6 +15,7 @@ import click
 
 from chaosblink.cli.options import clear_errors
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.verdicts import TIMING_REPEATS
 from chaosblink.locations import ROOT
 from chaosblink.ownership import give_back_at_exit
 from defects import catalog, planting
@@ -51,13 +52,17 @@ def main(names: tuple[str, ...], daily: bool, listing: bool) -> None:
 
 
 def detect(name: str, defect: catalog.Defect, folder: Path) -> bool:
-    """Run rounds until one detects the defect or none is left; print each, and append it to results.jsonl."""
+    """Run rounds until one detects the defect or none is left; print each, and append it to results.jsonl.
+
+    A round that the machine was too slow to time says nothing about the suite. It is repeated, as in any run.
+    """
     click.echo(f"{name}: {defect.title}")
-    for number in range(1, defect.rounds + 1):
+    number, rounds = 0, defect.rounds
+    while (number := number + 1) <= rounds:
         began = time.monotonic()
         verdict, why = planting.attempt(defect, number, folder / f"{name}-{number}")
         detected, seconds = defect.detected_by(verdict, why), round(time.monotonic() - began)
-        click.echo(f"  {'detected' if detected else 'NOT DETECTED'} in round {number} of {defect.rounds} ({seconds} s)")
+        click.echo(f"  {'detected' if detected else 'NOT DETECTED'} in round {number} of {rounds} ({seconds} s)")
         click.echo(f"  {defect.breaks}: {verdict}: {textwrap.shorten(why, 300)}")
         row = {"defect": name, "round": number, "detected": detected, "seconds": seconds}
         with (folder / "results.jsonl").open("a") as results:
@@ -65,6 +70,8 @@ def detect(name: str, defect: catalog.Defect, folder: Path) -> bool:
         if detected:
             return True
         click.echo(f"  expected: {defect.verdict}: {defect.because}")
+        if verdict == "not timed":
+            rounds = min(rounds + 1, defect.rounds + TIMING_REPEATS)
     return False
 
 

@@ -113,6 +113,24 @@ def test_a_busy_machine_detects_nothing(verdict: str) -> None:
     assert not defect.detected_by(verdict, "late")
 
 
+@pytest.mark.parametrize(
+    ("verdicts", "detected"),
+    [
+        (["not timed", "not timed", "fail"], True),
+        (["not timed", "not timed", "not timed"], False),
+        (["not timed", "pass"], False),
+        (["unknown"], False),
+    ],
+)
+def test_a_round_that_was_not_timed_is_repeated_at_most_twice(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, verdicts: list[str], detected: bool
+) -> None:
+    defect = catalog.Defect("title", "promise", "late", experiment="any", command="true")
+    monkeypatch.setattr(planting, "attempt", lambda _, number, __: (verdicts[number - 1], "late"))
+    assert runner.detect("name", defect, tmp_path) is detected
+    assert (tmp_path / "results.jsonl").read_text().count("\n") == len(verdicts)
+
+
 @pytest.mark.parametrize("rounds", [1, 15, 300, 100_000])
 def test_the_bound_agrees_with_its_closed_forms(rounds: int) -> None:
     assert false_alarms.upper_bound(0, rounds) == pytest.approx(1 - 0.05 ** (1 / rounds))
