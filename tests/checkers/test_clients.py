@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.history import Event, Operation, Outcome
+from chaosblink.history import Arrival, Event, Operation, Outcome
 from chaosblink.judgement.checkers import bystanders, logins, recording
 from chaosblink.judgement.checkers.coverage import disturbance, others_share, without_load
 from chaosblink.judgement.checkers.rounds import Round
@@ -144,6 +144,19 @@ def test_load_that_pauses_after_the_fault_does_not_count() -> None:
     recorded = a_round(steady_logins())
     recorded.load = [request for request in recorded.load if not T0 < request["end"] < T0 + 12 * SECOND]
     assert "Locust stopped for 11998 ms" in recording.check(recorded, 20).why
+
+
+@pytest.mark.parametrize(
+    ("interval_ms", "arrives", "stopped"),
+    [(400, False, True), (800, False, True), (800, True, True), (3200, False, False), (3200, True, True)],
+)
+def test_fewer_probes_excuse_a_silent_load_only_if_its_users_pause_for_longer(
+    interval_ms: int, arrives: bool, stopped: bool
+) -> None:
+    recorded = a_round(around([("ok", 25)], "login", interval_ms), paths={"login": {"interval_ms": interval_ms}})
+    recorded.load = [request for request in recorded.load if request["end"] <= T0 + 9 * SECOND]
+    recorded.arrivals = [Arrival(T0, T0 + SECOND, "in", 1, 22)] * arrives
+    assert ("Locust stopped" in without_load(recorded)) == stopped
 
 
 def test_nine_successes_before_t0_are_too_few() -> None:

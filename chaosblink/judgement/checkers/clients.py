@@ -20,8 +20,11 @@ TOO_SLOW = "too slow"
 
 STOCK_PAUSE_MS, LOCUST_PAUSE_MS, OWN_PAUSE_MS = 5000.0, 8000.0, 120_000.0
 """The longest pause between two operations of a stock client, of our Locust users, and of a user's locustfile."""
-LOGINS_IN_A_PAUSE = 40
-"""At a lower login rate our simulated users pause for longer: up to this many intervals of the login prober."""
+LOGINS_IN_A_PAUSE = 8
+"""If the prober's logins are over a second apart, our simulated users pause for longer: up to this many intervals.
+
+People who arrive at a rate do not follow the prober.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +82,8 @@ def gathered(
     found = [_probed(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
     found += [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in by_path(stock).items()]
     load = by_path(one if isinstance(one, Operation) else as_operation(at, one) for at, one in enumerate(requests))
-    pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * paths.get("login", {}).get("interval_ms", 0))
+    think_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
+    pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * think_ms)
     found += [Client(path, ops, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives) for path, ops in load.items()]
     return {client.path: _judged(client, excused) for client in found}
 
