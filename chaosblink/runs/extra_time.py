@@ -9,7 +9,7 @@ from pathlib import Path
 
 from chaosblink.components.server import Redundancy
 from chaosblink.history import Event, read_events, write_lines
-from chaosblink.judgement import promises
+from chaosblink.runs.hold import longest_bound_s
 from chaosblink.waiting import Timeout, until
 
 ASK_EVERY_S = 2.0
@@ -18,8 +18,7 @@ ASK_EVERY_S = 2.0
 
 def bound_s(run: Path, experiment: str, target: str) -> float:
     """Return the longest time that any promise allows until redundancy in an experiment; 0 if none limits it."""
-    about = [each.on(target) for each in promises.of_run(run) if experiment in each.experiments]
-    return max((each.bound / 1000 for each in about if each.bound and each.checker == "redundancy"), default=0)
+    return longest_bound_s(run, experiment, target, {"redundancy"})
 
 
 def until_redundant(

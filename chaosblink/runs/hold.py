@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 
 from chaosblink import text_files
@@ -72,7 +72,7 @@ class Hold:
         self._asked, self._deadline = now, max(now, overdue) + self._window_ns
 
 
-def longest_bound_s(run: Path, experiment: str, target: str) -> float:
-    """Return the longest outage that any promise allows in an experiment; 0 if none limits one."""
+def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collection[str] = ABOUT_OUTAGES) -> float:
+    """Return the longest time that any promise of these checkers allows in an experiment; 0 if none limits it."""
     about = [each.on(target) for each in promises.of_run(run) if experiment in each.experiments]
-    return max((each.bound / 1000 for each in about if each.bound and each.checker in ABOUT_OUTAGES), default=0)
+    return max((each.bound / 1000 for each in about if each.bound and each.checker in checkers), default=0)
