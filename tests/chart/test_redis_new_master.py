@@ -164,13 +164,25 @@ def fail_over() -> float:
     return time.monotonic() - stopped
 
 
+def has_saved_its_new_master(servers: Set) -> bool:
+    """The first server falls back on this if it restarts and no Sentinel answers."""
+    return f"replicaof {SECOND} 6379" in servers.config("redis-master-0").read_text()
+
+
 @pytest.mark.measures_time
 def test_writes_return_at_once_after_a_failover_that_an_operator_typed(watched: Set) -> None:
     """On its own, Sentinel reconfigures the old master only after 8 s."""
     assert fail_over() < 4
-    assert (
-        f"replicaof {SECOND} 6379" in watched.config("redis-master-0").read_text()
-    )  # its fallback if no Sentinel answers
+    until(lambda: has_saved_its_new_master(watched), 5, "the old master saves its role")
+
+
+@pytest.mark.measures_time
+def test_an_old_master_saves_its_role_if_it_steps_down_before_a_sentinel_tells_it(servers: Set, tmp_path: Path) -> None:
+    (tmp_path / "sentinel" / "demote.sh").write_text("#!/bin/sh\n")
+    with_sentinels(servers, SENTINEL_DOWN_AFTER_MS="30000")
+    fail_over()
+    assert "steps down" in servers.said("redis-master-0")
+    until(lambda: has_saved_its_new_master(servers), 5, "the old master saves its role")
 
 
 def test_a_late_message_demotes_no_master(watched: Set) -> None:

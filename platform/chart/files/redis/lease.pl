@@ -154,6 +154,9 @@ sub keep_role {
     $refuses = $wanted;
 }
 
+# start.sh falls back on the saved role if no Sentinel answers.
+sub save_role { return command($server, qw(CONFIG REWRITE)) }
+
 sub renew {
     my ($info) = @_;
     unless ($lease) {
@@ -259,11 +262,17 @@ sub follow {
     if (!$is_current and !$is_attached and $is_agreed and !any { $_ eq $named } $master, $self) {
         keep_role(0);
         command($server, 'REPLICAOF', $named, 6379);
+        keep_role(1);
+        save_role();
     }
     keep_role($is_current ? 0 : 1);
     # It stepped down, and accept-loss.sh has run since. The Sentinels do not promote the server that they already name.
-    if ($is_current and $is_agreed and $named eq $self and $master eq $self) { command($server, qw(REPLICAOF NO ONE)) }
-    elsif ($is_current and !$is_attached) { stand_for_promotion($info, @views) }
+    if ($is_current and $is_agreed and $named eq $self and $master eq $self) {
+        command($server, qw(REPLICAOF NO ONE));
+        save_role();
+    } elsif ($is_current and !$is_attached) {
+        stand_for_promotion($info, @views);
+    }
     $master = 'the lone master' if $master eq $self;
     if ($is_current) { report('may be promoted') }
     elsif (!any { says_alone($_) } @views) { report('refuses to be promoted until a majority of the Sentinels answers') }
