@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -110,24 +111,30 @@ def committing(administrator: psycopg.Connection[Any]) -> set[int]:
 
 
 def give_up_a_commit(pgpool: Server, postgresql: Server, number: int) -> None:
-    """Write through PgPool, and cut the connection once the commit waits."""
+    """Write through PgPool, and cut the connection once the commit waits.
+
+    PgPool must have passed on the server's first answers by then, or it would notice that the client has left.
+    """
     with direct(postgresql) as administrator, closing(through(pgpool)) as client, ThreadPoolExecutor(1) as pool:
         earlier = committing(administrator)
+        with socket.socket(fileno=os.dup(client.pgconn.socket)) as own:
+            port = own.getsockname()[1]
         writing = pool.submit(client.execute, "INSERT INTO written VALUES (%s)", [number])
         try:
             until(lambda: committing(administrator) - earlier, within=60, what="the commit waits")
+            until(lambda: processes(pgpool, port) == [psutil.STATUS_SLEEPING], within=60, what="PgPool waits too")
         finally:
             cut(client)
         with pytest.raises(psycopg.OperationalError):
             writing.result()
 
 
-def processes(pgpool: Server) -> list[str]:
+def processes(pgpool: Server, client_port: int | None = None) -> list[str]:
     """Return the state of each of PgPool's processes that has a client, or had one."""
-    found = []
+    found, title = [], f"pgpool: chaos chaos {HERE}(" + (f"{client_port})" if client_port else "")
     for process in psutil.Process(pgpool.process.pid).children(recursive=True):
         with suppress(psutil.Error):
-            if " ".join(process.cmdline()).startswith(f"pgpool: chaos chaos {HERE}("):
+            if " ".join(process.cmdline()).startswith(title):
                 found.append(process.status())
     return found
 
