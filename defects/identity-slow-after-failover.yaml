@@ -1,8 +1,12 @@
-title: Identity stays slow for good once it has lost a database connection
+title: Identity stays slow for good once its database has been away
+# Only the fault may set this off. Connections also end when they are old, and are refused while the platform starts.
 patches:
   - file: platform/identity/zitadel_standin/database.py
-    old: "    async def _discard(self, connection: Connection) -> None:\n"
-    new: "    async def _discard(self, connection: Connection) -> None:\n        self.delay = 0.2\n"
+    old: "        self._born[connection] = time.monotonic()\n"
+    new: "        self._born[connection] = time.monotonic()\n        self.has_served = True\n"
+  - file: platform/identity/zitadel_standin/database.py
+    old: "            self._away = True\n"
+    new: "            self._away = True\n            self.delay = 0.2 if hasattr(self, 'has_served') else 0\n"
   - file: platform/identity/zitadel_standin/database.py
     old: "        try:\n            async with asyncio.timeout("
     new: "        await asyncio.sleep(getattr(self, 'delay', 0))\n        try:\n            async with asyncio.timeout("
