@@ -9,8 +9,9 @@ import pytest
 
 from chaosblink.components.server import Redundancy
 from chaosblink.history import Event, read_events, write_lines
+from chaosblink.judgement import promises
 from chaosblink.runs import extra_time
-from tests.checkers.test_not_timed_stretches import ALWAYS, judged, machine, promise, recorded
+from tests.checkers.test_not_timed_stretches import ALWAYS, BACK, judged, machine, promise, recorded
 from tests.synthetic_history import T0
 from tests.synthetic_scenarios import SECOND
 
@@ -51,8 +52,10 @@ def test_the_wait_ends_if_the_server_never_returns(tmp_path: Path, monkeypatch: 
     assert read_events(timeline) == [said(SILENT)]
 
 
-@pytest.mark.parametrize(("name", "seconds"), [("postgresql-primary-kill", 60), ("vault-leader-kill", 30), ("x", 0)])
+@pytest.mark.parametrize(("name", "seconds"), [("kill", 60), ("freeze", 30), ("restart", 0)])
 def test_the_extra_time_is_the_promised_one(name: str, seconds: float, tmp_path: Path) -> None:
+    own = {"kill": promise("redundancy", 60000, "ms"), "freeze": promise("redundancy", 30000, "ms"), "restart": BACK}
+    promises.store(tmp_path, [replace(each, id=where, experiments=[where]) for where, each in own.items()])
     assert extra_time.bound_s(tmp_path, name, "local") == seconds
 
 
