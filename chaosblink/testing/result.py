@@ -10,7 +10,7 @@ from typing import NamedTuple, NoReturn
 
 import pytest
 
-from chaosblink.judgement import not_timed, reruns
+from chaosblink.judgement import reruns
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
 from chaosblink.judgement.checkers.durability import LOSSES, durability, unread
 from chaosblink.judgement.checkers.failover import leadership
@@ -190,9 +190,9 @@ class Result:
         return max(self._downtimes, key=lambda each: each.worst.ms if each.worst else -1)
 
     def _timed(self) -> Downtime:
-        """Return the longest time without writes, if it was measured and this machine can judge it."""
+        """Return the longest time without writes, unless it was not measured or its promise is not timed."""
         every, worst = self._downtimes, self._downtime.worst
-        broken = any(each.verdict == FAIL for each in every)
+        broken = {each.checker for each in every if each.verdict == FAIL}
         late = self._reasons(NOT_TIMED, *(each.checker for each in every if each.verdict == NOT_TIMED))
         if late and not broken:
             self._not_timed(late[0])
@@ -201,11 +201,8 @@ class Result:
         gaps = self._reasons(UNKNOWN, "recording", *(each.checker for each in every if each.verdict == UNKNOWN))
         if gaps or worst is None:
             _not_measured("the outage", gaps[0] if gaps else "no client wrote after the fault")
-        if self._options.get("slow_machine"):
-            self._not_timed("--slow-machine ignores times")
-        # A promise with a generous bound passes on a slow machine too, but the test may have a narrow one.
-        if not broken and (worst.round.disturbed or not_timed.slow_for_long(worst.round.recorded)):
-            self._not_timed(worst.round.disturbed or "the machine was slow during the round")
+        if broken and broken <= {*self._ignored.values()}:
+            self._not_timed("--slow-machine ignores late times")
         return self._downtime
 
     def _reasons(self, word: str, *checkers: str) -> list[str]:

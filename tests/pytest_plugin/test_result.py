@@ -39,6 +39,11 @@ def test_a_lost_write_is_counted_with_the_report_and_the_command(tmp_path, broke
         found.keeps("nothing-acknowledged-is-lost")
 
 
+def test_an_outage_within_its_bound_is_returned_on_a_slow_machine(tmp_path):
+    found = result(tmp_path, slow_machine=True)
+    assert 0 < found.outage_s < found.promised_s(BACK)
+
+
 def test_a_long_outage_exceeds_its_bound(tmp_path):
     found = result(tmp_path, "slow")
     assert found.outage_s > found.promised_s(BACK)
