@@ -253,6 +253,22 @@ def test_a_log_holds_the_container_before_a_restart_too(api: Any) -> None:
     assert 10 <= int(asked[-1]["sinceSeconds"][0]) <= 12
 
 
+@pytest.mark.parametrize(("refused", "kept"), [("previous", "current"), ("current", "previous")])
+def test_one_refused_log_does_not_discard_the_other(api: Any, monkeypatch: Any, refused: str, kept: str) -> None:
+    (first, *_) = api.objects["/api/v1/namespaces/database/pods"]["items"]
+    first["status"] = fake_api.pod("redis-master-0", "redis", "10.1.0.4", restarts=1)["status"]
+
+    def lines(*_: str, **query: str) -> list[str]:
+        if ("previous" in query) == (refused == "previous"):
+            raise PlatformError("400")
+        return [kept]
+
+    target = open_target()
+    monkeypatch.setattr(target.api, "lines", lines)
+    log = target.log(target.instances("redis")[0])
+    assert {*log.splitlines()} == {kept, f"[chaosblink: the {refused} container's log could not be read: 400]"}
+
+
 def test_secrets_come_from_the_suites_secret_alone(api: Any, target: ReleaseTarget) -> None:
     held = {"chaos-password": base64.b64encode(b"not-a-secret").decode()}
     api.objects["/api/v1/namespaces/chaosblink/secrets/blinkchamber-secrets"] = {"data": held}

@@ -70,10 +70,19 @@ class KubernetesTarget(Target):
             return ""
         if after:
             options["sinceSeconds"] = max(1, math.ceil(time.time() - after))
-        restarted = box.get("restartCount") and "terminated" in box["lastState"]
-        queries = [options | {"previous": "true"}, options] if restarted else [options]
-        where = member.namespace, instance.name, member.box
-        return "".join(f"{line}\n" for query in queries for line in self.api.lines(*where, **query))
+        where, lines = (member.namespace, instance.name, member.box), list[str]()
+        if box.get("restartCount") and "terminated" in box["lastState"]:
+            try:
+                lines += self.api.lines(*where, **options, previous="true")
+            except PlatformError as error:  # the kubelet may have removed that container
+                lines.append(f"[chaosblink: the previous container's log could not be read: {error}]")
+        try:
+            lines += self.api.lines(*where, **options)
+        except PlatformError as error:
+            if not lines:
+                raise
+            lines.append(f"[chaosblink: the current container's log could not be read: {error}]")
+        return "".join(f"{line}\n" for line in lines)
 
     @contextmanager
     def hold(self) -> Iterator[None]:
