@@ -15,15 +15,36 @@ from chaosblink.platforms.kubernetes import names
 from chaosblink.state import state_root
 
 NAMED = r"pass(word|wd|phrase)?|secret|token|credentials?|authorization|api[_-]?key|private[_-]?key"
+_NAME = (
+    r"(pass(word|wd|phrase)|secret([_-]?id)?|token|credentials?|session[_-]?id|requirepass|masterauth"
+    r"|(api|access|account|private|secret|master|signing|encryption)[_-]?key(_base)?"
+    r"|(unseal|recovery)[_ -]?keys?( \d+)?"
+    r"|(?<![a-z])(pass|pwd|sig|signature)|sshpass|_auth)(_(b64|base64|hex|hash|superuser|admin|standby|\d+))?"
+)
+"""How the name of a secret ends, as in `PGPASSWORD` and `accessToken`, but not in `password_encryption`."""
+_QUOTED = r"""\\"[^\n]*?(?<!\\)\\"|"(\\.|[^"\\\n])*"|b?'(\\.|''|[^'\\\n])*'|\\?["'][^\n]*"""
+"""A text in quotes, which are escaped if the log is JSON. Without its closing quote, it ends with the line."""
+_VALUE = rf"({_QUOTED}|(\[[^][\n]*\]|\S)+)"
+_IS = r"""\\?["']?[ \t]*(=>|[=:])[ \t]*"""
 PATTERNS = (
     re.compile(r"-----BEGIN [^-]*PRIVATE KEY-----.*?(-----END [^-]*-----|\Z)", re.DOTALL),
-    re.compile(r"(?<=://)[^/\s@]+(?=@)"),
-    re.compile(r"(?i)(?<=\bpassword )E?'([^'\n]|'')*'"),
-    re.compile(r"\beyJ[\w-]+\.[\w.-]+"),
-    re.compile(r"""(?i)(?<=[=:\s])(Bearer|Basic)\s+[^\s'"]+"""),
-    re.compile(rf"""(?i)(?<![a-z])({NAMED})["']?\s*[=:]\s*("[^"]*"|'[^']*'|[^\s,;)]+)"""),
+    re.compile(r"(?<=://)[^/\s]+(?=@)"),
+    re.compile(r"(?i)(?P<name>\b(password|identified by)\s+)(E?'([^'\n]|'')*'|\$\$.*?\$\$)"),
+    re.compile(r"(?<![\w-])(eyJ[\w-]+\.[\w.-]+|(hv[sbr]\.|gh[pousr]_|glpat-|xox[abp]-)[\w-]{20,}|s\.[^\W_]{24}\b)"),
+    re.compile(rf"(?i)(?P<name>(authorization|cookie){_IS})({_QUOTED}|[^\n]+)"),
+    re.compile(r"""(?i)(?<=[=:\s'"])(Bearer|Basic)\s+[^\s'"]+"""),
+    re.compile(rf"(?i)(?P<name>{_NAME}{_IS}){_VALUE}"),
+    re.compile(rf"""(?i)(?P<name>((?<![\w-])--?[\w-]*?{_NAME}|requirepass|masterauth)["',]* +)(?!--){_VALUE}"""),
+    re.compile(
+        rf"(?P<name>auth-pass \S+ |sentinel-pass |-cli\b.{{0,200}}? -a |curl\b.{{0,200}}? (-u|--user) ){_VALUE}"
+    ),
 )
-"""Patterns of secrets: private keys, users in URLs, passwords in SQL, tokens, headers, and telling names."""
+"""Patterns of secrets: private keys, users in URLs, passwords in SQL, tokens, headers, telling names and options."""
+_USUAL_WORD = re.compile(
+    "postgres(ql)?|patroni|redis|valkey|sentinel|vault|admin|root|default|user|password|secret|token|replicat(or|ion)"
+    "|standby|master|primary"
+)
+"""Passwords that logs also have as ordinary words. Gaps there would give them away, so only `PATTERNS` remove them."""
 LEFT_OUT = "[left out]"
 SHORTEST = 6
 """Minimum length in characters; shorter values would match by chance."""
@@ -49,15 +70,26 @@ def _base64_inside(secret: bytes, shift: int) -> bytes:
 
 def without_secrets(text: str, known: Iterable[str] = ()) -> str:
     """Remove the `known` secrets, the platforms', the environment's and all that looks like a secret from a text."""
-    for form in sorted({form for each in known if each.strip() for form in _forms(each)}, key=len, reverse=True):
-        text = re.sub(re.escape(form) if len(form) >= SHORTEST else rf"(?<!\w){re.escape(form)}(?!\w)", LEFT_OUT, text)
-    content = text.encode(errors="replace")
-    for secret in sorted(_secrets(), key=len, reverse=True):
-        content = content.replace(secret, LEFT_OUT.encode())
-    text = content.decode(errors="replace")
+    forms = {form for each in known if each.strip() for form in _forms(each)}
+    forms |= {each.decode(errors="replace") for each in _secrets()}
+    text = text.encode(errors="replace").decode()
+    for form in sorted(forms, key=len, reverse=True):
+        if form in text and not _USUAL_WORD.fullmatch(form):
+            text = re.sub(_pattern_of(form), LEFT_OUT, text)
     for pattern in PATTERNS:
-        text = pattern.sub(LEFT_OUT, text)
+        text = pattern.sub(_gap, text)
     return text
+
+
+def _pattern_of(secret: str) -> str:
+    """Return a pattern that skips the longer words in which a weak password occurs by chance."""
+    if len(secret) < SHORTEST:
+        return rf"(?<!\w){re.escape(secret)}(?!\w)"
+    return f"{secret}(?![a-z])" if re.fullmatch("[a-z]{,12}", secret) else re.escape(secret)
+
+
+def _gap(found: re.Match[str]) -> str:
+    return found.groupdict().get("name", "") + LEFT_OUT
 
 
 def _forms(secret: str) -> set[str]:

@@ -222,5 +222,5 @@ def test_a_pods_log_is_cleaned_and_one_that_cannot_be_read_says_so(opened, shop,
     monkeypatch.setattr(target, "services", dict)
     shop.api.objects["/api/v1/namespaces/shop/pods/cache-0/log"] = lambda query: f"{query['container'][0]} token=a\n"
     first, second, _ = target.instances("sentinel")
-    assert target.log(first, target.log_end(first)) == "sentinel [left out]\n"
+    assert target.log(first, target.log_end(first)) == "sentinel token=[left out]\n"
     assert "could not be read" in target.log(second)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import time
 
 import pytest
 
@@ -76,3 +77,48 @@ def test_a_server_that_is_down_is_told_from_one_that_does_not_answer(tmp_path):
         assert evidence.states(target)["servers"] == {"a": "down"}
         (tmp_path / "pid").write_text(str(os.getpid()))
         assert evidence.states(target)["servers"] == {"a": "no answer"}
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "PGPASSWORD=XX psql",
+        "PGPASSWORD_SUPERUSER=XX,XX;XX",
+        "redis-server --requirepass XX --masterauth 'XX XX'",
+        '["redis-server", "--requirepass", "XX"]',
+        "sentinel auth-pass mymaster XX",
+        "redis-cli -h a -a XX ping",
+        "curl -s -u me:XX http://shop",
+        "tool --db-password XX -token XX",
+        "SECRET_KEY=XX SECRET_KEY_BASE=XX AWS_SECRET_ACCESS_KEY=XX MYSQL_PWD=XX REDISCLI_AUTH=XX",
+        r'{"accessToken":"XX\"XX","secret_id": "XX"}',
+        r'{"msg":"got {\"password\":\"XX XX\"}"}',
+        '{"unseal_keys_b64": ["XX", "XX"]}',
+        'password="XX XX',
+        "Unseal Key: XX\nRecovery Key 2: XX\nInitial Root Token: XX",
+        "Cookie: theme=dark; sid=XX\nSet-Cookie: a=XX; Path=/",
+        "Authorization: Token XX",
+        "{'Authorization': 'Token XX'}",
+        "postgres://me:XX@XX@db/shop",
+        "revoked hvs." + "XX" * 12,
+    ],
+)
+def test_the_usual_forms_of_secrets_are_left_out(line):
+    kept = logs.cleaned(f"{line}\nthe next line", [])
+    assert "XX" not in kept
+    assert kept.endswith("\nthe next line\n")
+    assert logs.cleaned(kept, []).count("out]") <= kept.count("[left out]")
+
+
+@pytest.mark.parametrize("password", ["postgres", "password", "authentic"])
+def test_no_gap_gives_a_weak_password_away(password, monkeypatch):
+    monkeypatch.setenv("PGPASSWORD", password)
+    usual = '/usr/lib/postgresql/bin/postgres: password authentication failed for "postgres", password_encryption=md5'
+    assert logs.cleaned(f"{usual} password={password}", [password]) == f"{usual} password=[left out]\n"
+
+
+@pytest.mark.parametrize("part", ["a", "-", "eyJ-", "token=[", 'token=\\"', "://", "curl ", " "])
+def test_a_long_line_is_cleaned_in_linear_time(part):
+    began = time.process_time()
+    logs.cleaned(part * (100_000 // len(part)), [])
+    assert time.process_time() - began < 3
