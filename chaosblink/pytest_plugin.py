@@ -1,20 +1,22 @@
 """The pytest plugin: the fixture `chaos`, its options, and a session's report (docs/guides/pytest.md).
 
-pytest loads it in every project, so it imports the rest of the engine only when a test uses the fixture.
+pytest loads it in every project, so it imports `testing` only when a test uses the fixture. The rules in that
+package's docstring apply here too.
 """
 
 from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Generator
+from collections.abc import Callable, Generator
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 if TYPE_CHECKING:
-    from chaosblink.testing import Chaos
+    from .testing import Chaos
 
 UNDER_WAY = "chaosblink_session"
 """The attribute of pytest's configuration with the `chaosblink run` after whose rounds the tests run."""
@@ -37,6 +39,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Name the shared folder; only the process that sees all results writes the report."""
+    config.addinivalue_line("markers", "chaos: injects faults; every test that uses the fixture `chaos` gets it")
     if worker := getattr(config, "workerinput", None):
         config.stash[SHARED] = Path(worker[__name__])
     else:
@@ -53,21 +56,28 @@ def pytest_configure_node(node: Any) -> None:
 @pytest.fixture(scope="session")
 def chaos(pytestconfig: pytest.Config) -> Chaos:
     """Inject faults under load: `chaos.run(EXPERIMENT)`, or `with chaos.during(EXPERIMENT) as fault`."""
-    from chaosblink.testing import Chaos
+    from .testing import Chaos
 
     made = Chaos(pytestconfig, pytestconfig.stash[SHARED], getattr(pytestconfig, UNDER_WAY, None))
     return pytestconfig.stash.setdefault(_CHAOS, made)
 
 
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Mark a test that uses our fixture, also through others. A project's own `chaos` is another matter."""
+    definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {}).get("chaos", ())
+    originals = [each for each in definitions if "chaos" not in each.argnames]
+    if originals and originals[-1].func.__module__ == __name__:
+        item.add_marker("chaos")
+
+
+@pytest.hookimpl(hookwrapper=True)  # pytest 7 may come with a pluggy that lacks `wrapper`
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     """Note which experiment a test is about, and add its rounds to a failure."""
-    report = yield
+    report = (yield).get_result()
     if hasattr(item.config, UNDER_WAY):
         vars(report)["chaos_experiment"] = str(getattr(getattr(item, "cls", None), "experiment", ""))
     if _CHAOS in item.config.stash and "chaos" in getattr(item, "fixturenames", ()):
         item.config.stash[_CHAOS]._annotate(item, report)
-    return report
 
 
 class _Reporter:
@@ -76,24 +86,52 @@ class _Reporter:
     def __init__(self) -> None:
         self._reports: list[pytest.TestReport] = []
         self._summary = ""
+        self._concluded = False
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.failed or hasattr(report, "chaos_experiment"):
             self._reports.append(report)
 
-    @pytest.hookimpl(trylast=True)  # the last fixtures and xdist's workers end first
+    @pytest.hookimpl(tryfirst=True, specname="pytest_sessionfinish")
+    def pytest_sessionfinish_before_junit(self, session: pytest.Session) -> None:
+        """Conclude a session that ran to its end, while its failures can still get into other plugins' reports."""
+        ran = session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
+        if ran and not (session.shouldfail or session.shouldstop):
+            self._conclude(session, partial(_add_failure, session))
+
+    @pytest.hookimpl(trylast=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        """Conclude a session that was cut short, after its last fixtures and xdist's workers have ended."""
+        if not self._concluded:
+            self._conclude(session, lambda *_: None)
+
+    def _conclude(self, session: pytest.Session, fail: Callable[[str, str], None]) -> None:
+        self._concluded = True
         shared, under_way = session.config.stash[SHARED], getattr(session.config, UNDER_WAY, None)
         if not under_way and not shared.exists():
             return
-        from chaosblink.testing import conclusion
+        from .testing import conclusion
 
         if under_way:
             conclusion.record(under_way.folder, self._reports)
         else:
-            session.exitstatus, self._summary = conclusion.conclude(shared, self._reports, session.exitstatus)
+            session.exitstatus, self._summary = conclusion.conclude(shared, self._reports, session.exitstatus, fail)
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
         if self._summary:
             terminalreporter.section("chaosblink")
             terminalreporter.line(self._summary)
+
+
+def _add_failure(session: pytest.Session, name: str, message: str) -> None:
+    """Report a failed test that was never collected. `--last-failed` and `--stepwise` could not run it again."""
+    manager = session.config.pluginmanager
+    deaf = [each for each in map(manager.get_plugin, ("lfplugin", "stepwiseplugin", "session")) if each]
+    log = manager.subset_hook_caller("pytest_runtest_logreport", deaf)
+    node, location = f"chaosblink::{name}", ("chaosblink", 0, name)
+    session.testscollected += 1
+    session.config.hook.pytest_runtest_logstart(nodeid=node, location=location)
+    log(report=pytest.TestReport(node, location, {}, "passed", None, "setup"))
+    log(report=pytest.TestReport(node, location, {}, "failed", message, "call"))
+    log(report=pytest.TestReport(node, location, {}, "passed", None, "teardown"))
+    session.config.hook.pytest_runtest_logfinish(nodeid=node, location=location)

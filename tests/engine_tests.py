@@ -18,12 +18,12 @@ OTHER_PARTS = {
 
 @cache
 def imported(file: Path) -> set[str]:
-    """Return what a file imports; `from a import b` counts as `a` and `a.b`."""
+    """Return what a file imports by absolute names; `from a import b` counts as `a` and `a.b`."""
     names = set()
     for node in ast.walk(ast.parse(file.read_bytes())):
         if isinstance(node, ast.Import):
             names |= {each.name for each in node.names}
-        elif isinstance(node, ast.ImportFrom) and node.module:
+        elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
             names |= {node.module, *(f"{node.module}.{each.name}" for each in node.names)}
     return names
 

@@ -27,6 +27,7 @@ TYPED = [
     "platform/chart/files/receiver",
     "platform/chart/files/volume",
     "platform/upstream/bitnami/measure.py",
+    "pytest-chaosblink/pytest_chaosblink",
     "suites/plugin.py",
     "track_record",
 ]

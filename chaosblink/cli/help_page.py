@@ -24,6 +24,7 @@ SUBJECTS = {
     "Which platform": ("--platform", "--yes", "--name", "--context"),
     "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known"),
     "Earlier runs": ("--baseline", "--history"),
+    "For your tests": ("--result",),
 }
 """The options of `run`. Any other is under "Other options"."""
 

@@ -121,6 +121,24 @@ platform_option = click.option(
 )
 
 
+def _write_result(context: click.Context, _option: click.Parameter, file: Path | None) -> None:
+    if file and not context.resilient_parsing:
+        from chaosblink.runs import _result, for_pytest
+
+        for_pytest.end_with_it()
+        _result.write_at_end(context, file.absolute())
+
+
+result_option = click.option(
+    "--result",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    expose_value=False,
+    callback=_write_result,
+    help="Also write the figures and verdicts as JSON, for your tests.",
+)
+
+
 def name_option(command: Callable[..., Any]) -> Callable[..., Any]:
     """Add the options that name the platform and its cluster."""
     name = click.option("--name", default=DEFAULT_NAME, envvar="CHAOSBLINK_PLATFORM", help="Name of the platform.")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 import sys
@@ -16,7 +17,7 @@ import click
 from chaosblink import text_files
 from chaosblink.cli import completion
 from chaosblink.cli.help_page import BySubject
-from chaosblink.cli.options import Duration, name_option, platform_option, progress
+from chaosblink.cli.options import Duration, name_option, platform_option, progress, result_option
 from chaosblink.cli.signoff_commands import FOLDER, earlier_options
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.runs.options import Options
@@ -62,6 +63,7 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.option(
     "--yes", is_flag=True, help="With --platform, outside a cluster: break the listed servers without asking."
 )
+@result_option
 @earlier_options
 def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) -> None:
     """Run experiments on the platform and write the report.
@@ -91,9 +93,18 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
     from chaosblink.report.earlier import Earlier
 
     promises.load()
+    if choices["find_load"] and _is_given("result"):
+        raise PlatformError("--result describes one run, but --find-load makes several: leave out one of them")
     chosen = {option.name: choices[option.name] for option in fields(Options)}
     chosen["experiments"] += choices["named"]
     return Options(**chosen), Earlier.named(choices["baseline"], choices["history"])
+
+
+def _is_given(option: str) -> bool:
+    context = click.get_current_context(silent=True)
+    while context and context.get_parameter_source(option) is None:  # a plug-in's command may have called ours
+        context = context.parent
+    return bool(context and context.get_parameter_source(option) is click.core.ParameterSource.COMMANDLINE)
 
 
 def installed_table() -> str:
@@ -186,9 +197,15 @@ def folder_for_report(run: Path) -> Path:
 @click.option(
     "--into", type=click.Path(path_type=Path), metavar="FOLDER", help="A new folder [default: in reports/runs]."
 )
+@click.option("--session", is_flag=True, hidden=True, help="For the pytest plugin: read its tests, and answer in JSON.")
 @earlier_options
 def combine(
-    folders: tuple[Path, ...], expect: tuple[str, ...], into: Path | None, baseline: Path | None, history: Path | None
+    folders: tuple[Path, ...],
+    expect: tuple[str, ...],
+    into: Path | None,
+    baseline: Path | None,
+    history: Path | None,
+    session: bool = False,
 ) -> None:
     """Combine runs of different experiments into one run with one report, which can be signed.
 
@@ -201,6 +218,11 @@ def combine(
     from chaosblink.report.outcome import decide
     from chaosblink.report.publish import print_table, publish
 
+    if session and into:
+        from chaosblink.runs import _test_session
+
+        click.echo(json.dumps(_test_session.conclude(list(folders), json.load(sys.stdin), into)))
+        return
     if wrong := [name for name in expect if not combining.is_name(name)]:
         raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")
     earlier, shards = Earlier.named(baseline, history), combining.read_shards(folders)

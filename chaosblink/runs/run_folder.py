@@ -38,6 +38,8 @@ SECRET = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
 REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
 """MB of free space that a run needs at least; a round writes some megabytes."""
+_FIRST_RUN = "chaosblink.first_run"
+"""The key under which a command's context has the folder that `--result` describes."""
 _HTTP_LIBRARIES = ("aiohttp", "geventhttpclient", "httpx", "locust", "requests", "urllib3")
 
 
@@ -143,6 +145,8 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     """Judge a run's folder and write its report, unless the cluster has done so, and print the result."""
     from chaosblink.report.publish import print_table, publish
 
+    if context := click.get_current_context(silent=True):
+        context.meta.setdefault(_FIRST_RUN, folder)
     page = folder / "index.html"
     if not page.exists():
         page = publish(folder, earlier)

@@ -1,6 +1,10 @@
-"""What the fixture `chaos` gives to a test (docs/guides/pytest.md)."""
+"""What the fixture `chaos` gives to a test (docs/reference/fixture.md).
 
-from chaosblink.testing.chaos import Chaos, Fault
-from chaosblink.testing.result import Leaders, Result
+pytest-chaosblink ships this folder and pytest_plugin.py without the engine. They must therefore work with Python 3.10
+and pytest 7 alone, and import each other by relative names. Only code for tests inside a run may import the engine.
+"""
 
-__all__ = ["Chaos", "Fault", "Leaders", "Result"]
+from .chaos import AsyncFault, Chaos, Fault
+from .result import Leaders, Result
+
+__all__ = ["AsyncFault", "Chaos", "Fault", "Leaders", "Result"]

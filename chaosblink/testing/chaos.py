@@ -2,33 +2,42 @@
 
 from __future__ import annotations
 
+import copy
+import json
 import os
 import shlex
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+import threading
+from collections.abc import Generator
+from contextlib import ExitStack, nullcontext
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any, NoReturn
 
 import pytest
 
-from chaosblink import text_files
-from chaosblink.history import Event, read_events
-from chaosblink.judgement.checkers.rounds import TIMELINE
-from chaosblink.runs import for_pytest
-from chaosblink.testing import command, conclusion
-from chaosblink.testing.result import Result
-
-if TYPE_CHECKING:
-    from chaosblink.runs.run import Session
+from . import _steps, command, conclusion
+from .result import Result
 
 __tracebackhide__ = True
-_NOT_FOR_TESTS = ("--all", "--baseline", "--confirm", "--experiment", "--find-load", "--history", "--list", "--storm")
+_NOT_FOR_TESTS = (
+    "--all",
+    "--baseline",
+    "--confirm",
+    "--experiment",
+    "--find-load",
+    "--history",
+    "--list",
+    "--result",
+    "--storm",
+)
 """Options of `run` that choose the experiments, or need a whole run."""
 _IN_PYTEST = {"--yes allows": "--chaos-yes allows", "with --platform FILE;": "with --chaos-platform FILE;"}
+_LEAVE_OUT = '-m "not chaos" leaves out these tests'
+_ROUND, _UNSERVED, _RELEASED = "round", "unserved.json", "released"
+"""The files through which a block talks to its run; the other side is the engine's runs/for_pytest.py."""
 
 
-class Fault:
-    """A fault that lasts at least until the end of its `with` block."""
+class _Fault:
+    """What plain and async tests know of a fault."""
 
     def __init__(self, run: command.Command) -> None:
         self._run = run
@@ -36,13 +45,12 @@ class Fault:
         self.victims: list[str] = []
         """The servers that it has hit."""
 
-    def wait_until_served(self) -> None:
-        """Wait until all our clients are served without the victims; AssertionError once the bound has long passed."""
-        answer = self._run.folder / for_pytest.UNSERVED
-        self._run.wait(answer.exists)
+    def _await_service(self) -> _steps.Steps:
+        answer = self._run.folder / _UNSERVED
+        yield from self._run._await(answer.exists)
         if not answer.exists():
             raise AssertionError("the round ended before the clients were served")
-        if unserved := text_files.read_json(answer):
+        if unserved := json.loads(answer.read_bytes()):
             raise AssertionError(f"service did not return during the fault: {'; '.join(unserved)}")
 
     @property
@@ -52,21 +60,49 @@ class Fault:
             raise AssertionError("the round is not over: read fault.result after the `with` block")
         return self._result
 
-    def _events(self, name: str) -> list[Event]:
+    def _events(self, name: str) -> list[dict[str, Any]]:
         try:
-            events = read_events(Path((self._run.folder / for_pytest.ROUND).read_text(encoding="utf-8"), TIMELINE))
+            timeline = Path((self._run.folder / _ROUND).read_text(encoding="utf-8"), "timeline.jsonl").read_bytes()
         except FileNotFoundError:
             return []
-        return [event for event in events if event.kind == "fault" and event.data.get("event") == name]
+        events = [json.loads(line) for line in timeline.split(b"\n")[:-1] if b'"fault"' in line]
+        return [each["data"] for each in events if each["kind"] == "fault" and each["data"].get("event") == name]
+
+
+class Fault(_Fault):
+    """A fault that lasts at least until the end of its `with` block."""
+
+    def wait_until_served(self) -> None:
+        """Wait until all our clients are served without the victims; AssertionError once the bound has long passed."""
+        _steps.run(self._await_service())
+
+
+class AsyncFault(_Fault):
+    """A fault that lasts at least until the end of its `async with` block."""
+
+    async def wait_until_served(self) -> None:
+        """Wait as `Fault.wait_until_served` does, while the event loop keeps running."""
+        await _steps.run_async(self._await_service())
 
 
 class Chaos:
     """The fixture `chaos`. Every call injects a new fault, except in `chaosblink run`, whose rounds it returns."""
 
-    def __init__(self, config: pytest.Config, shared: Path, under_way: Session | None = None) -> None:
+    def __init__(self, config: pytest.Config, shared: Path, under_way: Any = None) -> None:
         self._config, self._shared, self._under_way = config, shared, under_way
         self._of_this_test: list[Result] = []
-        self._busy = False
+        self._busy = threading.Lock()
+        self._platform: Path | None = None
+
+    def on(self, platform: str | os.PathLike[str]) -> Chaos:
+        """Return the fixture for the servers of another platform file, such as one that a fixture has written."""
+        if self._under_way:
+            pytest.skip("chaos.on needs its own rounds, and those of `chaosblink run` are over: use pytest")
+        if not isinstance(platform, str | os.PathLike):
+            self._refuse("chaos.on takes the path of a platform file: write the file first, as YAML or JSON")
+        other = copy.copy(self)  # it shares the lock and this test's results
+        other._platform = Path(platform).absolute()
+        return other
 
     def run(self, experiment: str | os.PathLike[str], rounds: int | None = None) -> Result:
         """Run an experiment, given by its name or file, and return what it measured. The default is one round."""
@@ -76,42 +112,48 @@ class Chaos:
                 pytest.skip(f"{name} {conclusion.NOT_CHOSEN}")
             folder = self._under_way.folder
             return self._noted(Result(folder, folder / "index.html", self._under_way.recording(name).verdicts))
-        with self._started(name, rounds, block=False) as run:
-            return self._finished(run)
+        with ExitStack() as stack:
+            arguments = ["--rounds=1", *self._options(), *([] if rounds is None else [f"--rounds={rounds}"])]
+            run = _steps.run(self._start(stack, "run", [*arguments, "--", name], block=False))
+            return _steps.run(self._finish(run))
 
-    @contextmanager
-    def during(self, experiment: str | os.PathLike[str]) -> Iterator[Fault]:
+    def during(self, experiment: str | os.PathLike[str]) -> _steps.Block[Fault, AsyncFault]:
         """Run one round, enter the block once its fault has hit, and keep the fault until the block ends."""
+        return _steps.Block(lambda is_async: self._during(os.fspath(experiment), AsyncFault if is_async else Fault))
+
+    def _during(self, experiment: str, kind: type[_Fault]) -> _steps.Steps:
         if self._under_way:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
-        with self._started(os.fspath(experiment), 1, block=True) as run:
-            fault = Fault(run)
-            if not run.wait(lambda: fault._events("bitten")):
-                self._finished(run)
+        with ExitStack() as stack:
+            run = yield from self._start(stack, "run", [*self._options(), "--rounds=1", "--", experiment], block=True)
+            fault = kind(run)
+            if not (yield from run._await(lambda: fault._events("bitten"))):
+                yield from self._finish(run)
                 raise AssertionError("no fault was injected, so the block was not run")
-            fault.victims = list(fault._events("bitten")[0].data["victims"])
-            try:
-                yield fault
-            except BaseException as error:
-                if not _is_urgent(error):  # the data is checked, whatever the block found
-                    fault._result = self._finished(run)
-                raise
+            fault.victims = list(fault._events("bitten")[0]["victims"])
+            error = yield fault
             expired = fault._events("reverted") or run.process.poll() is not None
-            fault._result = self._finished(run)
-            if expired:
+            fault._result = yield from self._finish(run)  # the data is checked, whatever the block found
+            if expired and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
-    @contextmanager
-    def _started(self, experiment: str, rounds: int | None, block: bool) -> Iterator[command.Command]:
-        if self._busy:
+    def _start(
+        self, stack: ExitStack, verb: str, arguments: list[str], block: bool
+    ) -> Generator[None, None, command.Command]:
+        """Start a command of the engine in its turn. It ends with the stack at the latest."""
+        if not command._program():
+            self._refuse(f"chaosblink is not installed: {command._INSTALL}; {_LEAVE_OUT}")
+        if not self._busy.acquire(blocking=False):
             raise AssertionError("faults cannot overlap: call `chaos` again after the `with` block")
-        arguments = ["--rounds=1", *self._options(), *([] if rounds is None else [f"--rounds={rounds}"])]
-        directory, self._busy = self._config.invocation_params.dir, True
+        stack.callback(self._busy.release)
+        lock = stack.enter_context((yield from command._await_turn(self._shared)))
+        directory = self._config.invocation_params.dir
         try:
-            with command.started(self._shared, [*arguments, "--", experiment], directory, self._show, block) as run:
-                yield run
-        finally:
-            self._busy = False
+            return stack.enter_context(
+                command.started(self._shared, arguments, directory, self._show, block, verb=verb, held=lock)
+            )
+        except FileNotFoundError:  # an upgrade has removed the Python of pipx's environment
+            self._refuse(f"{command._program()[0]} cannot be started: {command._INSTALL}")
 
     def _options(self) -> list[str]:
         """Return pytest's options and settings as options of `chaosblink run`."""
@@ -119,28 +161,39 @@ class Chaos:
         try:
             words = shlex.split(" ".join([config.getini("chaos_options"), *option.chaos_options]))
         except ValueError as error:
-            pytest.exit(f"chaosblink: --chaos-options: {error}; quote them as in a shell", conclusion.BAD_INPUT)
+            self._refuse(f"chaosblink: --chaos-options: {error}; quote them as in a shell")
         if wrong := [word for word in words if word.partition("=")[0] in _NOT_FOR_TESTS]:
-            pytest.exit(f"chaosblink: tests cannot use {wrong[0]}: leave it out", conclusion.BAD_INPUT)
-        if option.chaos_platform:
-            words.append(f"--platform={option.chaos_platform}")
+            self._refuse(f"chaosblink: tests cannot use {wrong[0]}: leave it out")
+        if file := self._platform or option.chaos_platform:
+            words.append(f"--platform={file}")
         elif file := config.getini("chaos_platform"):
             words.append(f"--platform={(config.inipath.parent if config.inipath else config.rootpath) / file}")
         strict = option.chaos_strict or "--strict" in config.invocation_params.args  # pytest owns that name
         return words + ["--yes"] * option.chaos_yes + ["--strict"] * strict
 
-    def _finished(self, run: command.Command) -> Result:
+    def _finish(self, run: command.Command) -> Generator[None, None, Result]:
         """Let the fault end, and wait for the run's result."""
-        (run.folder / for_pytest.RELEASED).touch()
-        run.wait()
-        if folder := command.recorded(run.folder):
-            return self._noted(Result(folder, conclusion.place(self._shared, folder) / "index.html"))
-        if run.process.returncode == conclusion.BAD_INPUT:
-            (run.folder / command.REFUSED).touch()
+        (run.folder / _RELEASED).touch()
+        yield from run._await()
+        if content := command._result(run.folder):
+            folder = Path(content["folder"])
+            report = conclusion.place(self._shared, folder, content["platform_id"]) / "index.html"
+            return self._noted(Result(folder, report, content=content))
+        if mismatch := command._mismatch(run.folder):
+            self._refuse(mismatch)
         said = command.output(run.folder).strip() or f"the run ended with exit code {run.process.returncode}"
         for words, ours in _IN_PYTEST.items():
             said = said.replace(words, ours)
+        if run.process.returncode == conclusion.BAD_INPUT:
+            has_file = any(word.startswith("--platform") for word in self._options())
+            self._refuse(said if has_file else f"{said}; {_LEAVE_OUT}")
         raise pytest.fail.Exception(said, pytrace=False)
+
+    def _refuse(self, why: str) -> NoReturn:
+        """Fail the test, and give the session exit code 2. xdist would report `pytest.exit` as a crashed worker."""
+        self._shared.mkdir(mode=0o700, exist_ok=True)
+        (self._shared / command.REFUSED).touch()
+        raise pytest.fail.Exception(why, pytrace=False) from None
 
     def _noted(self, result: Result) -> Result:
         self._of_this_test.append(result)
@@ -161,13 +214,8 @@ class Chaos:
         results = list(dict.fromkeys([*self._of_this_test, *given]))
         about = {name for each in results for name in each._experiments}
         vars(report)["chaos_experiment"] = about.pop() if len(about) == 1 else ""
+        vars(report)["chaos_folders"] = [str(each.report.parent) for each in results]
         if report.failed:
             report.sections += [("chaosblink", str(each)) for each in results]
         if report.when == "teardown":
             self._of_this_test.clear()
-
-
-def _is_urgent(error: BaseException) -> bool:
-    """Return whether a test must end at once: after Ctrl-C, an exit, or the limit of pytest-timeout."""
-    timed_out = isinstance(error, pytest.fail.Exception) and str(error).startswith("Timeout")
-    return timed_out or isinstance(error, KeyboardInterrupt | SystemExit | GeneratorExit | pytest.exit.Exception)

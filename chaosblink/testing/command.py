@@ -6,22 +6,44 @@ A run has its own process, because it changes the environment and the signal han
 from __future__ import annotations
 
 import fcntl
+import json
 import os
 import re
+import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from math import inf
+from collections.abc import Callable, Generator, Iterator
+from contextlib import contextmanager, nullcontext, suppress
+from functools import cache
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
-from chaosblink.judgement.recorded_run import PLAN
-from chaosblink.runs import for_pytest
-from chaosblink.waiting import until
+from . import _steps
 
 OUTPUT, REFUSED = "output.log", "refused"
-"""Files of a command's folder: what it printed, and the sign that it could not start."""
+"""What a command printed, in its folder, and the sign in the session's folder that one could not start."""
+_RESULT, _FORMAT = "result.json", 1
+_INSTALL = (
+    "in a checkout of BlinkChaos, run `pipx install --force ./chaosblink` or `uv tool install --reinstall ./chaosblink`"
+)
+
+
+@cache
+def _program() -> list[str]:
+    """Return the command of the engine that holds this file, or else of an installed one; empty without any."""
+    if __name__.startswith("chaosblink."):
+        return [sys.executable, "-P", "-u", "-m", "chaosblink"]
+    # An IDE's PATH often lacks the folder of pipx and uv.
+    folders = [
+        *map(os.environ.get, ("PATH", "PIPX_BIN_DIR", "UV_TOOL_BIN_DIR")),
+        os.path.expandvars("$HOME/.local/bin"),
+    ]
+    found = shutil.which("chaosblink", path=os.pathsep.join(filter(None, folders)))
+    return [str(Path(found).absolute())] if found else []
+
+
+def _environment() -> dict[str, str]:
+    return os.environ | {"NO_COLOR": "1", "TTY_COMPATIBLE": "0"}
 
 
 @contextmanager
@@ -31,6 +53,18 @@ def turn(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
     with (shared / "lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
         yield lock
+
+
+def _await_turn(shared: Path) -> Generator[None, None, IO[str]]:
+    """Wait as `turn` does, but in steps. The turn ends when the returned file is closed."""
+    shared.mkdir(mode=0o700, exist_ok=True)
+    while True:
+        lock = (shared / "lock").open("a")
+        with suppress(BlockingIOError):
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return lock
+        lock.close()
+        yield
 
 
 def folders(shared: Path) -> list[Path]:
@@ -45,8 +79,23 @@ def output(folder: Path) -> str:
 
 def recorded(folder: Path) -> Path | None:
     """Return the run folder that a command has written, if it got that far."""
-    pages = re.findall(r"^report: (.+)$", output(folder), re.MULTILINE)
-    return Path(pages[-1]).parent if pages and Path(pages[-1]).with_name(PLAN).exists() else None
+    return Path(result["folder"]) if (result := _result(folder)) else None
+
+
+def _result(folder: Path) -> dict[str, Any] | None:
+    """Return a command's JSON result, if it has written one in the format that we know."""
+    content = json.loads((folder / _RESULT).read_bytes()) if (folder / _RESULT).exists() else {}
+    return content if content.get("format") == _FORMAT else None
+
+
+def _mismatch(folder: Path) -> str:
+    """Return what to install if a command has no result because of the engine's version."""
+    if (folder / _RESULT).exists():
+        step = "in its checkout, run `pip install --upgrade ./pytest-chaosblink`"
+        return f"pytest-chaosblink is too old for {_program()[0]}: {step}"
+    if re.search(r"No such option\W+--result\b", output(folder)):
+        return f"{_program()[0]} is too old, version 0.4.0 is needed: {_INSTALL}"
+    return ""
 
 
 class Command:
@@ -57,12 +106,12 @@ class Command:
 
     def wait(self, condition: Callable[[], object] = bool) -> bool:
         """Wait for a condition or the run's end, and return whether the run goes on. A run has its own deadlines."""
+        return _steps.run(self._await(condition))
 
-        def reached() -> object:
+    def _await(self, condition: Callable[[], object] = bool) -> Generator[None, None, bool]:
+        while self.process.poll() is None and not condition():
             self._show_new_lines()
-            return condition()
-
-        until(lambda: self.process.poll() is not None or reached(), inf, "the run goes on")
+            yield
         self._show_new_lines()
         return self.process.poll() is None
 
@@ -74,18 +123,28 @@ class Command:
 
 @contextmanager
 def started(
-    shared: Path, arguments: list[str], directory: Path, show: Callable[[str], None], block: bool
+    shared: Path,
+    arguments: list[str],
+    directory: Path,
+    show: Callable[[str], None],
+    block: bool,
+    *,
+    verb: str = "run",
+    held: IO[str] | None = None,
 ) -> Iterator[Command]:
-    """Start a run in its turn. If it has not ended afterwards, interrupt it and wait until it has undone its fault."""
-    with turn(shared) as lock:
+    """Start a run in its turn. If it has not ended afterwards, interrupt it and wait until it has undone its fault.
+
+    `held` is the lock of a caller that has already waited for its turn.
+    """
+    with nullcontext(held) if held else turn(shared) as lock:
         folder = shared / f"command-{len(folders(shared)):05d}"
         folder.mkdir()
-        ours = {for_pytest.PYTEST: str(os.getpid()), "NO_COLOR": "1", "TTY_COMPATIBLE": "0"}
+        ours = {"CHAOSBLINK_PYTEST": str(os.getpid())} | ({"CHAOSBLINK_BLOCK": str(folder)} if block else {})
         with (folder / OUTPUT).open("wb") as log:
             process = subprocess.Popen(
-                [sys.executable, "-P", "-u", "-m", "chaosblink", "run", *arguments],
+                [*_program(), verb, f"--result={folder / _RESULT}", *arguments],
                 cwd=directory,
-                env=os.environ | ours | ({for_pytest.BLOCK: str(folder)} if block else {}),
+                env=_environment() | ours,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

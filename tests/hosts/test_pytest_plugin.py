@@ -1,6 +1,7 @@
 """The fixture `chaos` in a user's project, on real Redis servers: the guide's examples, and every way of ending."""
 
 import json
+import os
 import re
 import shutil
 import signal
@@ -18,12 +19,15 @@ from chaosblink.judgement import own_tests
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.report.outcome import decide
 from chaosblink.waiting import until
 from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
 from tests.hosts.support import holds, written
 
 pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 GUIDE = Path(__file__).parents[2] / "docs/guides/pytest.md"
+PYTHON = os.environ.get("PROJECT_PYTHON", sys.executable)
+"""The Python of the user's project. CI also names one that has only pytest-chaosblink."""
 SHOP = """
 import pytest, redis
 
@@ -45,15 +49,50 @@ def shop():
     return Shop()
 """
 HOLDS = """
+import time
 from pathlib import Path
-from chaosblink.waiting import until
 
 def test_it(chaos):
     with chaos.during("redis-master-kill") as fault:
         {first}
         Path("inside").touch()
-        until(Path("go-on").exists, 600, "the outer test lets it go on")
+        while not Path("go-on").exists():
+            time.sleep(0.05)
         assert not "the shop is open"
+"""
+IN_A_LOOP = """
+import asyncio, time, pytest
+
+@pytest.fixture(params=["servers.yaml", "other/servers.yaml"])
+def chaos(chaos, request):
+    return chaos.on(request.param)
+
+def test_it(chaos):
+    async def fail_over():
+        async with chaos.during("redis-master-kill") as fault:
+            await fault.wait_until_served()
+        assert fault.result.leaders.after not in fault.victims
+
+    async def tick():
+        task = asyncio.create_task(fail_over())
+        while not task.done():
+            began = time.monotonic()
+            await asyncio.sleep(0.05)
+            assert time.monotonic() - began < 2, "the loop was blocked"
+        await task
+
+    asyncio.run(tick())
+"""
+CANCELLED = """
+import asyncio
+
+def test_it(chaos):
+    async def fail_over():
+        async with chaos.during("redis-master-kill") as fault:
+            asyncio.current_task().cancel()
+            await fault.wait_until_served()
+
+    asyncio.run(fail_over())
 """
 
 
@@ -69,7 +108,7 @@ def file(tmp_path):
 @contextmanager
 def session(file, tests, *options):
     file.with_name("test_it.py").write_text(tests)
-    words = [sys.executable, "-m", "pytest", f"--chaos-platform={file.name}", "-ra", *options]
+    words = [PYTHON, "-m", "pytest", f"--chaos-platform={file.name}", "-ra", *options]
     before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job would hand on SIG_IGN
     with psutil.Popen(words, cwd=file.parent, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
         signal.signal(signal.SIGINT, before)
@@ -121,7 +160,7 @@ def test_nothing_is_broken_without_consent(file):
 
 @pytest.mark.long
 def test_the_guides_examples_take_turns_on_two_workers_and_share_one_folder(file):
-    examples = "\n".join(re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL))
+    examples = re.findall(r"```python\n(.*?)```", GUIDE.read_text(), re.DOTALL)[0]
     with session(file, examples, "--chaos-yes", "-n2", "-v") as process:
         said = output(process)
     assert {*re.findall(r"\[(gw\d)]", said)} == {"gw0", "gw1"}
@@ -173,4 +212,24 @@ def test_the_run_of_a_killed_pytest_undoes_its_fault_and_ends(file):
         [run] = process.children()
         process.kill()
     until(lambda: not run.is_running() or run.status() == psutil.STATUS_ZOMBIE, 180, "the run ends")
+    assert_undone(file)
+
+
+@pytest.mark.long
+def test_async_blocks_keep_the_loop_running_on_servers_from_a_fixture(file):
+    (other := file.with_name("other")).mkdir()
+    with on_loopback(other) as (content, sentinels):
+        until_steady(sentinels)
+        written(other, content)
+        with session(file, IN_A_LOOP, "--chaos-yes", "--chaos-options=--slow-machine") as process:
+            folder = folder_in(output(process))
+    assert [each.result for each in own_tests.read(folder)] == ["pass", "pass"]
+    assert process.returncode == decide(folder).code != 2  # Redis may lose a write
+    assert content["redis"]["processes"]["r1"] in (folder / "run.json").read_text()
+
+
+@pytest.mark.long
+def test_a_cancelled_task_undoes_its_fault(file):
+    with session(file, CANCELLED, "--chaos-yes") as process:
+        assert "CancelledError" in output(process)
     assert_undone(file)

@@ -27,7 +27,8 @@ def chaos():
 TEST = """
 import sys
 
-def test_it(chaos):
+def test_it(chaos, request):
+    assert not request.node.get_closest_marker("chaos")
     assert chaos == "ours"
     assert [name for name in sys.modules if name.startswith("chaosblink.")] == ["chaosblink.pytest_plugin"]
 """

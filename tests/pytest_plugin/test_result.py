@@ -3,7 +3,9 @@
 import json
 
 import pytest
+from click.testing import CliRunner
 
+from chaosblink.cli import main
 from chaosblink.testing import Result
 from tests import synthetic_run
 
@@ -88,3 +90,16 @@ def test_inside_a_strict_run_such_a_test_skips_because_the_outcome_decides(tmp_p
     verdicts = list(result(tmp_path, "late-starts", strict=True).verdicts.values())
     with pytest.raises(pytest.skip.Exception, match="not timed"):
         _ = Result(tmp_path, tmp_path / "index.html", verdicts).outage_s
+
+
+@pytest.mark.parametrize(("options", "words"), [([], "absent.yaml"), (["--find-load"], "leave out one of them")])
+def test_a_refused_run_leaves_no_older_result(tmp_path, options, words):
+    (file := tmp_path / "result.json").write_text("{}")
+    done = CliRunner().invoke(main, ["run", f"--result={file}", f"--platform={tmp_path}/absent.yaml", *options])
+    assert (done.exit_code, words in done.output, file.exists()) == (2, True, False), done.output
+
+
+def test_a_result_replaces_only_a_plain_file(tmp_path):
+    (link := tmp_path / "link").symlink_to("elsewhere")
+    done = CliRunner().invoke(main, ["run", f"--result={link}", f"--platform={tmp_path}/absent.yaml"])
+    assert (done.exit_code, "not a plain file" in done.output, link.is_symlink()) == (2, True, True)

@@ -1,0 +1,86 @@
+"""Runs the same code for plain and for async tests: a generator that yields None whenever it has to wait.
+
+It needs no thread, so Ctrl-C, a timeout or a cancelled task closes the generator, which then undoes its fault.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Generator
+from contextlib import ContextDecorator
+from typing import Any, Generic, TypeVar
+
+import pytest
+
+__tracebackhide__ = True
+_LOOK_EVERY_S = 0.05
+_URGENT = (KeyboardInterrupt, SystemExit, GeneratorExit, asyncio.CancelledError, pytest.exit.Exception)
+Steps = Generator[Any, Any, Any]
+Plain = TypeVar("Plain")
+Async = TypeVar("Async")
+
+
+def run(steps: Steps, sent: object = None) -> Any:
+    """Advance a generator until it yields or returns a value, and return that."""
+    try:
+        value = steps.send(sent)
+        while value is None:
+            time.sleep(_LOOK_EVERY_S)
+            value = next(steps)
+    except StopIteration as end:
+        return end.value
+    except BaseException:
+        steps.close()
+        raise
+    return value
+
+
+async def run_async(steps: Steps, sent: object = None) -> Any:
+    """Do as `run` does, while the event loop keeps running."""
+    try:
+        value = steps.send(sent)
+        while value is None:
+            await asyncio.sleep(_LOOK_EVERY_S)
+            value = next(steps)
+    except StopIteration as end:
+        return end.value
+    except BaseException:
+        steps.close()
+        raise
+    return value
+
+
+class Block(ContextDecorator, Generic[Plain, Async]):
+    """A context manager for `with` and `async with`.
+
+    `begin(is_async)` makes its generator. That yields the block's value, and receives the block's exception or None.
+    """
+
+    def __init__(self, begin: Callable[[bool], Steps]) -> None:
+        self._begin = begin
+
+    def __enter__(self) -> Plain:
+        self._steps = self._begin(False)
+        return run(self._steps)
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        if _is_urgent(error):
+            self._steps.close()
+        else:
+            run(self._steps, error)
+
+    async def __aenter__(self) -> Async:
+        self._steps = self._begin(True)
+        return await run_async(self._steps)
+
+    async def __aexit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
+        if _is_urgent(error):
+            self._steps.close()
+        else:
+            await run_async(self._steps, error)
+
+
+def _is_urgent(error: BaseException | None) -> bool:
+    """Return whether a test must end at once: after Ctrl-C, an exit, a cancellation or pytest-timeout's limit."""
+    return isinstance(error, _URGENT) or (isinstance(error, pytest.fail.Exception) and str(error).startswith("Timeout"))

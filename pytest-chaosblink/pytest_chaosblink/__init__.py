@@ -1,0 +1,20 @@
+"""The fixture `chaos` for projects without the engine. The build adds `pytest_plugin` and `testing` from the engine.
+
+If the engine is in the same environment, its own copy is used, so that there is one plugin and one set of classes.
+"""
+
+from importlib import import_module, metadata
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from .testing import *  # noqa: F403
+
+_HOME = "chaosblink" if metadata.entry_points(group="pytest11", name="chaosblink.pytest_plugin") else __name__
+pytest_plugins = [f"{_HOME}.pytest_plugin"]
+
+
+def __getattr__(name: str) -> Any:
+    """Import the fixture's classes, such as `Chaos`, only for a project that names them."""
+    if not name[:1].isupper():
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(f"{_HOME}.testing"), name)
