@@ -26,6 +26,7 @@ uv pip install --python "$folder/venv" "$folder"/*.whl
 size=$(du --summarize --block-size=MB "$folder/venv" | cut -dM -f1)
 ((size < LARGEST_MB)) || fail "the installation takes $size MB, and must take less than $LARGEST_MB"
 uv pip install --python "$folder/venv" hypothesis pytest-timeout
+.ci/plugin-alone.sh "$folder/venv"
 
 cp -r tests examples loadtests "$folder" # some tests use the examples, or import a Locust file
 cd "$folder"

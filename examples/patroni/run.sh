@@ -1,7 +1,7 @@
 #!/bin/sh
 # From nothing to a report: builds the image, starts the servers, cuts off the primary, and removes the servers again.
 # Arguments replace the experiment, as in `./run.sh postgresql-primary-kill --rounds 3`.
-# `./run.sh pytest` runs test_failover.py instead.
+# `./run.sh pytest` runs the tests in this folder instead.
 # ENGINE chooses docker or podman, and COMPOSE the command of Compose. BASE names another Debian 12 image.
 set -eu
 here=$(dirname "$0")

@@ -27,7 +27,7 @@ from tests.hosts.support import holds, written
 pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 GUIDE = Path(__file__).parents[2] / "docs/guides/pytest.md"
 PYTHON = os.environ.get("PROJECT_PYTHON", sys.executable)
-"""The Python of the user's project. CI also names one that has only pytest-chaosblink."""
+"""The Python of the user's project; name another to try pytest-chaosblink there."""
 SHOP = """
 import pytest, redis
 
