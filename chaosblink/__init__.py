@@ -36,10 +36,11 @@ class _NotInstalled:
 
 
 def _serve_earlier_releases() -> None:
-    """Import the module that keeps old imports working, if the whole product is installed.
+    """Import the modules that keep old imports working: the engine's, and the plug-in's if it is installed.
 
     Every process runs this, so it reads the one entry point itself: `importlib.metadata` would take ten times as long.
     """
+    importlib.import_module("chaosblink._old_names")
     installed = False
     for folder in sys.path:
         for file in Path(folder).glob("chaosblink*.dist-info/entry_points.txt"):

@@ -46,7 +46,7 @@ BOTH_LEAD_S = 5
 HELD_S = 10
 """Seconds for which a fault lasts that causes no failover, unless the description says otherwise."""
 LATE_S = 5
-"""Seconds by which the wait for redundancy outlasts its bound, so that a miss is proven."""
+"""Seconds by which the wait for redundancy outlasts twice its bound, so that a miss is proven on any machine."""
 SPARE_S, LONGEST_TTL_S = 60, 3600
 """What a fault's time to live adds to its steps, and the longest one that agents accept."""
 CONTRIBUTIONS = {"reliability": "high", "availability": "high"}
@@ -187,7 +187,7 @@ class _Use:
 
     @property
     def _redundant_within(self) -> int:
-        return max(self.settings.redundant_within, self.settings.back_within) + LATE_S
+        return max(BOUNDS_HELD * self.settings.redundant_within, self.settings.back_within) + LATE_S
 
     @property
     def _ttl(self) -> int:

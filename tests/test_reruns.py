@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import ABOUT_LEADERS, about_data, is_late, to_repeat
+from chaosblink.judgement.reruns import about_data, is_late, to_repeat
 from chaosblink.judgement.verdicts import Verdict, Word
 
 
@@ -83,8 +83,9 @@ def test_no_second_run_makes_up_for_a_late_time_of_a_strict_run(
         (("vault-leader-kill", "nothing-acknowledged-is-lost", "fail"), 1),
         (("vault-leader-kill", "vault-writes-back", "unknown"), 1),
         (("vault-leader-kill", "vault-writes-back", "fail"), None),
+        (("vault-leader-kill", next(each.id for each in promises.load() if each.checker == "failover"), "fail"), 2),
     ],
-    ids=["data was lost", "it is unknown", "it never came back"],
+    ids=["data was lost", "it is unknown", "it never came back", "the leader changed twice"],
 )
 def test_a_slow_machine_excuses_nothing_else(broken: tuple[str, str, Word], measured: float | None) -> None:
     [promise] = [each for each in promises.load() if each.id == broken[1]]
@@ -98,5 +99,5 @@ def test_the_data_checkers_exist_and_judge_no_times() -> None:
 def test_a_new_checker_gets_no_second_chance_by_oversight() -> None:
     untimed = {promise.checker for promise in promises.load() if not checker(promise.checker).TIMING}
     repeated = {"alert", "configured", "metric", "proof", "recording", "normal_service", "residue", "restored_within"}
-    repeated.add("recovers_unaided")
-    assert {name for name in untimed - ABOUT_LEADERS if not about_data(name)} == repeated
+    repeated |= {"recovers_unaided", "failover", "leader_stays"}
+    assert {name for name in untimed if not about_data(name)} == repeated

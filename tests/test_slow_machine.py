@@ -256,23 +256,20 @@ def test_a_late_repeat_counts_although_its_round_was_in_time() -> None:
 
 
 def test_a_good_time_of_late_clients_counts_only_through_another_try() -> None:
-    late_clients, again = back_after(3, [stall(400)]), back_after(4, number=2, repeats=1)
+    late_clients, again = back_after(5.8, [stall(400)]), back_after(4, number=2, repeats=1)
     assert judged(late_clients).verdict == "not timed"
     verdict = judged(late_clients, again)
     assert (verdict.verdict, verdict.measured["n"], list(verdict.not_counted)) == ("pass", 1, ["1"])
-    assert judged(back_after(3), back_after(4, [stall(400)], number=2, repeats=1)).verdict == "pass"
+    assert judged(back_after(3), back_after(5.8, [stall(400)], number=2, repeats=1)).verdict == "pass"
 
 
-@pytest.mark.parametrize("away_s", [3, 8, 40])
-def test_what_a_round_found_does_not_decide_whether_it_is_repeated(
-    away_s: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_round_is_repeated_until_its_clients_could_miss_no_breach(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(promises, "of_run", lambda _: PROMISES)
     machines = [signals(work=2), signals(others=0.6), [stall(251)], [stall(400)]]
-    rounds = [back_after(away_s, events, number) for number, events in enumerate(machines, 1)]
+    rounds = [back_after(5.9, events, number) for number, events in enumerate(machines, 1)]
     recorded = Run(Path(), experiments=[RunExperiment(EXPERIMENT, rounds)])
     assert still_disturbed(recorded) == [3, 4]
-    rounds += [back_after(away_s, number=5, repeats=3), back_after(away_s, [stall(400)], number=6, repeats=4)]
+    rounds += [back_after(5.9, number=5, repeats=3), back_after(5.9, [stall(400)], number=6, repeats=4)]
     assert still_disturbed(recorded) == [4]
 
 

@@ -113,10 +113,6 @@ class Companion:
         self._reader.join(timeout=5)
         return code
 
-    def lighten(self) -> None:
-        """Make a process of probers (`chaosblink.clients`) drop to the lightest load."""
-        self._process.send_signal(signal.SIGUSR1)
-
     def stop(self, within: float = 15) -> None:
         """Send SIGTERM and wait, then SIGKILL; no error if it has already ended."""
         if self._process.poll() is None:

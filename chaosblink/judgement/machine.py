@@ -1,15 +1,13 @@
-"""Describes the machine's load during a round, for the report. Also extends the bounds for runs of earlier releases."""
+"""Describes the machine's load during a round, for the report."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from statistics import median
 
-from chaosblink.history import MACHINE, Operation
-from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
-from chaosblink.judgement.checkers.coverage import disturbance, highest_others_share, others_share, sees_others, stalls
+from chaosblink.history import MACHINE
+from chaosblink.judgement.checkers.coverage import highest_others_share, others_share, sees_others
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import Span, covered, joined
 
 REFERENCE_US = 900.0
 """The microseconds that the fixed work in `chaosblink/observer/machine.py` takes on the machine of docs/results.md."""
@@ -56,38 +54,3 @@ def measured(recorded: Round) -> Machine | None:
     pace = round(median(calm) / REFERENCE_US, 2) if calm else None
     found = Machine(pace, others_share(recorded), sees_others(recorded), highest_others_share(recorded))
     return found if calm or found.others else None
-
-
-def allowance(recorded: Round) -> tuple[float, str]:
-    """Return the factor by which the machine extends a bound, and why. A time within it is not timed, not broken."""
-    machine = measured(recorded)
-    return (machine.stretch, str(machine)) if machine else (1.0, "")
-
-
-def wants_repeat(recorded: Round) -> bool:
-    """Return whether our clients fell behind. The round is then retried, whether it passed or failed."""
-    return bool(disturbance(recorded))
-
-
-def without_slow(recorded: Round, stretch: float) -> Round:
-    """Return the round with the operations excused that timed out during one brief slowdown of the machine."""
-    stalled = stalls(recorded)
-    excused = [op.id for client in recorded.clients.values() for op in _slowed(client, stretch, stalled)]
-    return replace(recorded, excused=frozenset(excused))
-
-
-def _slowed(client: Client, stretch: float, stalled: list[Span]) -> list[Operation]:
-    """Return the late operations of a client that the machine explains.
-
-    None is excused if together they took longer than the limit times `stretch`, not counting stalls. Otherwise an
-    operation is excused if it overlaps a slow but answered operation, or if stalls took half of its limit. Without
-    either sign of a slow machine, the server is to blame.
-    """
-    limit = client.limit_ms * 1e6
-    late = [op for op in client.operations if op.reason == TOO_SLOW or "deadline" in op.reason]
-    spans = joined((op.start, op.end) for op in late)
-    if not late or sum(end - start - covered(stalled, start, end) for start, end in spans) > limit * stretch:
-        return []
-    answered = [op for op in client.operations if op.outcome == "ok" or op.reason == TOO_SLOW]
-    slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit / stretch)
-    return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit / 2]

@@ -8,7 +8,7 @@ from typing import Any
 
 from chaosblink.judgement import promises, unbegun
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.not_timed import ABOUT_LEADERS, about_data
+from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import is_strict
 from chaosblink.judgement.verdicts import read_verdicts
@@ -59,7 +59,7 @@ def _checkers(run: Path) -> dict[str, str]:
 def is_late(verdict: str, measured: dict[str, Any], checked_by: str | None) -> bool:
     """Return whether a verdict failed only on time. Every round must have a figure, which shows that it recovered."""
     rounds = (measured or {}).get("rounds") or [None]
-    return verdict == "fail" and None not in rounds and (_timing(checked_by) or checked_by in ABOUT_LEADERS)
+    return verdict == "fail" and None not in rounds and _timing(checked_by) and measured.get("only_late", True)
 
 
 def second(first: Path) -> Path:

@@ -6,11 +6,12 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable
 from itertools import groupby
 from statistics import fmean, median
+from typing import Final
 
 from chaosblink.history import MACHINE, OTHERS, STOLEN, Event
 from chaosblink.judgement.checkers.coverage import stalls
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.windows import Span, joined
+from chaosblink.judgement.checkers.windows import Span, covered, joined
 from chaosblink.judgement.machine import REFERENCE_US
 
 SLOW, SLOW_IN_A_POD = 2.2, 1.5
@@ -24,13 +25,13 @@ BRIEFEST_NS = 3_000_000_000
 FEWEST_SAMPLES = 3
 MOST_TAKEN = 0.9
 """The largest share of the CPU that counts as taken, so that the slowness stays finite."""
-WATCHED = "machine_watched"
+WATCHED: Final = "machine_watched"
 """True in the round.json of the rounds that are judged by their slow stretches; earlier releases lack it."""
-CONTROL = "control"
-"""In round.json: `at` (ns) when the load was dropped to the lightest, and the `outcome`."""
-RECOVERED, NOT_RECOVERED, TOO_SLOW = "recovered", "not recovered", "machine too slow"
-LIGHTEST = 16
-"""The `pace` in the round.json of a round that had the lightest load from its start. It keeps no time."""
+MOST_LATE = 2
+"""A slow machine excuses up to this multiple of a bound."""
+NO_IDLE = 0.05
+"""A machine has no idle CPU while its cores are idle for less than this share of the time."""
+TOO_SMALL = "this machine is too small: it was slow and had no idle CPU"
 
 
 class Slowness:
@@ -90,17 +91,30 @@ def _within(samples: list[tuple[int, float]], start: int, end: int) -> list[floa
 
 
 def slow_stretches(recorded: Round) -> list[Span]:
-    """Return when a round's machine was slow. A control experiment that brought the service back counts to the end."""
+    """Return when a round's machine was slow."""
     if not recorded.settings.get(WATCHED):
         return []
     found = Slowness(recorded.events).stretches()
     if found and found[0][0] - recorded.events[0].at < SMOOTHED_NS:  # logins go on before the first sample
         found.append((min([found[0][0], *(op.start for op in recorded.operations)]), found[0][0]))
-    if (control := recorded.settings.get(CONTROL)) and control["outcome"] != NOT_RECOVERED:
-        found.append((control["at"], recorded.events[-1].at))
     return joined(found)
 
 
 def untimed(recorded: Round) -> list[Span]:
-    """Return the times that do not count: the machine was slow, or our own clients stood still."""
+    """Return when the machine was slow, or our own clients stood still."""
     return joined([*slow_stretches(recorded), *stalls(recorded)])
+
+
+def extended(bound_ms: float, slow_ms: float) -> float:
+    """Return the longest time that is not timed, rather than broken, if the machine was slow for `slow_ms` of it."""
+    return min(MOST_LATE * bound_ms, bound_ms + slow_ms)
+
+
+def starved(recorded: Round, spans: list[Span]) -> bool:
+    """Return whether the machine was slow and had no idle CPU for most of this time."""
+    if recorded.settings.get("control", {}).get("outcome") == "machine too slow":  # as 0.3.0 recorded it
+        return True
+    slow = slow_stretches(recorded)
+    samples = [each for each in recorded.events if each.kind == MACHINE and covered(spans, each.at, each.at + 1)]
+    full = [each for each in samples if each.data.get("idle", 1) < NO_IDLE and covered(slow, each.at, each.at + 1)]
+    return 2 * len(full) > len(samples)

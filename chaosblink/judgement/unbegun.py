@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from chaosblink.judgement.checkers.rounds import Round
 
-NOT_BEGUN = "not_begun"
+NOT_BEGUN: Final = "not_begun"
 """The key of round.json that is true if the round ended before its fault. No later round runs."""
 EVERY_ROUND, SENTENCE = "every-round-is-run", "Every planned round is run"
 """The id and sentence of the unknown verdict that replaces these rounds, so that the run still fails."""

@@ -14,12 +14,11 @@ from chaosblink import text_files
 from chaosblink.judgement import not_timed, own_making, own_tests, slowness, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.coverage import disturbance, stalled_ms
+from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.failover import unreplaced_ms
-from chaosblink.judgement.checkers.finding import Finding, Judgement, unknown
+from chaosblink.judgement.checkers.finding import Finding, Judgement, Kind, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
-from chaosblink.judgement.machine import allowance, wants_repeat, without_slow
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, outline, read_run
 
@@ -28,8 +27,6 @@ TIMING_REPEATS = 2
 """How often a round is retried at most if our clients fell behind."""
 Allowed = Mapping[str, float]
 """The longest outage (ms) that each component's live settings may allow. Slowness never excuses slower settings."""
-FROM_T0 = ("outage", "each_outage", "applications")
-"""Checkers whose outage counts from t0. If service returned only after we undid the fault, slowness is no excuse."""
 COMPARES = "cheaper_than"
 """The checker that compares the medians of all rounds. Its figure does not belong to a single round."""
 STOPPED, MACHINE_CARRIES = "stopped", "machine-carries-the-platform"
@@ -73,7 +70,8 @@ class _Checked:
 
     outline: Round
     findings: dict[str, Finding]
-    late_clients: str
+    blind_spots: dict[str, str]
+    """For each promise that could have been broken unseen, how our clients stood still."""
 
 
 def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | None = None) -> list[Verdict]:
@@ -122,10 +120,7 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
     mine, allowed = _about(run, experiment, promises), _allowed(run, promises)
     if not mine:
         return [_nothing(experiment.name, "none", f"promises.yaml holds no promise for {experiment.name}")]
-    checked = [
-        _Checked(outline(each), {promise.id: _finding(each, promise, allowed) for promise in mine}, disturbance(each))
-        for each in experiment.rounds
-    ]
+    checked = [_checked(each, mine, allowed) for each in experiment.rounds]
     left_out = unbegun.why_not_begun([each.outline for each in checked])
     begun = [each for each in checked if str(each.outline.number) not in left_out]
     judged = [_verdict(run, experiment, promise, begun) for promise in mine]
@@ -135,21 +130,36 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
     return judged
 
 
+def _checked(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> _Checked:
+    findings, blind_spots = {}, {}
+    for promise in promises:
+        bounded = replace(promise, bound=_bound(recorded, promise))
+        findings[promise.id] = _finding(recorded, bounded, allowed)
+        if why := not_timed.blind_spot(recorded, bounded, findings[promise.id]):
+            blind_spots[promise.id] = why
+    return _Checked(outline(recorded), findings, blind_spots)
+
+
 def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
+    def check(other: Round, bound: float | None = promise.bound) -> Finding:
+        return _found(other, promise, bound)
+
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
-    finding = _found(recorded, promise, promise.bound)
-    if refused := own_making.refusal(recorded, finding, lambda other: _found(other, promise, promise.bound)):
+    finding, judge = check(recorded), checker(promise.checker)
+    if refused := own_making.refusal(recorded, finding, check):
         return refused
-    late = finding.verdict == "fail" and checker(promise.checker).TIMING and promise.checker != COMPARES
-    if late and (wait := _fixed_wait(recorded, promise, finding, allowed)):
-        return replace(finding, why=f"{finding.why}; {wait}")
+    if finding.verdict == "fail" and judge.TIMING and judge.kind is not Kind.COMPARISON:
+        finding = replace(finding, only_late=not_timed.only_late(recorded, promise, check))
+        if wait := _fixed_wait(recorded, promise, finding, allowed):
+            return replace(finding, why=f"{finding.why}; {wait}")
+        if not recorded.settings.get(slowness.WATCHED):
+            from chaosblink._retired import early_rounds
+
+            return early_rounds.reconsidered(recorded, promise, finding, check)
     if not recorded.settings.get(slowness.WATCHED):
-        return _as_released(recorded, promise, finding) if late else finding
-    if promise.checker == COMPARES and finding.verdict != "unknown":
         return finding
-    with_bound = replace(promise, bound=_bound(recorded, promise))
-    return not_timed.reconsidered(recorded, with_bound, finding, lambda other, bound: _found(other, promise, bound))
+    return not_timed.reconsidered(recorded, promise, finding, check)
 
 
 def _about(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Promise]:
@@ -162,7 +172,7 @@ def _about(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> 
 
 
 def _allowed(run: Run, promises: Sequence[Promise]) -> Allowed:
-    bounds = [promise.on(run.target) for promise in promises if promise.checker == "configured"]
+    bounds = [promise.on(run.target) for promise in promises if checker(promise.checker).kind is Kind.SETTINGS]
     return {promise.component: promise.bound for promise in bounds if promise.bound is not None}
 
 
@@ -235,7 +245,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
         bound=configured if promise.bound is None else promise.bound,
         configured_bound=configured,
         unit=promise.unit,
-        measured=_measured([finding.measured for _, finding in judged]),
+        measured=_measured([finding for _, finding in judged]),
         verdict="not run" if not_run else word,
         why=not_run or "; ".join(reasons) or "the run holds no round of this experiment",
         evidence=[str(file.relative_to(run.folder)) for file in evidence if file.exists()],
@@ -253,21 +263,21 @@ def _together(found: set[Word]) -> Word:
 def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
     """Return the findings that count, and the reason for each round that does not count, by its number.
 
-    Clients that fell behind may miss part of an outage, so a good time proves nothing and the retry counts instead. If
-    no attempt at a round counts, the last attempt is not timed. All other findings count.
+    If our clients stood still and could have missed a breach, the retry counts instead. If no attempt at a round
+    counts, the last attempt is not timed. All other findings count.
     """
     judged, not_counted, timed = [], {}, set()
     last_try = {each.outline.repeats or each.outline.number: each for each in checked}
     for each in checked:
         recorded, finding = each.outline, each.findings[promise.id]
         planned = recorded.repeats or recorded.number
-        if not (each.late_clients and finding.verdict == "pass" and checker(promise.checker).TIMING):
+        if not (stood_still := each.blind_spots.get(promise.id)):
             judged.append((recorded, finding))
             timed.add(planned)
         elif each is last_try[planned] and planned not in timed:
-            judged.append((recorded, Finding("not timed", finding.measured, each.late_clients)))
+            judged.append((recorded, Finding("not timed", finding.measured, stood_still)))
         else:
-            not_counted[str(recorded.number)] = each.late_clients
+            not_counted[str(recorded.number)] = stood_still
     return judged, not_counted
 
 
@@ -280,79 +290,51 @@ def _found(recorded: Round, promise: Promise, bound: float | None) -> Finding:
 
 
 def _bound(recorded: Round, promise: Promise) -> float | None:
-    return configured_ms(recorded) if promise.bound is None else promise.bound
+    return configured_ms(recorded) if promise.bound is None and checker(promise.checker).TIMING else promise.bound
 
 
 def _fixed_wait(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> str:
     """Return why a time would be late on any machine; empty if a faster machine might have kept the bound."""
-    configured, bound = configured_ms(recorded), _bound(recorded, promise)
+    configured, bound = configured_ms(recorded), promise.bound
     if (configured or 0) > allowed.get(recorded.component, inf):
         return f"its live settings alone allow {configured:g} ms"
-    if not bound or late.measured is None or promise.checker not in FROM_T0:
+    if not bound or late.measured is None or checker(promise.checker).kind is not Kind.OUTAGE:
         return ""
     if bound <= (detects := recorded.settings.get("detects_in_ms", 0)):
         return f"its failure detector alone waits {detects:g} ms"
     for wait in recorded.settings.get("waits", ()) if recorded.undone_at else ():  # waits after a leader is lost
         if bound <= wait["least_ms"] <= late.measured:
             return f"its failover alone waits {wait['least_ms']:g} ms"
-    if bound <= unreplaced_ms(recorded) <= late.measured and not not_timed.given_up(recorded):
+    if bound <= unreplaced_ms(recorded) <= late.measured:
         return "no other server led before the experiment ended the fault"
     return ""
 
 
-def _as_released(recorded: Round, promise: Promise, late: Finding) -> Finding:
-    """Judge a late time by the rule of earlier releases: the machine's speed before the fault extends the bound."""
-    (factor, why), bound = allowance(recorded), _bound(recorded, promise)
-    if bound is None or late.measured is None:  # without a figure, service never returned
-        return late
-    # A bound of 0 counts failed operations, so we extend each operation's time limit instead.
-    stalled = stalled_ms(recorded, late.measured if bound else inf)
-    reasons = " and ".join(filter(None, (why, f"our clients stood still for {stalled:g} ms" if stalled else "")))
-    if not reasons:
-        return late
-    most = bound * factor + stalled if bound else 0
-    if _found(recorded if bound else without_slow(recorded, factor), promise, most).verdict != "pass":
-        return replace(late, why=f"{late.why}; {reasons}, which does not explain it")
-    explained = f"up to {most:.0f} {promise.unit}" if bound else "one moment of missed deadlines"
-    return Finding("not timed", late.measured, f"{late.why}; {reasons}, which explains {explained}")
-
-
 def still_disturbed(run: Run) -> list[int]:
-    """Return the numbers of the planned rounds that are worth a retry, whether they passed or failed.
-
-    `run` holds one experiment. The result is empty if no promise is about timing, because a retry would show nothing.
-    """
+    """Return the planned rounds in whose last try our clients could have missed a breach. `run` has one experiment."""
     [experiment] = run.experiments
-    if not any(checker(each.checker).TIMING for each in _about(run, experiment, promise_file.of_run(run.folder))):
-        return []
-    rates = run.facts.get("rates", {})
-    last_try = {each.repeats or each.number: _worth_repeating(each, rates) for each in experiment.rounds}
-    return [number for number, disturbed in last_try.items() if disturbed]
+    timed = [each for each in _about(run, experiment, promise_file.of_run(run.folder)) if checker(each.checker).TIMING]
+    last_try = {
+        each.repeats or each.number: disturbance(each) and _checked(each, timed, {}).blind_spots
+        for each in experiment.rounds
+    }
+    return [number for number, blind in last_try.items() if blind]
 
 
-def _worth_repeating(recorded: Round, rates: dict[str, Any]) -> bool:
-    """Return whether a retry may be timed better. If the machine stayed slow, that takes lower rates than before.
-
-    A load that the user has set would be the same again.
-    """
-    pace = rates.get("pace", 0)
-    if pace == slowness.LIGHTEST:
-        return False
-    if not_timed.slow_for_long(recorded):
-        return not rates.get("load") and recorded.settings.get("pace", pace) < pace
-    return wants_repeat(recorded)
-
-
-def _measured(rounds: list[float | None]) -> dict[str, Any]:
-    """Return every round's figure, the median, the maximum and the count."""
+def _measured(findings: list[Finding]) -> dict[str, Any]:
+    """Return every round's figure, the median, the maximum and the count, and the findings' unusual flags."""
+    rounds = [each.measured for each in findings]
     known = [value for value in rounds if value is not None]
     middle = round(median(known), 1) if known else None
-    return {"rounds": rounds, "median": middle, "max": max(known, default=None), "n": len(known)}
+    flags = {} if all(each.only_late for each in findings) else {"only_late": False}
+    if any(each.too_small for each in findings):
+        flags["too_small"] = True
+    return {"rounds": rounds, "median": middle, "max": max(known, default=None), "n": len(known), **flags}
 
 
 def _configured(rounds: Sequence[Round], promise: Promise) -> float | None:
     """Return the largest configured bound, for promises about the outage of the component under fault."""
-    if promise.checker not in ("outage", "configured", "below_configured", "events_arrive"):
+    if not checker(promise.checker).has_formula:
         return None
     mine = [recorded for recorded in rounds if promise.component in ("{component}", recorded.component)]
     return max((ms for recorded in mine if (ms := configured_ms(recorded)) is not None), default=None)

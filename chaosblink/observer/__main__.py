@@ -51,8 +51,11 @@ async def run(spec: ObserverSpec) -> None:
 
 
 async def _pace(recorder: Recorder) -> None:
+    idle = machine.IdleSampler()
     while True:
-        recorder.event(machine.sample())
+        event = machine.sample()
+        event.data["idle"] = idle.sample()
+        recorder.event(event)
         await asyncio.sleep(PACE_EVERY_S)
 
 

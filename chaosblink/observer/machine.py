@@ -1,4 +1,4 @@
-"""Measures this machine: the waits for a CPU, stolen time, and how long a fixed piece of work takes."""
+"""Measures this machine: idle and stolen time, the waits for a CPU, and how long a fixed piece of work takes."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from chaosblink.history import MACHINE, STOLEN, Event
+from chaosblink.limits import control_groups
 from chaosblink.observer.processes import TICK_S
 
 PRESSURE = (Path("/sys/fs/cgroup/cpu.pressure"), Path("/proc/pressure/cpu"))
@@ -19,6 +20,8 @@ times as long while another virtual machine uses the same physical core; compres
 STAT = Path("/proc/stat")
 STEAL = 7
 """The field of /proc/stat with the time that a hypervisor has taken."""
+_IDLE, _IOWAIT = 3, 4
+_THROTTLING = ("nr_throttled", "nr_periods")
 
 
 def sample() -> Event:
@@ -36,6 +39,30 @@ def waited_us(places: tuple[Path, ...] = PRESSURE) -> int | None:
         with suppress(OSError, ValueError):  # the file exists but is unreadable if the kernel was started without it
             return int(place.read_text().partition("\n")[0].rpartition("total=")[2])
     return None
+
+
+class IdleSampler:
+    """The share of the time in which the cores that this process may use were idle, since the last sample."""
+
+    def __init__(self) -> None:
+        self._cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
+        self._limits = [file for group in control_groups("cpu", Path("/")) if (file := group / "cpu.stat").exists()]
+        self._before = self._counters()
+
+    def sample(self) -> float:
+        """Return the share, 0 to 1. It is 0 if a container's CPU limit was reached for most of the time."""
+        before, self._before = self._before, self._counters()
+        idle, ticks, throttled, periods = (now - then for now, then in zip(self._before, before, strict=True))
+        return 0.0 if 2 * throttled > periods else round(idle / ticks, 2) if ticks else 1.0
+
+    def _counters(self) -> tuple[int, int, int, int]:
+        rows = [line.split() for line in STAT.read_text().splitlines()[1:] if line.startswith("cpu")]
+        if len(rows) > len(self._cores):  # a container may list only its own cores, with other numbers
+            rows = [row for row in rows if row[0] in self._cores]
+        ticks = [sum(int(row[1 + field]) for row in rows) for field in range(STEAL + 1)]
+        limits = [dict(line.split() for line in file.read_text().splitlines()) for file in self._limits]
+        throttled, periods = (max((int(each.get(key, 0)) for each in limits), default=0) for key in _THROTTLING)
+        return ticks[_IDLE] + ticks[_IOWAIT], sum(ticks), throttled, periods
 
 
 class StealSampler:

@@ -14,7 +14,7 @@ from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers.clients import REQUEST_LIMIT_MS
 from chaosblink.judgement.checkers.finding import names as listed
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.slowness import CONTROL, WATCHED, Slowness, untimed
+from chaosblink.judgement.slowness import WATCHED, Slowness, untimed
 from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, is_number, round_step
 from chaosblink.report.verdict_view import class_of
 
@@ -246,7 +246,7 @@ def cpu(recorded: Round, view: Window) -> Figure | None:
 
 
 def machine(recorded: Round, view: Window) -> Figure | None:
-    """Draw how slow the machine was, with a bar where times do not count; None when its speed was not sampled."""
+    """Draw how slow the machine was, with a bar over each slow stretch; None when its speed was not sampled."""
     slowness = Slowness(recorded.events)
     curve = [(seconds(at, view.t0), value) for at, value in slowness.curve() if value]
     rows: list[Row] = [{"at": at, "name": "slowness", "value": value} for at, value in curve]
@@ -267,7 +267,7 @@ def machine(recorded: Round, view: Window) -> Figure | None:
     said = f"A bar marks where it was slow, or our clients stood still: {when}." if when else "Every time counts."
     if not recorded.settings.get(WATCHED):
         said = "The release that recorded this round judged it by the speed before the fault."
-    elif control := recorded.settings.get(CONTROL):
+    elif control := recorded.settings.get("control"):
         said += f" The load was dropped to the lightest at {seconds(control['at'], view.t0):.1f} s."
     note = f"How many times as long as on the reference machine work took. {said}"
     return chart("Slowness of the machine", f"Work took up to {worst:.1f} times as long", draw, note)

@@ -1,24 +1,27 @@
-"""Measures, before a run's first fault, what a login and a new connection cost and how much CPU is free."""
+"""Chooses a run's one load before its first fault, by timing single operations and then trying the whole load."""
 
 from __future__ import annotations
 
 import asyncio
 import os
 import secrets
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
+from math import inf
 from pathlib import Path
 from statistics import median
 
 import psutil
 
-from chaosblink.clients import extras, stores, workload
+from chaosblink.clients import extras, locust, stores, workload
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.companions.companion import Companion
 from chaosblink.history import Operation, kind_of, read_operations, store_of
 from chaosblink.interrupts import undisturbed
 from chaosblink.judgement.machine import REFERENCE_US
@@ -28,6 +31,8 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs import ledger, rates, scratch
 from chaosblink.runs.rates import Cost, Rates
+from chaosblink.runs.streams import STARTS_WITHIN
+from chaosblink.waiting import Timeout, until
 
 FEWEST, MOST, ENOUGH_S = 3, 15, 1.0
 """A path is timed at least FEWEST times, and then until it has MOST operations or has taken ENOUGH_S."""
@@ -35,6 +40,8 @@ IDLE_SAMPLES, IDLE_SAMPLE_S = 11, 0.3
 """The median of these samples of the idle CPU and of its speed ignores a short burst, such as a scrape."""
 TIMED_OUT = 0.99
 """The share of its deadline after which a failed operation has timed out; a timer may fire a millisecond early."""
+_ROOM, _ROOM_FOR_QUICK_PROBES = 0.3, 0.6
+"""The cores that the usual load must leave idle, and the cores of the reference machine that a quicker pace must."""
 
 
 def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
@@ -45,11 +52,56 @@ def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
     elif names.in_pod():  # its node may be that of the servers, as on kind; if not, theirs may be fuller
         spare = min(spare_cores(), rates.ROUND_CORES)
     found = rates.chosen(costs(target, progress), spare, target.settings)
-    return replace(found, takes_arrivals=extras.of(target).takes_arrivals(spare or 0))
+    found = replace(found, takes_arrivals=extras.of(target).takes_arrivals(spare or 0))
+    in_a_small_cluster = names.in_pod() and (spare or 0) < rates.ROUND_CORES  # Kubernetes needs a core in a failover
+    if found.takes_arrivals and (in_a_small_cluster or not found.arriving):
+        found = replace(found, lower_load=rates.LOWER_LOADS[0])
+    if not found.arriving or "pace" in found.given:
+        return found
+    *tried, lowest = _candidates(found)
+    return next((each for each in tried if _is_carried(target, each, progress)), lowest)
+
+
+def _candidates(highest: Rates) -> list[Rates]:
+    """Return the loads to try, from the highest down. The probers slow down before fewer people arrive."""
+    paced = [highest.at(pace) for pace in rates.SPARE_CORES if pace >= highest.pace]
+    return paced + [replace(paced[-1], lower_load=load) for load in rates.LOWER_LOADS if load < highest.arriving]
+
+
+def _is_carried(target: Target, load: Rates, progress: Callable[[str], None]) -> bool:
+    """Send a load for a few seconds, and return whether it was served in time with CPU left for a failover."""
+    progress(f"  trying {load.stated}")
+    with trial(target, progress) as spec:
+        folder = Path(spec.folder)
+        told, requests = replace(spec, paths=load.applied(spec.paths)), folder / "logins.jsonl"
+        probing = [sys.executable, "-m", "chaosblink.clients", str(told.write(folder / "workload.json"))]
+        command, environment = locust.arriving(target, requests, load.arriving, 1)
+        with (
+            Companion("probers", probing, folder / "probers.log") as probers,
+            Companion("locust", command, folder / "locust.log", environment) as people,
+        ):
+            with suppress(Timeout):  # the first round reports a platform that does not answer
+                until(lambda: people.ended or (requests.exists() and requests.stat().st_size), STARTS_WITHIN, "a login")
+            began = time.monotonic_ns()
+            idle, slowness = _idle_cores(2 * IDLE_SAMPLES)
+            probers.check()
+            people.check()
+        operations = [op for op in read_operations(folder / "history.jsonl") if op.start > began]
+    limits = {path.path: path.deadline_ms for path in told.paths}
+    in_time = all(_ms(op) < limits.get(op.path, inf) * TIMED_OUT for op in operations)
+    if load.pace != rates.QUARTER:
+        return in_time and idle / slowness >= _ROOM_FOR_QUICK_PROBES
+    return in_time and (bool(load.lower_load) or idle >= _ROOM)
 
 
 def spare_cores() -> float:
     """Return the idle CPU that this process may use, in cores of the reference machine."""
+    idle, slowness = _idle_cores(IDLE_SAMPLES)
+    return round(idle / slowness, 2)
+
+
+def _idle_cores(count: int) -> tuple[float, float]:
+    """Return the idle cores and their slowness, each the median of so many samples."""
     allowed = os.sched_getaffinity(0)
 
     def idle() -> float:
@@ -59,10 +111,10 @@ def spare_cores() -> float:
         return sum(1 - percent / 100 for percent in mine)
 
     # The speed is sampled between pauses, as in a round. Samples in a row may all fall into one quick moment.
-    samples = [(idle(), machine.sample().data["work_us"]) for _ in range(IDLE_SAMPLES)]
+    samples = [(idle(), machine.sample().data["work_us"]) for _ in range(count)]
     free = min(median(cores for cores, _ in samples), allowed_cores())
     slowness = median(work_us for _, work_us in samples) / REFERENCE_US
-    return round(float(free / max(1.0, slowness)), 2)
+    return float(free), max(1.0, slowness)
 
 
 def costs(target: Target, progress: Callable[[str], None]) -> dict[str, Cost]:

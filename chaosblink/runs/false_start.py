@@ -1,4 +1,4 @@
-"""Notices a round that a slow or saturated machine kept from reaching its fault, and sets it aside."""
+"""Notices a round that a saturated machine kept from reaching its fault, and sets it aside."""
 
 from __future__ import annotations
 
@@ -9,19 +9,18 @@ from dataclasses import replace
 from pathlib import Path
 
 from chaosblink.history import read_events
+from chaosblink.judgement.slowness import Slowness
 from chaosblink.observer.machine import waited_us
 from chaosblink.platforms import PlatformError
-from chaosblink.runs.gauge import SATURATED, Gauge, Usage
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.waiting import Timeout
 
+SATURATED = 0.75
+"""The machine is saturated if tasks wait for a CPU for more than this share of the time."""
+
 
 class FalseStart(PlatformError):
-    """A round ended before its fault because of its machine.
-
-    `slowness` is 0 unless the machine was slow for most of the try. `starved_s` is the length of a try in which it also
-    had no CPU left.
-    """
+    """A round ended before its fault on a saturated machine. `slowness` is 0 unless that machine was slow too."""
 
     def __init__(self, why: str, slowness: float = 0.0, starved_s: float = 0.0) -> None:
         super().__init__(why)
@@ -29,28 +28,22 @@ class FalseStart(PlatformError):
 
 
 @contextmanager
-def noticed(go: Path, gauge: Gauge | None = None) -> Iterator[None]:
-    """Turn an error before the fault into FalseStart if the machine was slow or saturated; `go` releases the fault."""
-    usage, before = Usage(), waited_us()
+def noticed(go: Path, gauge: object = None) -> Iterator[None]:  # noqa: ARG001 - release 0.3.0 took a gauge
+    """Turn an error before the fault into FalseStart if the machine was saturated; `go` releases the fault."""
+    began, before = time.monotonic_ns(), waited_us()
     try:
         yield
-    except FalseStart:
-        raise
     except (Timeout, PlatformError) as error:
-        after, took_s = waited_us(), (time.monotonic_ns() - usage.since) / 1e9
-        if gauge and gauge.was_slow(usage.since) and not _hit(go.with_name("timeline.jsonl")):
-            starved_s = took_s if gauge.starved(usage) else 0.0
-            raise FalseStart(f"{error}; the machine was slow", gauge.slow_since(usage.since), starved_s) from None
+        ended, after = time.monotonic_ns(), waited_us()
         if go.exists() or before is None or after is None:
             raise
-        share = min(1.0, (after - before) / 1e6 / took_s)
+        share = min(1.0, 1000 * (after - before) / (ended - began))
         if share <= SATURATED:
             raise
-        raise FalseStart(f"{error}; tasks waited for a CPU {share:.0%} of the time") from None
-
-
-def _hit(timeline: Path) -> bool:
-    return timeline.exists() and any(event.data.get("event") == "bitten" for event in read_events(timeline))
+        timelines = go.parents[1].glob("streams-*/timeline.jsonl")
+        machine = Slowness(event for file in timelines for event in read_events(file) if event.at > began)
+        slowness = machine.between(began, ended) if machine.is_slow(began, ended) else 0.0
+        raise FalseStart(f"{error}; tasks waited for a CPU {share:.0%} of the time", slowness) from None
 
 
 def set_aside(run: Path, planned: PlannedRound, error: FalseStart) -> PlannedRound:

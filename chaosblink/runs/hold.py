@@ -14,14 +14,13 @@ from chaosblink import text_files
 from chaosblink.history import HOLD, read_events
 from chaosblink.injection.journal import awaited
 from chaosblink.judgement import promises
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.windows import FEWEST, LONGEST_NS
 from chaosblink.platforms.method_settings import BOUNDS_HELD
 from chaosblink.runs import for_pytest
 from chaosblink.runs.streams import LOOK_EVERY_S
 from chaosblink.runs.watch import Watch
-
-ABOUT_OUTAGES = ("outage", "each_outage", "after_heal", "applications", "events_arrive")
-"""The checkers whose bound is a time without service."""
 
 
 class Hold:
@@ -42,8 +41,7 @@ class Hold:
     def tend(self, needs_time: Callable[[], bool] = bool, giving_up: Callable[[], object] = bool) -> list[str]:
         """Let the fault end if it is time; return what is still wrong with clients if it ends without them.
 
-        Before that, `needs_time` may keep the fault, so that a slow machine is tried at the lightest load first.
-        `giving_up` is called while a fault that ends without the clients is still in place.
+        `needs_time` may keep the fault beyond its deadline. Otherwise `giving_up` is called before it is undone.
         """
         now = time.monotonic_ns()
         if self.ended or now < self._next_look or not awaited(self._file).exists():
@@ -72,7 +70,8 @@ class Hold:
         self._asked, self._deadline = now, max(now, overdue) + self._window_ns
 
 
-def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collection[str] = ABOUT_OUTAGES) -> float:
-    """Return the longest time that any promise of these checkers allows in an experiment; 0 if none limits it."""
+def longest_bound_s(run: Path, experiment: str, target: str, checkers: Collection[str] = ()) -> float:
+    """Return the longest outage that an experiment's promises allow, or the longest bound of `checkers`; else 0."""
     about = [each.on(target) for each in promises.of_run(run) if experiment in each.experiments]
+    checkers = checkers or {one.checker for one in about if checker(one.checker).kind in (Kind.OUTAGE, Kind.RECOVERY)}
     return max((each.bound / 1000 for each in about if each.bound and each.checker in checkers), default=0)

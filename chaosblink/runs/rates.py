@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
@@ -11,7 +10,6 @@ from typing import Any
 
 import msgspec
 
-from chaosblink import text_files
 from chaosblink.clients.locust import RETRIES, USERS
 from chaosblink.clients.paths import kind as kind_of_path
 from chaosblink.clients.spec import PathSpec
@@ -19,8 +17,6 @@ from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.recorded_run import RUN, read_object
-from chaosblink.judgement.slowness import LIGHTEST
-from chaosblink.limits import allowed_cores
 
 RATES, LOGIN = "rates", "login"
 """The key in run.json, in the values and in a platform file; and the path of the logins."""
@@ -29,20 +25,19 @@ BUSY_SHARE = 1 / 3
 SLOWEST = 32
 """The largest factor on an interval. Logins are then further apart than their deadline, so they never overlap."""
 FULL, HALF, QUARTER = 1, 2, 4
-"""The paces: factors on every interval. Only a machine that starves gets the last resort, `LIGHTEST`."""
+"""The paces: factors on every interval."""
 ROUND_CORES = 1.0
 """The cores of the reference machine that a round at full pace needs beyond the idle platform."""
-SPARE_CORES = {FULL: 2 * ROUND_CORES, HALF: 0.4 * ROUND_CORES, QUARTER: 0.0}
-"""The spare cores that each pace needs. The full one leaves room for cores that become half as fast."""
-_SHARES = {FULL: "full", HALF: "halved", QUARTER: "quartered", LIGHTEST: "the lightest"}
-MOST_CHANGES = 6
-"""After this many changes, a run's rates only fall, because each change restarts the clients."""
+SPARE_CORES = {FULL: 2 * ROUND_CORES, HALF: 0.8 * ROUND_CORES, QUARTER: 0.0}
+"""The spare cores from which a pace is worth trying. They leave room for cores that become half as fast."""
+_SHARES = {FULL: "full", HALF: "halved", QUARTER: "quartered"}
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
 DEFAULT_LOADS = {16: 176.0, 8: 88.0, 2: 44.0, 0: 22.0}
 """Locust's requests a second by the spare cores that they need. One process can send each of them."""
+LOWER_LOADS = (10.0, 4.0)
 CHEAP_LOGIN_MS = 300.0
-"""A slower login, as with a strong password hash, leaves no room for those loads."""
+"""A slower login, as with a strong password hash, leaves no room for the usual load."""
 LEAST_LOAD, MOST_LOAD, MOST_ON_PATHS = 2, 5000, 1000
 """The limits of `--load` in requests a second. One process sends the requests of all `paths`."""
 NOTHING_TO_LOAD = "a load needs logins or an application: add `identity` or `paths` to the platform file"
@@ -75,13 +70,15 @@ class Rates:
     given: dict[str, float] = field(default_factory=dict)
     """The rates that the platform's settings state, by their keys."""
     changes: tuple[str, ...] = ()
-    """When and why the run changed its rates, a sentence each."""
+    """How a run of release 0.3.0 changed its rates, a sentence each."""
     load: float = 0.0
     """The requests a second that the user has set. The logins and each of the user's paths get an equal part."""
     capacity: float | None = None
     """The requests a second that the platform served without a fault, if the load is a share of them."""
     takes_arrivals: bool = False
     """Whether the platform gets one of `DEFAULT_LOADS` if the user sets none."""
+    lower_load: float = 0.0
+    """One of `LOWER_LOADS` instead, if the machine cannot carry the usual load."""
 
     @property
     def loaded(self) -> list[str]:
@@ -95,11 +92,12 @@ class Rates:
             return 0.0
         if self.load:
             return self.load / len(self.loaded)
-        affordable = self.pace != LIGHTEST and login.cost_ms is not None and login.cost_ms <= CHEAP_LOGIN_MS
+        share = self.lower_load / DEFAULT_LOADS[0] or 1
+        affordable = login.cost_ms is not None and login.cost_ms * share <= CHEAP_LOGIN_MS
         if not (self.takes_arrivals and affordable) or self.given.keys() & {"users", "logins"}:
             return 0.0
         spare = (self.spare_cores or 0) if self.pace == FULL and "pace" not in self.given else 0
-        return next(load for needed, load in DEFAULT_LOADS.items() if spare >= needed)
+        return self.lower_load or next(load for needed, load in DEFAULT_LOADS.items() if spare >= needed)
 
     @property
     def stated(self) -> str:
@@ -143,7 +141,7 @@ class Rates:
     def at(self, pace: int) -> Rates:
         """Return the rates for another pace. Those that the user has set stay as they are."""
         paced = _rates(self.paths, pace, self.spare_cores, self.given)
-        paced = replace(paced, changes=self.changes, takes_arrivals=self.takes_arrivals)
+        paced = replace(paced, changes=self.changes, takes_arrivals=self.takes_arrivals, lower_load=self.lower_load)
         return paced.under(self.load, self.capacity) if self.load else paced
 
     @property
@@ -163,13 +161,15 @@ class Rates:
         if self.given:
             yield f"Set in `{RATES}`: {', '.join(self.given)}"
         yield from self.changes
+        if self.lower_load and self.arriving and not self.load:
+            yield f"This machine cannot carry the usual {DEFAULT_LOADS[0]:g} requests a second"
         if self.pace != FULL and "pace" not in self.given and not self.changes:
             why = (
                 "because the servers' spare CPU is unknown"
                 if self.spare_cores is None
                 else f"with {self.spare_cores:g} cores to spare"
             )
-            yield f"Rates are {_SHARES[self.pace]} {why}"
+            yield f"Rates are {_SHARES.get(self.pace, 'lowered')} {why}"
         if failed := [path for path, rate in self.paths.items() if rate.cost_ms is None]:
             yield f"The cost of {', '.join(failed)} is unknown, because every attempt failed"
         lowered = [
@@ -218,11 +218,6 @@ def pace_for(spare_cores: float) -> int:
     return next(pace for pace, needed in SPARE_CORES.items() if spare_cores >= needed)
 
 
-def pace_at(slowness: float) -> int:
-    """Return the pace that this machine carries at this slowness, if the platform needs half of its cores."""
-    return pace_for(allowed_cores() / slowness / 2)
-
-
 def _rates(costs: Mapping[str, Cost], pace: int, spare_cores: float | None, stated: dict[str, float]) -> Rates:
     paths = {}
     for path, cost in costs.items():
@@ -238,32 +233,6 @@ def _rates(costs: Mapping[str, Cost], pace: int, spare_cores: float | None, stat
 def of_run(run: Path) -> Rates:
     """Return the rates that a run has recorded; the usual ones if it has none."""
     return msgspec.convert(read_object(run / RUN, {}).get(RATES, {}), Rates)
-
-
-def lower(run: Path, pace: int, when: str, slowness: float) -> bool:
-    """Lower the pace of a run's later rounds, record why, and return whether it changed. A user's pace stays."""
-    before = of_run(run)
-    if pace <= before.pace or "pace" in before.given:
-        return False
-    _change(run, before, pace, f"{when}, because work took {slowness:.1f} times as long as on the reference machine")
-    return True
-
-
-def rise(run: Path, when: str) -> bool:
-    """Go up one pace, and return whether it changed. Only a run that began at full rates gets more than half."""
-    before = of_run(run)
-    first = HALF if before.spare_cores is None else min(pace_for(before.spare_cores), HALF)
-    if before.pace <= first or "pace" in before.given or len(before.changes) >= MOST_CHANGES:
-        return False
-    quicker = max(pace for pace in _SHARES if pace < before.pace)
-    _change(run, before, quicker, f"{when}, because the machine had time to spare")
-    return True
-
-
-def _change(run: Path, before: Rates, pace: int, why: str) -> None:
-    start = "They were" if before.changes else f"The rates were {_SHARES[before.pace]} at first, and"
-    after = replace(before.at(pace), changes=(*before.changes, f"{start} {_SHARES[pace]} {why}"))
-    text_files.write_text(run / RUN, json.dumps(read_object(run / RUN, {}) | after.facts(), indent=1))
 
 
 def for_all_sets(path: str) -> str:

@@ -1,4 +1,4 @@
-"""One round: writers start, the Chaos Toolkit runs the experiment's file, writers stop, every store is read."""
+"""One round: prepare the clients, inject the fault, wait for normal service, and read every store."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ from collections.abc import Callable
 from contextlib import ExitStack, nullcontext, suppress
 from dataclasses import asdict, replace
 from functools import partial
-from math import inf
 from pathlib import Path
 from typing import Any
 
@@ -40,22 +39,22 @@ from chaosblink.history import (
 from chaosblink.injection.journal import GO, TO_USER, awaited
 from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
+from chaosblink.judgement.checkers.round_facts import PathFacts, RoundFacts
 from chaosblink.judgement.checkers.stock_writes import merged
 from chaosblink.judgement.checkers.windows import FEWEST
-from chaosblink.judgement.not_timed import NORMAL_AGAIN
-from chaosblink.judgement.slowness import WATCHED
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
-from chaosblink.runs import evidence, extra_time, false_start, ledger, rates, scratch, storm_plan, wholeness
-from chaosblink.runs.control import Control
+from chaosblink.runs import evidence, false_start, ledger, scratch, storm_plan, wholeness
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
 from chaosblink.runs.plan import PlannedRound
-from chaosblink.runs.streams import SETTLES_WITHIN, STARVES_FOR_S, Interlude, Streams, own_locustfile
+from chaosblink.runs.rates import Rates
+from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
 from chaosblink.runs.watch import Tail, Unwell
 from chaosblink.runs.without import Without
 from chaosblink.waiting import Timeout, until
@@ -76,28 +75,24 @@ def run_rounds(
     weakened: bool,
     progress: Callable[[str], None],
     interlude: Interlude | None = None,
+    rates: Rates | None = None,
 ) -> None:
     """Run an experiment's rounds under load, and record each one. `weakened` skips the check of the steady state.
 
     Raise Unwell or Timeout if the platform is not ready for a fault, or FalseStart if the machine may be the cause.
-    Raise PlatformError if no fault was injected, and TooSlow if the machine cannot carry the lightest load.
-    Other errors after a fault are recorded for the checkers.
+    Raise PlatformError if no fault was injected. Other errors after a fault are recorded for the checkers.
     """
     if experiment.broken:
         raise PlatformError(experiment.broken)
     prepare = partial(extras.of(target).prepare, experiment.content.get("controls", []), run / experiment.name)
     if prepare() and interlude:
         interlude.end()  # the preparation may interrupt logins on purpose
-    streams = Streams(target, run, experiment, interlude)
-    if experiment.storm_s and streams.rates.pace > rates.HALF:  # fewer logins would not fit between two waves
-        streams.rates = streams.rates.at(rates.HALF)
-    left = list(planned)
+    streams = Streams(target, run, experiment, interlude, rates)
     with scratch.removed(target, streams, progress) as written, ExitStack() as running:
         running.callback(evidence.write_events, [run / each.folder for each in planned])  # the streams add the roles
-        with false_start.noticed(run / planned[0].folder / GO_FILE, streams.gauge):
+        with false_start.noticed(run / planned[0].folder / GO_FILE):
             running.enter_context(streams)
-        while left and not streams.outdated:
-            this = left.pop(0)
+        for this in planned:
             which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
             turn = experiment.turn if isinstance(experiment, Without) else ""
             progress(f"{this.experiment}: {turn if turn and which == '1 of 1' else f'round {which}'}")
@@ -106,17 +101,12 @@ def run_rounds(
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
             attended = wholeness.attended(target, run / this.folder, weakened, progress)
-            with attended, false_start.noticed(run / this.folder / GO_FILE, streams.gauge):
+            with attended, false_start.noticed(run / this.folder / GO_FILE):
                 under_way = RoundUnderWay(target, run, experiment, this, streams, progress)
                 ledger.add(target, under_way.told)
                 written.append(under_way.told)
                 under_way.run(weakened)
-            if under_way.control.too_slow:
-                raise under_way.control.too_slow
-            streams.follow_machine(f"after round {this.round} of {this.experiment}")
         streams.until_recovered()
-    if left:
-        run_rounds(target, run, experiment, left, weakened, progress, interlude)
 
 
 class RoundUnderWay:
@@ -151,84 +141,107 @@ class RoundUnderWay:
         self._paths = self._focus + others
         self._settles_within = max(streams.settles_within(self._paths), experiment.back_within_s)
         self.told = replace(spec, paths=self._paths + self._patient)
-        self._logins, self._way_of_logins = logins_of(spec), ""
+        self._logins = logins_of(spec)
         slowest_ms = max((path["interval_ms"] for path in self._path_facts().values()), default=0)
-        self._bound_s = longest_bound_s(run, experiment.name, target.kind)
-        bound_s = self._bound_s or experiment.back_within_s or Settings().back_within
+        bound_s = (
+            longest_bound_s(run, experiment.name, target.kind) or experiment.back_within_s or Settings().back_within
+        )
         patience_s = experiment.patience_s if isinstance(experiment, Without) else None
         self._hold = Hold(self._folder, streams.watch, bound_s, slowest_ms, patience_s)
-        self._doubt: dict[str, int] = {}
-        self.control = Control(streams.gauge, progress)
+        self._facts = RoundFacts(
+            paths=self._path_facts(),
+            patient_paths=[path.path for path in self._patient],
+            under_load=streams.with_logins,
+            load=streams.rates.stated,
+            pace=streams.rates.pace,
+            one_set=all(name.partition("-")[2] in ("", "1") for name in stores.written_to(spec)),
+            machine_watched=True,
+        )
 
     def run(self, weakened: bool) -> None:
-        """Start the writers, let the toolkit inject, wait for normal service, then read every store and log."""
+        """Run the round, and record it in its folder."""
         self._logs.mkdir(parents=True)
-        began, since = time.monotonic_ns(), time.time()
-        wall = datetime.datetime.now(datetime.UTC).isoformat()
+        began = datetime.datetime.now(datetime.UTC)
+        self._facts |= {"wall": began.isoformat(), "monotonic_ns": time.monotonic_ns()}
         log_ends = {instance.name: self._target.log_end(instance) for instance in self._target.instances()}
-        bounds = self._bounds()
-        spec = replace(self.told, instances=[*self.told.instances, *self._aliases()])
-        command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(self._folder / "workload.json"))]
-        self._streams.watch.expect(self._path_facts(), self._folder / "history.jsonl")
-        watching = self._extras.watching(self._experiment.component, self._folder)
-        with watching, Companion("writers", command, self._logs / "writers.log") as writers:
-            self.control.clients = [writers, self._streams]
-            self._until_succeeded(writers, self._paths)
-            if why := self._logins.open_sessions():
-                self._mark("mark", text=f"no session before the fault: {why}")
+        with self._extras.watching(self._experiment.component, self._folder), self._writers() as writers:
             with self._toolkit(weakened) as toolkit:
-                waits = self._waits()  # while the toolkit starts
-                steady = "the Chaos Toolkit finds the steady state"
-                self._before_fault(lambda: toolkit.ended or awaited(self._go).exists(), SETTLES_WITHIN, steady)
-                wholeness.check_toolkit(toolkit)
-                self._until_succeeded(writers, self._patient)
-                with suppress(Unwell) if weakened else nullcontext():
-                    self._streams.until_ready(writers, self._settles_within, self._is_futile)
-                self._check_machine()
-                wholeness.check_toolkit(toolkit)
-                self._mark("baseline", event="reached")
-                threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
-                timeline = Tail(self._folder / "timeline.jsonl")
-                self._go.touch()
-                self._until_over(toolkit, timeline)
-            fault = self._fault()
-            normal = self._until_normal(fault)
-        self._until_redundant(fault)
+                self._prepare(writers, toolkit, weakened)
+                fault = self._inject(toolkit)
+            self._wait(fault)
+        self._read(began.timestamp(), log_ends)
+        write_round(self._run, self._planned, self._experiment, **(self._facts | self._outcome(fault["bitten"])))
+
+    def _prepare(self, writers: Companion, toolkit: Companion, weakened: bool) -> None:
+        """Read the live settings, and wait until the platform is steady and every client is in normal service."""
+        self._facts |= {"bounds": self._bounds(), "waits": self._waits()}
+        if why := self._logins.open_sessions():
+            self._mark("mark", text=f"no session before the fault: {why}")
+        self._until_succeeded(writers, self._paths)
+        steady = "the Chaos Toolkit finds the steady state"
+        until(lambda: toolkit.ended or awaited(self._go).exists(), SETTLES_WITHIN, steady, every=0.2)
+        wholeness.check_toolkit(toolkit)
+        self._until_succeeded(writers, self._patient)
+        with suppress(Unwell) if weakened else nullcontext():
+            self._streams.until_ready(writers, self._settles_within)
+        wholeness.check_toolkit(toolkit)
+        self._mark("baseline", event="reached")
+        threading.Event().wait(self._planned.delay_ms / 1000)  # the planned delay, not a wait for an event
+
+    def _inject(self, toolkit: Companion) -> dict[str, int]:
+        """Release the fault, and tell the toolkit when to undo it. A toolkit that takes too long is stopped."""
+        within = max(EXPERIMENT_WITHIN, 2.0 * self._experiment.seconds)
+        timeline = Tail(self._folder / "timeline.jsonl")
+
+        def over() -> bool:
+            for event in timeline.new_lines():
+                if event["data"].get(TO_USER):
+                    self._progress(event["data"]["text"])
+            if unserved := self._hold.tend(giving_up=partial(self._note_states, under_fault=True)):
+                self._progress(f"  undoing the fault, although service is not normal: {names(unserved)}")
+            return toolkit.ended
+
+        self._go.touch()
+        try:
+            until(over, within, "the experiment is over", every=0.2)
+        except Timeout:
+            self._mark("mark", text=f"the experiment was not over within {within:g} s and was ended")
+        toolkit.stop(ENDED_WITHIN)
+        return self._fault()
+
+    def _wait(self, fault: dict[str, int]) -> None:
+        """Wait until every client is served as before the fault."""
+        watch, held = self._streams.watch, timed_from_its_end(self._run, self._experiment.name)
+        watch.hit(fault["injecting"], time.monotonic_ns() if held else self._hold.ended or fault["bitten"])
+        left = waited_in_vain(watch.troubles, self._settles_within)
+        if not left and self._watched_longer():
+            left = waited_in_vain(watch.troubles, self._settles_within)
+        if left:
+            message = f"service was not normal again within {self._settles_within:g} s: {names(left)}"
+            self._mark("mark", text=message)
+            self._progress(f"  {message}")
+            self._note_states(under_fault=False)
+        watch.forget([path.path for path in self._paths])
+        self._streams.recovered(self._folder, fault["injecting"], normal=not left)
+        self._facts["normal_again"] = not left
+
+    def _read(self, since: float, log_ends: dict[str, Any]) -> None:
+        """Read what every server has stored, and what it has logged since the round began."""
         self._progress("  reading every store on every server")
         self._final_reads(since)
         for instance in self._target.instances():  # keep the whole log of a new instance
             if text := self._target.log(instance, log_ends.get(instance.name, 0)):
                 with (self._logs / f"{instance.name}.log").open("a", encoding="utf-8") as file:  # a pod may have two
                     file.write(text)
-        about = {"bounds": bounds, "wall": wall, "monotonic_ns": began, **self._outcome(fault["bitten"])}
-        about |= {WATCHED: True, "pace": self._streams.rates.pace, NORMAL_AGAIN: normal, **self.control.facts(normal)}
-        if all(name.partition("-")[2] in ("", "1") for name in stores.written_to(self.told)):
-            about["one_set"] = True  # the servers' names then need not tell their set
         if detects_s := detects_in_s(self._folder, self._experiment.component):
-            about["detects_in_ms"] = 1000 * detects_s
-        about |= wholeness.not_back(self._target, self._folder) | self._doubt
-        about |= {"waits": waits, "load": self._streams.rates.stated}
-        about["patient_paths"] = [path.path for path in self._patient]
-        if self._way_of_logins:
-            about["logins"] = self._way_of_logins
-        write_round(self._run, self._planned, self._experiment, paths=self._path_facts(), **about)
+            self._facts["detects_in_ms"] = 1000 * detects_s
+        self._facts |= wholeness.not_back(self._target, self._folder)
 
-    def _is_futile(self) -> bool:
-        """Return whether the machine is too slow for this round to reach its fault with these clients."""
-        when = f"from round {self._planned.round} of {self._planned.experiment} on"
-        return self._streams.follow_machine(when) or self._streams.starves()
-
-    def _check_machine(self) -> None:
-        if not self._is_futile():
-            return
-        if self._streams.outdated:
-            raise false_start.FalseStart("the machine became too slow for the rates")
-        raise Unwell(f"no fault was injected, because service was not normal within {STARVES_FOR_S:g} s")
-
-    def _before_fault(self, condition: Callable[[], bool], within: float, what: str) -> None:
-        """Wait for a condition, but give up as soon as the machine is too slow to reach the fault."""
-        until(lambda: self._is_futile() or condition(), within, what, every=0.2)
-        self._check_machine()
+    def _writers(self) -> Companion:
+        spec = replace(self.told, instances=[*self.told.instances, *self._aliases()])
+        command = [sys.executable, "-m", "chaosblink.clients", str(spec.write(self._folder / "workload.json"))]
+        self._streams.watch.expect(self._facts["paths"], self._folder / "history.jsonl")
+        return Companion("writers", command, self._logs / "writers.log")
 
     def _aliases(self) -> list[Instance]:
         try:
@@ -257,58 +270,6 @@ class RoundUnderWay:
         command += ["--hypothesis-strategy", "after-method-only"] if weakened else []
         return Companion("chaos toolkit", [*command, str(file)], self._logs / "chaos.log", environment)
 
-    def _until_over(self, toolkit: Companion, timeline: Tail) -> None:
-        """Wait until the toolkit ends. If it takes too long, stop it; it then undoes its faults."""
-        within = max(EXPERIMENT_WITHIN, 2.0 * self._experiment.seconds)
-        back_s, overdue = self._bound_s or inf, inf
-
-        def over() -> bool:
-            nonlocal overdue
-            for event in timeline.new_lines():
-                if event["data"].get("event") == "bitten":
-                    overdue = event["at"] + back_s * 1e9
-                if event["data"].get(TO_USER):
-                    self._progress(event["data"]["text"])
-            if time.monotonic_ns() > overdue:
-                self.control.look(partial(self._streams.watch.failing, overdue))
-            if unserved := self._hold.tend(self.control.needs_time, partial(self._note_states, under_fault=True)):
-                self._progress(f"  undoing the fault, although service is not normal: {names(unserved)}")
-            return toolkit.ended or bool(self.control.too_slow)
-
-        try:
-            until(over, within, "the experiment is over", every=0.2)
-        except Timeout:
-            self._mark("mark", text=f"the experiment was not over within {within:g} s and was ended")
-        toolkit.stop(ENDED_WITHIN)
-
-    def _until_normal(self, fault: dict[str, int]) -> bool:
-        """Wait until every client is served as before the fault, and return whether it is."""
-        watch, held = self._streams.watch, timed_from_its_end(self._run, self._experiment.name)
-        watch.hit(fault["injecting"], time.monotonic_ns() if held else self._hold.ended or fault["bitten"])
-
-        def troubles() -> list[str]:
-            return watch.troubles(latency=not self._streams.gauge.slower_than_before(fault["injecting"]))
-
-        left = self.control.waited_in_vain(troubles, self._settles_within)
-        if not left and self._watched_longer():
-            left = self.control.waited_in_vain(troubles, self._settles_within)
-        if left:
-            message = f"service was not normal again within {self._settles_within:g} s: {names(left)}"
-            self._mark("mark", text=message)
-            self._progress(f"  {message}")
-            self._note_states(under_fault=False)
-        watch.forget([path.path for path in self._paths])
-        self._streams.recovered(self._folder, fault["injecting"], normal=not left)
-        return not left
-
-    def _until_redundant(self, fault: dict[str, int]) -> None:
-        if self._streams.gauge.was_slow(fault["injecting"]) and not self.control.too_slow:
-            name, timeline = self._experiment.component, self._folder / "timeline.jsonl"
-            within = extra_time.bound_s(self._run, self._experiment.name, self._target.kind)
-            extra_time.until_redundant(
-                timeline, name, lambda: components.of(self._target, name).redundant(), within, self._progress
-            )
-
     def _watched_longer(self) -> bool:
         """Go on while rare failures may still be coming, and return whether there was such a doubt."""
         faults = [event for event in read_events(self._folder / "timeline.jsonl") if event.kind == "fault"]
@@ -319,7 +280,7 @@ class RoundUnderWay:
             try:
                 until(lambda: not self._streams.watch.doubts(calm), WATCH_S, "rare failures have ceased", every=2)
             except Timeout:
-                self._doubt = {IN_DOUBT_SINCE: calm}
+                self._facts[IN_DOUBT_SINCE] = calm
         return bool(doubts)
 
     def _note_states(self, under_fault: bool) -> None:
@@ -334,9 +295,7 @@ class RoundUnderWay:
 
         psutil.cpu_percent()  # the next call returns how busy the machine was since this one
         try:
-            self._before_fault(
-                lambda: not lacking(), self._settles_within, f"{FEWEST} successes on every path at the start"
-            )
+            until(lambda: not lacking(), self._settles_within, f"{FEWEST} successes on every path at the start", 0.2)
         except Timeout as timeout:
             busy = f"the machine was {psutil.cpu_percent():.0f}% busy"
             errors = [op.reason for op in read_operations(self._folder / "history.jsonl") if op.reason]
@@ -354,7 +313,7 @@ class RoundUnderWay:
 
     def _final_reads(self, since: float) -> None:
         now = replace(self.told, instances=self._target.instances())  # a pod may have been replaced meanwhile
-        used, self._way_of_logins = self._logins.use_sessions()
+        used, self._facts["logins"] = self._logins.use_sessions()
         write_lines(self._folder / SESSIONS, used)
         self._extras.record(self._experiment.name, self._experiment.component, now, since)
         write_lines(self._folder / "final_reads.jsonl", reads := read_all(now))
@@ -389,7 +348,7 @@ class RoundUnderWay:
     def _mark(self, kind: str, **data: Any) -> None:
         write_lines(self._folder / "timeline.jsonl", [Event(time.monotonic_ns(), kind, data)])
 
-    def _path_facts(self) -> dict[str, Any]:
+    def _path_facts(self) -> dict[str, PathFacts]:
         in_focus = {path.path for path in self._focus} or {"login"}
         logins = self._streams.rates.applied(workload.login_paths(self.told))
         own_load = [PathSpec(OWN_LOAD, 0, workload.LOGIN_DEADLINE)] if own_locustfile() else []
@@ -403,7 +362,7 @@ class RoundUnderWay:
             for path in (*self._paths, *logins, *own_load)
         }
 
-    def _outcome(self, bitten_at: int) -> dict[str, Any]:
+    def _outcome(self, bitten_at: int) -> RoundFacts:
         events = read_events(self._folder / "timeline.jsonl")
         faults = [event.data for event in events if event.kind == "fault"]
         bitten = [data for data in faults if data.get("event") == "bitten"]
@@ -414,7 +373,6 @@ class RoundUnderWay:
             if event.data["redundant"] and event.at > bitten_at
         ]
         return {
-            "under_load": self._streams.with_logins,
             "selector": bitten[0]["selector"],
             "victims": list(dict.fromkeys(name for bite in bitten for name in bite["victims"])),
             "redundant_ms": (whole[0] - bitten_at) / 1e6 if whole else None,
@@ -425,7 +383,7 @@ class RoundUnderWay:
 def timed_from_its_end(run: Path, experiment: str) -> bool:
     """Return whether a promise about this experiment measures its time from the end of the fault."""
     about = [promise for promise in promises.of_run(run) if experiment in promise.experiments]
-    return any(promise.checker == "after_heal" or promise.arguments.get("since") == "heal" for promise in about)
+    return any(checker(each.checker).kind is Kind.RECOVERY or each.arguments.get("since") == "heal" for each in about)
 
 
 def write_round(run: Path, planned: PlannedRound, experiment: Experiment, **about: Any) -> None:

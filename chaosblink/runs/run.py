@@ -15,6 +15,7 @@ from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import own_tests, promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
+from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.judgement.unbegun import EVERY_ROUND
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.report import circumstances, highest_load, known, summary
@@ -25,7 +26,6 @@ from chaosblink.report.terminal import Terminal
 from chaosblink.runs import (
     capacity,
     costs,
-    false_start,
     load_search,
     plan,
     rates,
@@ -34,8 +34,8 @@ from chaosblink.runs import (
     wholeness,
     without,
 )
-from chaosblink.runs.control import CONTROL_S, TooSlow
 from chaosblink.runs.experiment import Experiment
+from chaosblink.runs.false_start import FalseStart, set_aside
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.round import run_rounds, write_round
@@ -201,13 +201,15 @@ class Session:
         self._interlude = Interlude()
         self._unwell_in = ""
         """The experiment that found the platform unwell before its fault. Later experiments are not started."""
-        self._seed, self._changes_shown = options.seed, 0
+        self._seed = options.seed
         facts = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
         facts |= {name: True for name in ("confirm", "slow_machine") if getattr(options, name)}
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
-        load = _rates(target, folder, progress, options.load).facts() if possible else {}
+        storm = any(each.storm_s for each in possible)
+        self._rates = _rates(target, folder, progress, options.load, storm) if possible else rates.Rates()
+        load = self._rates.facts() if possible else {}
         self.folder = run_folder.create(target, facts, folder=folder, facts=load)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         promises.store(self.folder, resolved.promises)
@@ -240,7 +242,7 @@ class Session:
         return self._recordings[name]
 
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
-        """Run the rounds. Retry a round up to twice if the machine disturbed it, whether it passed or failed."""
+        """Run the rounds. Retry a round up to twice if our clients stood still and could have missed a breach."""
         due = planned
         for _ in range(1 + (self._repeats if chosen.sees_recovery else 0)):
             try:
@@ -258,59 +260,31 @@ class Session:
 
     def _finish(self, chosen: Experiment, due: list[PlannedRound]) -> bool:
         """Run the rounds and return whether all ended; a round may start again after a false start."""
-        pace = rates.of_run(self.folder).pace
         try:
-            run_rounds(self._target, self.folder, chosen, due, self._weakened, self._show, self._interlude)
+            run_rounds(
+                self._target, self.folder, chosen, due, self._weakened, self._progress, self._interlude, self._rates
+            )
         except (Timeout, PlatformError) as error:
             left = [each for each in due if not self._has_ended(each)]
-            if isinstance(error, TooSlow):
-                self._stop(error)
-            elif not left:
+            if not left:
                 self._progress(f"{chosen.name}: after the last round: {error}")
-            elif isinstance(error, false_start.FalseStart):
-                return self._start_again(chosen, left, error, pace)
+            elif isinstance(error, FalseStart) and len(left[0].false_starts) < verdicts.TIMING_REPEATS:
+                self._progress(f"{chosen.name}: round {left[0].round} starts again with new clients: {error}")
+                return self._finish(chosen, [set_aside(self.folder, left[0], error), *left[1:]])
+            elif isinstance(error, FalseStart) and error.slowness:
+                set_aside(self.folder, left[0], error)
+                self._stop(f"{TOO_SMALL} (work took {error.slowness:.1f} times as long)")
             else:
                 self._ended_early(chosen, left[0], str(error))
                 if isinstance(error, Unwell) and not left[0].repeats:
                     self._unwell_in = chosen.name
             return False
-        self._show_rates()
         return True
-
-    def _start_again(
-        self, chosen: Experiment, left: list[PlannedRound], error: false_start.FalseStart, pace: int
-    ) -> bool:
-        """Retry a round after a false start, with lower rates if the machine was slow. Stop if that cannot help."""
-        first = left[0]
-        if error.slowness and rates.of_run(self.folder).pace == pace:
-            lower = rates.QUARTER if pace < rates.QUARTER else rates.LIGHTEST
-            rates.lower(self.folder, lower, f"from round {first.round} of {chosen.name} on", error.slowness)
-        now = rates.of_run(self.folder)
-        tries = verdicts.TIMING_REPEATS + len(now.changes) - len(first.false_starts)
-        if error.starved_s and now.pace == pace and (error.starved_s >= CONTROL_S or first.false_starts):
-            false_start.set_aside(self.folder, first, error)
-            self._stop(TooSlow(error.slowness))
-        elif tries > 0:
-            self._show(f"{chosen.name}: round {first.round} starts again with new clients: {error}")
-            return self._finish(chosen, [false_start.set_aside(self.folder, first, error), *left[1:]])
-        else:
-            self._ended_early(chosen, first, str(error))
-        return False
 
     def _has_ended(self, planned: PlannedRound) -> bool:
         return (self.folder / planned.folder / "round.json").exists()
 
-    def _show(self, text: str) -> None:
-        self._show_rates()
-        self._progress(text)
-
-    def _show_rates(self) -> None:
-        changes = rates.of_run(self.folder).changes
-        for change in changes[self._changes_shown :]:
-            self._progress(f"{change}.")
-        self._changes_shown = len(changes)
-
-    def _stop(self, error: TooSlow) -> None:
+    def _stop(self, cause: str) -> None:
         """End the load and drop the remaining rounds from the plan. Finished rounds keep their verdicts."""
         self._interlude.end()
         fewer = (
@@ -318,7 +292,7 @@ class Session:
             if (option := self._target.lighter())
             else "leave out parts of the platform"
         )
-        why = f"{error}; {fewer}, end other programs, or use a faster machine"
+        why = f"{cause}; {fewer}, end other programs, or use a faster machine"
         self._progress(f"The run stops, because {why}.")
         planned = self._plan
         self._plan = [each for each in planned if self._has_ended(each) or each.experiment in self._recordings]
@@ -340,18 +314,22 @@ class Session:
         """
         folder = self.folder / ended.folder
         folder.mkdir(parents=True, exist_ok=True)
-        write_round(self.folder, ended, chosen, ended_early=why, **wholeness.not_begun(self._target, folder))
+        write_round(self.folder, ended, chosen, **wholeness.not_begun(self._target, folder), ended_early=why)
         events = read_events(folder / "timeline.jsonl")
         if ended.repeats and not any(event.data.get("event") == "bitten" for event in events):
             folder.rename(folder.with_name(f"without-fault-{ended.round:02d}"))
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
 
 
-def _rates(target: Target, folder: Path | None, progress: Progress, load: str | None = None) -> rates.Rates:
+def _rates(
+    target: Target, folder: Path | None, progress: Progress, load: str | None = None, storm: bool = False
+) -> rates.Rates:
     """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
     if folder and folder.name.endswith(reruns.AGAIN):
         return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
     found = costs.measured_rates(target, progress)
+    if storm and found.pace > rates.HALF:  # fewer logins would not fit between two waves
+        found = found.at(rates.HALF)
     if load is not None:
         number, is_share = rates.read_load(load)
         most = capacity.measured(target, progress) if is_share else None

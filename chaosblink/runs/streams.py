@@ -30,9 +30,9 @@ from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.judgement.slowness import about_machine
 from chaosblink.platforms import Target
-from chaosblink.runs import ledger, rates, specs
+from chaosblink.runs import ledger, specs
 from chaosblink.runs.experiment import Experiment
-from chaosblink.runs.gauge import Gauge, Usage
+from chaosblink.runs.rates import HALF, Rates, of_run
 from chaosblink.runs.watch import Unwell, Watch
 from chaosblink.waiting import Timeout, until
 
@@ -41,10 +41,6 @@ STARTS_WITHIN = 60.0
 SETTLES_WITHIN = 60.0
 """Seconds for all clients to reach normal service; three windows of the slowest prober if that is longer."""
 LOOK_EVERY_S = 0.5
-STARVES_FOR_S = 90.0
-"""Seconds in which a round must reach its fault on a machine that is slow and has no CPU left, or get less load."""
-_OVERLOADS = 3.0
-"""The slowness from which a saturated machine gets the lightest load. Below it, most times can still be judged."""
 LOCUSTFILE, OWN_REQUESTS = "own_locustfile.py", "own-requests.jsonl"
 """The user's locustfile in a run's pod, and its requests, which become part of each round's history."""
 SOURCES = {
@@ -99,7 +95,14 @@ class Streams:
     watch: Watch
     """Watches the operations since the last round ended."""
 
-    def __init__(self, target: Target, run: Path, experiment: Experiment, interlude: Interlude | None = None) -> None:
+    def __init__(
+        self,
+        target: Target,
+        run: Path,
+        experiment: Experiment,
+        interlude: Interlude | None = None,
+        rates: Rates | None = None,
+    ) -> None:
         self._target, self._run, self._component = target, run, experiment.component
         self._interlude = interlude
         earlier = len(list((run / experiment.name).glob("streams-*")))
@@ -112,16 +115,7 @@ class Streams:
         self._between: list[dict[str, Any]] = []
         """The logins between the last experiment and the start of this one's last client."""
         self._logins: Companion | None = None
-        self.rates = rates.of_run(run)
-        self.gauge = Gauge(self._folder / "timeline.jsonl")
-        self.usage = Usage()
-        """The use of the cores since the last round ended, or since these clients began to start."""
-        self._lightened = self.outdated = False
-        """Whether the clients no longer have the run's rates, so that the next round needs new ones."""
-        self._starved = 0.0
-        """The machine's slowness if the last round left it no CPU; otherwise 0."""
-        self._had_room = False
-        """Whether the last round had spare CPU and no slow stretch."""
+        self.rates = rates or of_run(run)
         self.with_logins = False
 
     def __enter__(self) -> Streams:
@@ -142,7 +136,7 @@ class Streams:
 
     def __exit__(self, error: object, *_details: object) -> None:
         ended = time.monotonic_ns()
-        if self._logins and self._interlude and not error and not self.outdated:
+        if self._logins and self._interlude and not error:
             self._interlude.begin(self._logins, self._folder / "history.jsonl", ended)
             self._logins = None
         self._running.close()
@@ -159,32 +153,6 @@ class Streams:
         assert self.told is not None
         slowest = max((path.interval_ms / 1000 for path in (*self.told.paths, *paths)), default=0)
         return max(SETTLES_WITHIN, 3 * FEWEST * slowest)
-
-    def follow_machine(self, when: str) -> bool:
-        """Fit the run's rates to the machine's speed; return whether the clients are outdated."""
-        if not self.outdated and (slowness := self.gauge.stays_slow()):
-            starved = max(self._starved, self.gauge.starved(self.usage))
-            pace = rates.LIGHTEST if starved >= _OVERLOADS else rates.QUARTER if starved else rates.pace_at(slowness)
-            self.outdated = rates.lower(self._run, pace, when, slowness)
-        elif not self.outdated and self._had_room:
-            self.outdated = rates.rise(self._run, when)
-        self._had_room = False
-        self.outdated |= self._lightened
-        return self.outdated
-
-    def starves(self) -> bool:
-        """Return whether the machine has been slow and without spare CPU for so long that less load is worth a try."""
-        if self.rates.pace == rates.LIGHTEST:
-            return False
-        return time.monotonic_ns() - self.usage.since > STARVES_FOR_S * 1e9 and bool(self.gauge.starved(self.usage))
-
-    def lighten(self) -> None:
-        """Drop the logins to the lightest load, for the rest of this round."""
-        self._lightened = True
-        if self._logins:
-            self._logins.lighten()
-        if self.rates.arriving and not self.rates.load:
-            next(each for each in self._clients if each.name == "locust").lighten()
 
     def until_ready(self, writers: Companion, within: float, stop: Callable[[], bool] = bool) -> None:
         """Wait until every client is served normally, and as quickly as before the last fault.
@@ -208,14 +176,12 @@ class Streams:
         waited_in_vain(self._after_effects, self.settles_within([]))
 
     def _after_effects(self) -> list[str]:
-        return self._recovered.troubles() if self._recovered and not self.gauge.stays_slow() else []
+        return self._recovered.troubles() if self._recovered else []
 
     def recovered(self, folder: Path, injecting: int, normal: bool = True) -> None:
         """End the recording of this folder's round, and begin that of the next."""
         self._spans[folder] = Span(self._calm_since, injecting)
         self._recovered = self.watch if normal else None
-        self._starved = self.gauge.starved(self.usage)
-        self._had_room = not (self.gauge.was_slow(self.usage.since) or self.usage.saturated())
         self.count_from_here()
 
     def read_stock_writes(self) -> tuple[list[Operation], list[FinalRead]]:
@@ -230,8 +196,6 @@ class Streams:
     def count_from_here(self) -> None:
         """Begin the next round's recording."""
         probes = [self._folder / name for name in ("history.jsonl", OWN_REQUESTS)]
-        if self._calm_since:  # the clients' start is part of the way to the first fault
-            self.usage = Usage()
         self._calm_since = time.monotonic_ns()
         self.watch = Watch(probes, self._folder / APPLICATIONS, self._folder / "logins.jsonl")
 
@@ -258,16 +222,12 @@ class Streams:
 
             def writes() -> bool:
                 client.check()
-                return (file.exists() and file.stat().st_size > 0) or self.starves()
+                return file.exists() and file.stat().st_size > 0
 
             until(writes, STARTS_WITHIN, f"{client.name} writes its first line", every=0.1)
-            if self.follow_machine(f"from the next round of {self._folder.parent.name} on"):
-                raise Unwell("the rates were too high")  # a false start, since the machine is slow
-            if self.starves():
-                raise Unwell(f"the clients did not start within {STARVES_FOR_S:g} s")
 
         watched = [self._component, store_for(self._component)]
-        observer = specs.observer(self._target, self._folder, watched, self.book, min(self.rates.pace, rates.HALF))
+        observer = specs.observer(self._target, self._folder, watched, self.book, min(self.rates.pace, HALF))
         python = [sys.executable, "-m"]
         start(
             "observer",

@@ -14,6 +14,7 @@ from chaosblink.history import read_events, read_final_reads
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.durability import NOT_BACK
+from chaosblink.judgement.checkers.round_facts import RoundFacts
 from chaosblink.judgement.unbegun import NOT_BEGUN
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
@@ -46,14 +47,14 @@ def check_toolkit(toolkit: Companion) -> None:
         raise PlatformError(f"no fault was injected: {reason or 'the experiment has ended'}; see {toolkit.log}")
 
 
-def not_begun(target: Target, folder: Path) -> dict[str, Any]:
+def not_begun(target: Target, folder: Path) -> RoundFacts:
     """Return the entry for round.json that marks a round which ended before its fault, and so proves nothing."""
     timeline = folder / "timeline.jsonl"
     touched = timeline.exists() and any(event.kind == "fault" for event in read_events(timeline))
     return {NOT_BEGUN: True} if isinstance(target, FileTarget) and not touched else {}
 
 
-def not_back(target: Target, folder: Path) -> dict[str, Any]:
+def not_back(target: Target, folder: Path) -> RoundFacts:
     """Return the key for round.json that names the victims which were not in service at the final reads."""
     if not isinstance(target, FileTarget):
         return {}

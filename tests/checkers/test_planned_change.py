@@ -74,5 +74,9 @@ def test_without_the_crash_nothing_is_compared(compared):
     )
 
 
-def test_a_crash_whose_times_do_not_count_is_not_compared(compared):
-    assert compared(crash=[4], planned=[1], late_tick=SECOND).verdict == "not timed"
+def test_a_slow_machine_excuses_no_more_than_twice_the_allowed_share(compared):
+    assert compared(work_us=3400, crash=[4], planned=[4.2]).verdict == "fail"
+
+
+def test_late_clients_before_the_crash_do_not_prevent_the_comparison(compared):
+    assert compared(crash=[4], planned=[1.8], late_tick=SECOND).verdict == "pass"

@@ -32,7 +32,14 @@ def outcome(start_s: int, end_s: int, slowness: Slowness) -> str:
 
 @pytest.mark.parametrize(
     ("start_s", "end_s", "slow_until_s", "word"),
-    [(0, 5, 60, "pass"), (0, 9, 60, "not timed"), (0, 9, 0, "fail"), (30, 39, 10, "fail"), (0, 30, 10, "fail")],
+    [
+        (0, 5, 60, "pass"),
+        (0, 9, 60, "not timed"),
+        (0, 11, 60, "fail"),
+        (0, 9, 0, "fail"),
+        (30, 39, 10, "fail"),
+        (0, 30, 10, "fail"),
+    ],
 )
 def test_only_the_slow_part_of_a_wait_is_excused(start_s: int, end_s: int, slow_until_s: int, word: str) -> None:
     assert outcome(start_s, end_s, machine(slow_until_s)) == word

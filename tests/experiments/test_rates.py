@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from threading import Event, Thread
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -48,7 +49,7 @@ def test_a_quiet_machine_keeps_the_usual_rates() -> None:
 @pytest.mark.parametrize(
     ("spare_cores", "why"),
     [
-        (0.6, "with 0.6 cores to spare"),
+        (0.9, "with 0.9 cores to spare"),
         (1.9, "with 1.9 cores to spare"),
         (None, "because the servers' spare CPU is unknown"),
     ],
@@ -70,6 +71,7 @@ def test_a_quarter_spares_patient_paths_and_those_that_could_no_longer_time_an_o
     assert [path.interval_ms for path in rates.chosen({}, 0, {}).applied(paths)] == [200, 800, 1000]
 
 
+@pytest.mark.old_names
 def test_rates_are_lowered_with_a_reason_and_never_raised(tmp_path: Path) -> None:
     first = rates.chosen(USUAL, 1, {"rates": {"connections": 8}})
     (tmp_path / "run.json").write_text(json.dumps({"seed": 7} | first.facts()))
@@ -83,9 +85,30 @@ def test_rates_are_lowered_with_a_reason_and_never_raised(tmp_path: Path) -> Non
     )
 
 
-def test_a_pace_that_is_set_is_not_lowered(tmp_path: Path) -> None:
-    (tmp_path / "run.json").write_text(json.dumps(rates.chosen(USUAL, 1, {"rates": {"pace": 1}}).facts()))
-    assert not rates.lower(tmp_path, rates.QUARTER, "later", 4)
+@pytest.mark.parametrize(
+    ("spare", "settings", "carried_at", "tried", "chosen"),
+    [
+        (3, {}, 1, [(1, 44)], (1, 44)),
+        (3, {}, 3, [(1, 44), (2, 22), (4, 22)], (4, 22)),
+        (0.3, {}, 2, [(4, 22), (4, 10)], (4, 10)),
+        (0.3, {}, 9, [(4, 22), (4, 10)], (4, 4)),
+        (0.3, {"rates": {"pace": 2}}, 9, [], (2, 22)),
+    ],
+)
+def test_a_run_gets_the_first_load_that_its_machine_carries(spare, settings, carried_at, tried, chosen, monkeypatch):
+    seen = []
+
+    def is_carried(_target, load, _progress):
+        seen.append((load.pace, load.arriving))
+        return len(seen) == carried_at
+
+    for name, stand_in in {"spare_cores": lambda: spare, "costs": lambda *_: USUAL, "_is_carried": is_carried}.items():
+        monkeypatch.setattr(costs, name, stand_in)
+    extras = SimpleNamespace(takes_arrivals=bool)
+    target = SimpleNamespace(instances=lambda: [1], whereabouts=bool, settings=settings, extras=lambda: extras)
+    found = costs.measured_rates(target, print)
+    assert (seen, (found.pace, found.arriving)) == (tried, chosen)
+    assert ("cannot carry the usual 22" in found.summary) == (found.arriving < 22)
 
 
 def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:

@@ -245,38 +245,25 @@ def starving(rounds: Rounds, after: int, monkeypatch: pytest.MonkeyPatch) -> lis
         for each in due:
             if len(rounds.done) >= after:
                 tries.append(run.rates.of_run(folder).pace)
-                raise false_start.FalseStart("logins time out", slowness=4.2, starved_s=61)
+                raise false_start.FalseStart("logins time out", slowness=4.2)
             rounds(target, folder, chosen, [each])
 
     monkeypatch.setattr(run, "run_rounds", starved)
     return tries
 
 
-def test_a_machine_that_cannot_carry_the_lightest_load_stops_the_run(
+def test_a_machine_that_is_too_small_stops_the_run_and_the_load_never_changes(
     session: run.Session, rounds: Rounds, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     tries = starving(rounds, 1, monkeypatch)
     session._target.lighter = lambda: "--set mail.enabled=false"
     first, second = (session.recording(name).verdicts for name in session.experiments[:2])
-    assert tries == [run.rates.FULL, run.rates.QUARTER, run.rates.LIGHTEST]
+    assert tries == [run.rates.FULL] * 3
     assert {len(each.measured["rounds"]) for each in first} == {1}
     assert {each.verdict for each in second} == {"not run"}
     [stopped] = [each for each in verdicts.judge(session.folder) if each.verdict == "not timed"]
     assert "4.2 times as long" in stopped.why
     assert "leave out the optional parts (--set mail.enabled=false)" in stopped.why
-
-
-def test_a_machine_that_carries_only_the_lightest_load_runs_every_round(session, rounds, monkeypatch):
-    def starved(target, folder, *more):
-        if run.rates.of_run(folder).pace != run.rates.LIGHTEST:
-            raise false_start.FalseStart("logins time out", slowness=4.2, starved_s=61)
-        rounds(target, folder, *more)
-
-    monkeypatch.setattr(run, "run_rounds", starved)
-    for name in session.experiments:
-        session.recording(name)
-    assert len(rounds.done) == 4
-    assert verdicts.STOPPED not in read_run(session.folder).plan
 
 
 def test_a_run_that_the_machine_stopped_at_once_is_inconclusive_and_counts_no_promise(
@@ -289,6 +276,5 @@ def test_a_run_that_the_machine_stopped_at_once_is_inconclusive_and_counts_no_pr
     told = run.summary.read(session.folder)
     assert (told.verdict, told.sentence) == ("INCONCLUSIVE", "the machine was too slow to judge anything")
     assert told.advice == "Next, leave out parts of the platform, end other programs, or use a faster machine."
-    assert "The rates were full at first, and quartered from round 1 of" in told.rates
     assert all(told.advice in (session.folder / name).read_text() for name in ("index.html", "summary.json"))
     assert told.exit_code == 2

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Literal
 
 from chaosblink.history import APPLICATIONS
-from chaosblink.judgement.checkers.finding import Finding, checks, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.outage import judged, worst
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round, store_of
 
 
-@checks(APPLICATIONS, TIMELINE, T0, timing=True)
+@checks(APPLICATIONS, TIMELINE, T0, kind=Kind.OUTAGE)
 def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystanders"] = "under-fault") -> Finding:
     """Check that no stock client of these stores is without service for more than `bound` ms in total.
 

@@ -74,7 +74,7 @@ def _due(recorded: Round, path: str) -> int:
     if not mine or not interval_ms:
         return 0
     first, last = mine[0].due, max(mine[-1].due, _end(recorded))
-    lightened = min(last, recorded.settings.get("control", {}).get("at", last))  # fewer are due at the lightest load
+    lightened = min(last, recorded.settings.get("control", {}).get("at", last))  # 0.3.0 could drop the load
     return int((lightened - first) / (interval_ms * 1e6) + (last - lightened) / (max(interval_ms, SPARSE_MS) * 1e6)) + 1
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
-from typing import Literal
+from typing import Final, Literal
 
 from chaosblink.history import DIRECT, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 from chaosblink.judgement.checkers.stock_writes import is_stock
 
@@ -18,7 +18,7 @@ LOSSES = ("durability", "bounded_loss")
 """The names of the checkers in this module."""
 WEAKER = "weaker evidence"
 """The report shows a reason with these words even if the promise was kept."""
-NOT_BACK = "not_back"
+NOT_BACK: Final = "not_back"
 """The key of round.json that lists the victims that were not back at the end, which breaks the redundancy promise."""
 AS_CLIENTS, DIRECTLY = "on the clients' way", "by our direct writer"
 """The ways of our own writes. The direct writer bypasses every proxy, so users need not share its losses."""
@@ -93,7 +93,7 @@ class Tally:
     """The longest time without such a write, if the measured outage does not include these writes."""
 
 
-@checks(HISTORY, PATIENT, FINAL_READS)
+@checks(HISTORY, PATIENT, FINAL_READS, kind=Kind.LOSS)
 def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int]) -> Finding:
     """Check that every server holds each acknowledged write exactly once, and no refused or unwritten one.
 
@@ -206,7 +206,7 @@ IN_FLIGHT_MS = 100.0
 """A write acknowledged this shortly before a partition may be lost, because the partition drops its replication."""
 
 
-@checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, T0)
+@checks(HISTORY, PATIENT, TIMELINE, FINAL_READS, T0, kind=Kind.LOSS)
 def bounded_loss(
     recorded: Round, bound: float, stores: str, copies: Mapping[str, int], side: Literal["before", "after", "around"]
 ) -> Finding:

@@ -8,7 +8,7 @@ from typing import Literal
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers, roles_by_store
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
@@ -31,7 +31,7 @@ class Failover:
     why: str = ""
 
 
-@checks(TIMELINE, T0)
+@checks(TIMELINE, T0, kind=Kind.LEADER_CHANGES)
 def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     """Check that the leader changes at most `bound` times, and that one server leads at the end.
 
@@ -146,7 +146,7 @@ def roles_under_fault(recorded: Round) -> list[Event]:
     return roles_by_store(recorded).get(recorded.store, [])
 
 
-@checks(TIMELINE, T0)
+@checks(TIMELINE, T0, kind=Kind.LEADER_CHANGES)
 def leader_stays(recorded: Round, bound: float) -> Finding:
     """Check that the leader changes at most `bound` times after t0, summed over all sets of the component."""
     stores = [store for store, roles in roles_by_store(recorded).items() if roles[0].data["component"] == recorded.led]

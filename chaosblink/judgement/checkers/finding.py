@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Literal
 
 if TYPE_CHECKING:
@@ -23,6 +24,10 @@ class Finding:
     verdict: Judgement
     measured: float | None = None
     why: str = ""
+    only_late: bool = field(default=True, compare=False)
+    """False if a promise about time was broken by something else, such as a prompt error."""
+    too_small: bool = False
+    """Whether it is not timed because a slow machine had no idle CPU."""
 
 
 def unknown(why: str) -> Finding:
@@ -46,6 +51,36 @@ def milliseconds(nanoseconds: int | float) -> float:
     return round(nanoseconds / 1e6, 1)
 
 
+class Kind(Enum):
+    """What a checker measures. This decides how long a round waits, and what a slow machine can excuse."""
+
+    OUTAGE = auto()
+    """The ms without service, from the fault on."""
+    RECOVERY = auto()
+    """The ms without service, from the fault's end on."""
+    TIME = auto()
+    """Any other time."""
+    FAILURES = auto()
+    """The number of bad operations."""
+    COMPARISON = auto()
+    """The median time of all rounds, compared with another experiment. The figure belongs to no single round."""
+    SERVICE = auto()
+    """Whether service returns at all."""
+    LATENCY = auto()
+    """Whether service is as good as before. The checker takes `margin`, a factor on its tolerances."""
+    LEADER_CHANGES = auto()
+    LOSS = auto()
+    """Acknowledged writes that the final reads lack."""
+    SETTINGS = auto()
+    """The outage that the live settings allow."""
+    PROOF = auto()
+    """Whether the fault took effect."""
+    OTHER = auto()
+
+
+_TIMES = (Kind.OUTAGE, Kind.RECOVERY, Kind.TIME, Kind.FAILURES, Kind.COMPARISON)
+
+
 @dataclass(eq=False)
 class Checker:
     """A function that judges one round against a bound. NEEDS lists what the round must have recorded.
@@ -60,6 +95,14 @@ class Checker:
     """What a failure says about the data, such as `wrong reads`, for checkers that can fail without a lost write."""
     counts_losses: bool = False
     """Whether the figure is the number of lost items. It then replaces the count from the final reads."""
+    kind: Kind = Kind.OTHER
+    has_formula: bool = False
+    """Whether the outage that the live settings allow is a bound for its figure."""
+
+    def __post_init__(self) -> None:
+        if self.TIMING and self.kind is Kind.OTHER:
+            self.kind = Kind.TIME
+        self.TIMING = self.kind in _TIMES
 
     def check(self, recorded: Round, bound: float | None, *more: Any, **arguments: Any) -> Finding:
         """Return the checker's finding; unknown if the round lacks something that it needs."""
@@ -70,7 +113,12 @@ class Checker:
 
 
 def checks(
-    *needs: str, timing: bool = False, wrong_data: str = "", counts_losses: bool = False
+    *needs: str,
+    timing: bool = False,
+    wrong_data: str = "",
+    counts_losses: bool = False,
+    kind: Kind = Kind.OTHER,
+    has_formula: bool = False,
 ) -> Callable[[Callable[..., Finding]], Checker]:
     """Turn a function `(recorded, bound, **arguments) -> Finding` into a checker; see `Checker`."""
-    return lambda judge: Checker(judge, needs, timing, wrong_data, counts_losses)
+    return lambda judge: Checker(judge, needs, timing, wrong_data, counts_losses, kind, has_formula)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from chaosblink.history import LOCUST, Operation
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, checks, commonest, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, commonest, unknown
 from chaosblink.judgement.checkers.outage import outage_of, worst
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
@@ -31,7 +31,7 @@ class Logins:
         return 1 - (len(self.failed) + len(self.in_flight)) / self.attempted if self.attempted else 0.0
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def check(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` logins and at most `bound` Locust requests were bad, except those in flight at t0."""
     return worst([_served(recorded, client, bound) for client in recorded.users_of(PATH)])
@@ -81,7 +81,7 @@ def _doubt(recorded: Round) -> int:
     return int(min(max([recorded.unsure, *dying]), LONGEST_DOUBT_NS))
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that at most `bound` operations begun after t0 were bad, summed over `paths`."""
     named = [recorded.named(path) for path in paths]
@@ -105,7 +105,7 @@ def _steady(recorded: Round, paths: Sequence[str], bound: float) -> Finding:
     return Finding("pass", failed, f"{len(paths)} paths, longest time without a success {gap:g} ms")
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def bystanders(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` operations begun after t0 were bad on the stores that the fault did not hit."""
     others = recorded.stores("bystanders")

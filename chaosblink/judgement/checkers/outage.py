@@ -9,7 +9,7 @@ from itertools import pairwise
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, Judgement, checks, commonest, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import Finding, Judgement, Kind, checks, commonest, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, fills_a_window, joined
@@ -55,7 +55,7 @@ class Outage:
         return round(self.ms + sum(max(0.0, end - max(start, self.ms)) for start, end in self.spans), 1)
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE, has_formula=True)
 def check(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that each of `paths` recovers within `bound` ms, and is down for no longer than that in total."""
     return worst([judged(recorded, client, bound) for client in _clients(recorded, paths)])
@@ -241,7 +241,7 @@ def _longest_gap(after: list[Operation], t0: int) -> int:
     return max(later - earlier for earlier, later in pairwise(sorted(moments)))
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE)
 def each_outage(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that no outage of `paths` after t0 lasts longer than `bound` ms, and that each path is back at the end."""
     return worst([_each(recorded, client, bound) for client in _clients(recorded, paths)])
@@ -263,7 +263,7 @@ def _each(recorded: Round, client: Client, bound: float) -> Finding:
     return within(client, longest, bound, f"{path} was unavailable {times}")
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.RECOVERY)
 def after_heal(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that each of `paths` is back within `bound` ms after the fault ends. A path that was back before has 0."""
     healed = recorded.reverted
@@ -272,7 +272,7 @@ def after_heal(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     return worst([judged(recorded, client, bound, healed) for client in _clients(recorded, paths)])
 
 
-@checks()
+@checks(kind=Kind.SETTINGS, has_formula=True)
 def configured(recorded: Round, bound: float) -> Finding:
     """Check that the component's outage formula, filled in with the live settings, gives at most `bound` ms."""
     ms = configured_ms(recorded)
@@ -293,7 +293,7 @@ def configured_ms(recorded: Round) -> float | None:
         return None
 
 
-@checks(HISTORY, TIMELINE, timing=True)
+@checks(HISTORY, TIMELINE, kind=Kind.OUTAGE, has_formula=True)
 def below_configured(recorded: Round, bound: float | None, paths: Sequence[str]) -> Finding:
     """Check that each of `paths` is back within `bound` ms or, without a bound, within what the live settings allow."""
     allowed = configured_ms(recorded) if bound is None else bound

@@ -3,33 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from statistics import median
 
-from chaosblink.judgement.checkers.coverage import disturbance
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.coverage import disturbance, stalls
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, load
-from chaosblink.judgement.checkers.windows import covered
-from chaosblink.judgement.slowness import WATCHED, untimed
+from chaosblink.judgement.checkers.windows import overlap
+from chaosblink.judgement.slowness import TOO_SMALL, extended, starved, untimed
 
 CHEAP_MS = 1500.0
 """A planned change that takes at most this long passes, however quick the crash is."""
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.COMPARISON)
 def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str) -> Finding:
     """Check that the median outage of writes is at most 1.5 s, or `bound` % of that in the experiment `crash`."""
     run = recorded.folder.parent.parent
     if not (run / crash).is_dir():
         return Finding("not run", None, f"nothing to compare with: {crash} is not part of the run")
     mine, crashes = (_rounds(run / name, tuple(paths)) for name in (recorded.folder.parent.name, crash))
-    # A crash with late clients is left out, because it would make the planned change look cheap.
-    measured, crashes = crashes, [each for each in crashes if not each.late_clients]
-    if mine and measured and not crashes and recorded.settings.get(WATCHED):
-        return Finding("not timed", None, f"our clients were late in every round of {crash}")
+    # A stall of our clients lengthens a crash, which would make the planned change look cheap.
+    on_time = [each for each in crashes if not each.late_clients]
+    crashes = on_time or [replace(each, ms=each.ms - each.stalled_ms) for each in crashes]
     if not mine or not crashes:
         return unknown(f"no outage was measured in {crash if mine else recorded.experiment}")
     planned, crashed = (median(each.ms for each in found) for found in (mine, crashes))
@@ -38,13 +37,11 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
     if share <= bound or planned <= CHEAP_MS:
         return Finding("pass", share, summary)
     summary += f" (allowed: {bound:g} % or {CHEAP_MS / 1000:g} s)"
-    if median(each.ms - each.untimed_ms for each in mine) <= max(crashed * bound / 100, CHEAP_MS):
-        cause = (
-            "the machine was slow, or our clients stood still,"
-            if recorded.settings.get(WATCHED)
-            else "our clients stood still"
-        )
-        return Finding("not timed", share, f"{summary}; {cause} for the difference")
+    allowed = max(crashed * bound / 100, CHEAP_MS)
+    if planned <= extended(allowed, median(each.untimed_ms for each in mine)):
+        return Finding("not timed", share, f"{summary}; the machine was slow meanwhile")
+    if all(each.starved for each in mine if each.ms >= planned):
+        return Finding("not timed", share, f"{summary}; {TOO_SMALL}", too_small=True)
     return Finding("fail", share, summary)
 
 
@@ -54,7 +51,9 @@ class _Cost:
 
     ms: float
     untimed_ms: float
+    stalled_ms: float
     late_clients: bool
+    starved: bool
 
 
 def _rounds(experiment: Path, paths: tuple[str, ...]) -> list[_Cost]:
@@ -74,6 +73,6 @@ def _cost(folder: Path, paths: tuple[str, ...]) -> _Cost | None:
     if any(path.ms is None for path in found):
         return None
     longest = max(found, key=lambda path: path.downtime_ms)
-    t0, left_out = recorded.t0, untimed(recorded)
-    ns = sum(covered(left_out, t0 + start * 1e6, t0 + end * 1e6) for start, end in longest.spans)
-    return _Cost(longest.downtime_ms, milliseconds(ns), bool(disturbance(recorded)))
+    spans = [(recorded.t0 + int(start * 1e6), recorded.t0 + int(end * 1e6)) for start, end in longest.spans]
+    slow_ms, stalled_ms = (milliseconds(overlap(each, spans)) for each in (untimed(recorded), stalls(recorded)))
+    return _Cost(longest.downtime_ms, slow_ms, stalled_ms, bool(disturbance(recorded)), starved(recorded, spans))

@@ -7,12 +7,12 @@ from typing import Any, Literal
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
 from chaosblink.judgement.checkers.durability import LEADERS
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
 
 
-@checks(TIMELINE)
+@checks(TIMELINE, kind=Kind.PROOF)
 def check(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` victims lack proof that the fault hit them. Otherwise the finding is unknown."""
     bites = recorded.faults("bitten")
@@ -47,7 +47,7 @@ def _complete(entry: dict[str, Any]) -> bool:
     return all(value is not None for value in entry.values())
 
 
-@checks(JOURNAL)
+@checks(JOURNAL, kind=Kind.SERVICE)
 def steady_state(recorded: Round, bound: float) -> Finding:
     """Check that the experiment completed, with at most `bound` steady-state probes outside their tolerance."""
     if not (journal := recorded.journal):

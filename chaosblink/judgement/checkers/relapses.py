@@ -9,13 +9,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from itertools import dropwhile, takewhile
+from typing import Final
 
 from chaosblink.history import OWN_PATH, Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.outage import commonest_errors
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, covered, joined
 
-IN_DOUBT_SINCE = "in_doubt_since"
+IN_DOUBT_SINCE: Final = "in_doubt_since"
 """In round.json, if the run watched for as long as it may: from when (ns) failures count as relapses."""
 WATCH_S = 90.0
 """The most seconds that a round goes on because of a doubt."""

@@ -43,6 +43,7 @@ from chaosblink.history import (
     store_of,
 )
 from chaosblink.judgement.checkers.clients import Client, by_path, gathered
+from chaosblink.judgement.checkers.round_facts import RoundFacts
 from chaosblink.judgement.checkers.stock_writes import looked_for, merged
 
 __all__ = ["Round", "load", "store_of"]
@@ -63,7 +64,7 @@ class Round:
     experiment: str
     number: int
     folder: Path
-    settings: dict[str, Any] = field(default_factory=dict)
+    settings: RoundFacts = field(default_factory=lambda: RoundFacts())
     operations: list[Operation] = field(default_factory=list)
     events: list[Event] = field(default_factory=list)
     final_reads: list[FinalRead] = field(default_factory=list)
@@ -190,7 +191,7 @@ class Round:
 
     def paths(self, focus: bool | None = None) -> list[str]:
         """Return the paths of round.json. With `focus`, return only those in focus (True) or out of focus (False)."""
-        known: dict[str, dict[str, Any]] = self.settings.get("paths", {})
+        known = self.settings.get("paths", {})
         return [name for name, path in known.items() if focus is None or bool(path.get("focus")) is focus]
 
     def stores(self, which: str) -> list[str]:
@@ -244,10 +245,9 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     """Read a round's folder. A missing or unreadable file is noted in `problems` and raises no error."""
     recorded = Round(experiment or folder.parent.name, number or _number(folder), folder)
     recorded.settings = _read(recorded, "round.json", _object, {})
-    if recorded.settings.get(
-        "described"
-    ):  # earlier releases mark a platform file's rounds so; the first had no toolkit
-        implied = {"one_set": True, "under_load": False, "toolkit": "under_load" in recorded.settings}
+    # Earlier releases mark a platform file's rounds so; the first had no toolkit.
+    if recorded.settings.get("described"):
+        implied: RoundFacts = {"one_set": True, "under_load": False, "toolkit": "under_load" in recorded.settings}
         recorded.settings = implied | recorded.settings
     if (folder / HOLD).exists():
         recorded.settings["held_until"] = _read(recorded, HOLD, _object, {}).get("until")

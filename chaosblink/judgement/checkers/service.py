@@ -11,7 +11,7 @@ from chaosblink.history import APPLICATIONS, Operation
 from chaosblink.judgement.checkers import relapses
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import commonest_errors, described, outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, fills_a_window, last_window
@@ -37,7 +37,7 @@ RECENT = 3
 """A rare kind of request is compared by its last three operations, even if they precede the last window."""
 
 
-@checks(HISTORY, APPLICATIONS, TIMELINE, T0)
+@checks(HISTORY, APPLICATIONS, TIMELINE, T0, kind=Kind.LATENCY)
 def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Finding:
     """Check that at most `bound` clients have more errors or higher latency at the round's end than before the fault.
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from chaosblink.history import HOLD, Operation
 from chaosblink.judgement.checkers.clients import Client
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import LONGEST_NS
 
@@ -16,7 +16,7 @@ INTERVALS = 3
 """A sparse prober is without service if this many operations in a row were bad."""
 
 
-@checks(HISTORY, TIMELINE, HOLD, T0)
+@checks(HISTORY, TIMELINE, HOLD, T0, kind=Kind.SERVICE)
 def recovers_unaided(recorded: Round, bound: float) -> Finding:
     """Check that at most `bound` clients were without service when the fault was undone, and all others were served."""
     if (undone := recorded.undone_at) is None:

@@ -53,3 +53,8 @@ def joined(spans: Iterable[Span], gap_ns: int = 0) -> list[Span]:
 def covered(spans: Iterable[Span], start: float, end: float) -> int:
     """Return how much of the time from `start` to `end` (ns) lies in the spans, which must not overlap."""
     return int(sum(max(0, min(end, last) - max(start, first)) for first, last in spans))
+
+
+def overlap(spans: Sequence[Span], others: Iterable[Span]) -> int:
+    """Return the time (ns) that two series of spans have in common."""
+    return sum(covered(spans, start, end) for start, end in others)

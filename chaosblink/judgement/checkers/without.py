@@ -9,12 +9,12 @@ from chaosblink.history import APPLICATIONS, HOLD, STILL_AWAY
 from chaosblink.judgement.checkers import proof, service, unaided
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, names, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import FEWEST
 
 
-@checks(HISTORY, APPLICATIONS, TIMELINE, HOLD, T0)
+@checks(HISTORY, APPLICATIONS, TIMELINE, HOLD, T0, kind=Kind.SERVICE)
 def served_without(recorded: Round, bound: float, accepted: bool = False) -> Finding:
     """Check that at most `bound` clients had no service, or kept failing, when the fault was undone.
 

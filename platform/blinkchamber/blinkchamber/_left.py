@@ -187,7 +187,6 @@ LEFT: dict[str, dict[str, str]] = {
     "report.likely_settings": {"components.advice": "LOST"},
     "report.terminal": {"blinkchamber.promised": "OUR_SCRIPTS"},
     "report.verdict_view": {OUTCOME: "Whole whole"},
-    "runs.control": {CLIENTS: "Overloaded"},
     "runs.experiment": {"judgement.kinds": "SUFFIXES"},
     "runs.experiment_environment": {RETIRED: "DROPPED"},
     "runs.file_choice": {"runs.refusals": "lacking why_not_shared"},

@@ -9,7 +9,7 @@ import warnings
 from collections.abc import Callable, Sequence
 from functools import partial
 from importlib.abc import InspectLoader, Loader, MetaPathFinder
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from pathlib import Path
 from types import CodeType, ModuleType
@@ -18,6 +18,7 @@ from typing import Any
 from blinkchamber._left import LEFT
 from blinkchamber._retired import CHANGED
 from blinkchamber._retired_members import MEMBERS, restore
+from chaosblink._old_names import Completing
 
 MOVED = {
     "_moved": "blinkchamber._moved",
@@ -273,19 +274,14 @@ class _Redirect(MetaPathFinder, Loader):
         return spec.loader.get_code(spec.name) if spec and isinstance(spec.loader, InspectLoader) else None
 
 
-class _Completing(SourceFileLoader):
-    """Imports a present module as usual, and then gives it what earlier releases offered there."""
+class _Completing(Completing):
+    """Adds the names that only the whole product has released."""
 
     @classmethod
-    def find_spec(cls, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
-        """Claim the modules of `LEFT`, `CHANGED` and `MEMBERS`."""
+    def completes(cls, name: str) -> bool:
+        """Return whether a module is in `LEFT`, `CHANGED` or `MEMBERS`."""
         short = name.removeprefix("chaosblink.")
-        if _full(short) != name or not any(short in table for table in (LEFT, CHANGED, MEMBERS)):
-            return None
-        spec = PathFinder.find_spec(name, path)
-        if spec and isinstance(spec.loader, SourceFileLoader):
-            spec.loader = cls(name, spec.loader.path)
-        return spec
+        return _full(short) == name and any(short in table for table in (LEFT, CHANGED, MEMBERS))
 
     def exec_module(self, module: ModuleType) -> None:
         """Run the module, and add the old names, members and arguments."""

@@ -23,7 +23,6 @@ from chaosblink.products.postgresql.store import Postgresql as Rows
 from chaosblink.products.postgresql.sweeper import own_sweeper
 from chaosblink.products.redis.store import Redis as Lists
 from chaosblink.products.vault.store import Vault as Secrets
-from chaosblink.runs.control import TooSlow
 
 OUR_STORES = ("postgresql", "vault", "redis-1", "redis-2", "redis-3")
 SHIPPED = {"postgresql": Rows, "vault": Secrets, "redis": Lists}
@@ -36,10 +35,6 @@ SWEEPER = own_sweeper()
 _STOCK = ["postgresql/psycopg_pool", "postgresql/SQLAlchemy", "redis-1/redis-py", "vault/hvac"]
 _STOCK += [f"redis-{number}/redis-py+Sentinel" for number in (1, 2, 3)]
 CLIENTS = {path: partial(applications.client, path) for path in _STOCK}
-
-
-class Overloaded(TooSlow):
-    """A whole round starved the machine. A run now goes on at the lightest load instead."""
 
 
 def focus_paths(component: str, redis_set: int, whole_node: bool = False) -> list[PathSpec]:

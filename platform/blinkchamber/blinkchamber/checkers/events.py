@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import EVENT_READS, HISTORY, T0, TIMELINE, Round
 
@@ -119,7 +119,7 @@ LATE = "delivery:"
 """Reasons of operations whose event was written and not seen delivered within the deadline."""
 
 
-@checks(HISTORY, TIMELINE, T0, timing=True)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE, has_formula=True)
 def events_arrive(recorded: Round, bound: float | None) -> Finding:
     """Every event of the round arrived within `bound` ms; without a bound, within what the live settings allow.
 

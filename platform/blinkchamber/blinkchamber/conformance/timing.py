@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import pytest
 
 from chaosblink.judgement.checkers.windows import Span, covered
-from chaosblink.judgement.slowness import Slowness
+from chaosblink.judgement.slowness import Slowness, extended
 from chaosblink.observer import machine
 from chaosblink.platforms.kubernetes.names import in_pod
 
@@ -43,7 +43,7 @@ def require_in_time(waits: list[Span], bound_ms: float, slowness: Slowness) -> N
     if longest_ms <= bound_ms:
         return
     late = f"{longest_ms:.0f} ms, and {bound_ms:g} ms are allowed"
-    if any(end - start - covered(slow, start, end) > bound_ms * 1e6 for start, end in waits):
+    if any((end - start) / 1e6 > extended(bound_ms, covered(slow, start, end) / 1e6) for start, end in waits):
         raise AssertionError(late)
     worst = max(value for _, value in slowness.curve())
     pytest.skip(f"{NOT_TIMED}the machine was slow (work took up to {worst:.1f} times as long): {late}")

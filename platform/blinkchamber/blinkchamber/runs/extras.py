@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import sys
 from contextlib import AbstractContextManager
 from functools import cached_property
@@ -65,9 +64,8 @@ class PlatformExtras(Extras):
     def ca_file(self) -> str:
         return str(self.target.ca_file)
 
-    def takes_arrivals(self, spare_cores: float) -> bool:
-        # kind needs three cores even without them. These are the node's cores: the run's pod may use only one.
-        return self.target.kind == "local" or (len(os.sched_getaffinity(0)) > 3 and spare_cores >= 1)
+    def takes_arrivals(self, spare_cores: float) -> bool:  # noqa: ARG002
+        return True
 
     def services(self) -> Services:
         return self.target.services() | routes.services_of_users(self.target)

@@ -10,10 +10,9 @@ import psutil
 from chaosblink.history import Event
 from chaosblink.judgement.slowness import SMOOTHED_NS, Slowness
 from chaosblink.observer.machine import waited_us
+from chaosblink.runs.false_start import SATURATED
 from chaosblink.runs.watch import Tail
 
-SATURATED = 0.75
-"""The machine is saturated if tasks wait for a CPU for more than this share of the time."""
 LEAST_IDLE = 0.15
 """It is also saturated if its cores are idle for less than this share of the time."""
 SLOWER = 1.5

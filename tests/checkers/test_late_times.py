@@ -1,4 +1,4 @@
-"""The stretches in which a machine was slow do not count towards a time. Everything else counts as it is."""
+"""One table judges every time: a slow machine excuses up to twice a bound, and 10 s of timeouts."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from chaosblink.history import MACHINE, STOLEN, Event, FinalRead
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.rounds import ADDED, HISTORY, Round
 from chaosblink.judgement.machine import REFERENCE_US
-from chaosblink.judgement.not_timed import NORMAL_AGAIN
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import Run, RunExperiment
-from chaosblink.judgement.slowness import CONTROL, LIGHTEST, NOT_RECOVERED, RECOVERED, TOO_SLOW, WATCHED, Slowness
+from chaosblink.judgement.reruns import is_late
+from chaosblink.judgement.slowness import WATCHED, Slowness
 from chaosblink.judgement.verdicts import Verdict, judge_experiment, still_disturbed
 from chaosblink.report import chart_round
 from tests.synthetic_history import T0, a_round, history, role
@@ -36,10 +36,15 @@ NONE_LOST = promise("durability", 0, "writes", stores="under-fault", copies={"po
 NORMAL, ONE_CHANGE = promise("normal_service", 0, "clients"), promise("failover", 1, "leader changes")
 
 
-def machine(slow: tuple[float, float] = (0, 0), work: float = 3.8, usual: float = 1.0) -> list[Event]:
+def machine(
+    slow: tuple[float, float] = (0, 0), work: float = 3.8, usual: float = 1.0, idle: float = 0.2
+) -> list[Event]:
     """Samples of a machine whose work takes `work` times as long between these seconds after the fault."""
     paces = {quarter / 4: work if slow[0] <= quarter / 4 < slow[1] else usual for quarter in range(-48, 160)}
-    return [Event(T0 + int(at * SECOND), MACHINE, {"work_us": pace * REFERENCE_US}) for at, pace in paces.items()]
+    return [
+        Event(T0 + int(at * SECOND), MACHINE, {"work_us": pace * REFERENCE_US, "idle": idle})
+        for at, pace in paces.items()
+    ]
 
 
 def cpu(instance: str, percent: float) -> list[Event]:
@@ -47,12 +52,11 @@ def cpu(instance: str, percent: float) -> list[Event]:
     return [Event(T0 + second * SECOND, "cpu", data) for second in range(*ALWAYS)]
 
 
-def recorded(events: Iterable[Event], *after: tuple[Any, float], control: str = "", **settings: Any) -> Round:
+def recorded(events: Iterable[Event], *after: tuple[Any, float], **settings: Any) -> Round:
     """A round of 40 s after the fault, which ends in successes unless `after` lasts that long."""
     rest = ("ok", 40 - sum(seconds for _, seconds in after))
     operations = history([("ok", 12), *after, rest], PATH, 100, T0 - 12 * SECOND)
-    facts = {WATCHED: True, NORMAL_AGAIN: True, "paths": {PATH: {"interval_ms": 100, "deadline_ms": 2000}}}
-    facts |= {CONTROL: {"at": T0 + 7 * SECOND, "outcome": control}} if control else {}
+    facts = {WATCHED: True, "normal_again": True, "paths": {PATH: {"interval_ms": 100, "deadline_ms": 2000}}}
     return a_round(operations, events, **facts | settings)
 
 
@@ -83,8 +87,39 @@ def test_a_late_time_is_not_timed_only_if_the_machine_was_slow_meanwhile(events:
     assert (found.verdict, round(found.measured["max"], -2)) == (verdict, 9000)
 
 
-def test_a_good_time_counts_on_a_slow_machine() -> None:
-    assert judged(BACK, recorded(machine(ALWAYS), ("fail", 5))).verdict == "pass"
+@pytest.mark.parametrize(
+    ("away_s", "work", "idle", "verdict", "too_small"),
+    [
+        (5.9, 9, 0, "pass", None),
+        (6.1, 3, 0, "not timed", None),
+        (11.9, 3, 0.2, "not timed", None),
+        (12.1, 3, 0.2, "fail", None),
+        (30, 9, 0.1, "fail", None),
+        (12.1, 3, 0, "not timed", True),
+        (6.1, 1, 0, "fail", None),
+        (30, 1, 0, "fail", None),
+    ],
+)
+def test_the_table(away_s, work, idle, verdict, too_small):
+    found = judged(BACK, recorded(machine(ALWAYS, work, idle=idle), ("fail", away_s)))
+    assert (found.verdict, found.measured.get("too_small")) == (verdict, too_small)
+
+
+@pytest.mark.parametrize(("full_s", "verdict"), [(9, "fail"), (11, "not timed")])
+def test_a_machine_is_too_small_only_without_idle_cpu_for_most_of_the_outage(full_s, verdict):
+    events = machine(ALWAYS, idle=0)
+    for event in events:
+        event.data["idle"] = 0.3 if T0 + full_s * SECOND < event.at < T0 + 20 * SECOND else 0
+    assert judged(BACK, recorded(events, ("fail", 20))).verdict == verdict
+
+
+@pytest.mark.parametrize(("back_s", "verdict"), [(14, "pass"), (25, "not timed"), (31, "fail"), (None, "fail")])
+def test_the_time_to_redundancy_follows_the_table(back_s, verdict):
+    answers = {1: False} | ({back_s: True} if back_s else {})
+    data = {"component": "postgresql"}
+    events = [Event(T0 + at * SECOND, "redundant", data | {"redundant": ok}) for at, ok in answers.items()]
+    made = recorded([*machine(ALWAYS), *events], redundant_ms=back_s and 1000 * back_s)
+    assert judged(promise("redundancy", 15000, "ms"), made).verdict == verdict
 
 
 def test_an_outage_that_is_too_long_even_without_the_slow_stretch_is_broken() -> None:
@@ -105,29 +140,29 @@ def test_a_stall_of_the_clients_is_left_out_too(ends_s: int, verdict: str) -> No
     assert judged(BACK, recorded([stall], ("fail", 7))).verdict == "fail"
 
 
-@pytest.mark.parametrize("control", ["", RECOVERED, TOO_SLOW])
-def test_a_slow_failure_detector_is_broken_on_any_machine(control: str) -> None:
-    found = judged(BACK, recorded(machine(ALWAYS), ("fail", 14), control=control, detects_in_ms=12_000))
+@pytest.mark.parametrize("idle", [0.2, 0])
+def test_a_slow_failure_detector_is_broken_on_any_machine(idle: float) -> None:
+    found = judged(BACK, recorded(machine(ALWAYS, idle=idle), ("fail", 14), detects_in_ms=12_000))
     assert (found.verdict, found.why[-22:]) == ("fail", "r alone waits 12000 ms")
 
 
 @pytest.mark.parametrize(("least_ms", "verdict"), [(10_000, "fail"), (3000, "not timed")])
 def test_a_wait_in_the_servers_settings_is_not_explained_by_slow_cores(least_ms: int, verdict: str) -> None:
-    made = recorded(machine(ALWAYS), ("fail", 14), waits=[{"least_ms": least_ms}], held_until=T0 + 30 * SECOND)
+    made = recorded(machine(ALWAYS), ("fail", 11), waits=[{"least_ms": least_ms}], held_until=T0 + 30 * SECOND)
     assert judged(BACK, made).verdict == verdict
 
 
-@pytest.mark.parametrize("control", ["", RECOVERED, TOO_SLOW])
-def test_a_lost_write_is_broken_on_any_machine(control: str) -> None:
-    made = recorded(machine(ALWAYS), ("fail", 3), control=control)
+@pytest.mark.parametrize("idle", [0.2, 0])
+def test_a_lost_write_is_broken_on_any_machine(idle: float) -> None:
+    made = recorded(machine(ALWAYS, idle=idle), ("fail", 3))
     stored = [op.id for op in made.operations if op.outcome == "ok"][:-1]
     made.final_reads = [FinalRead("postgresql", "postgresql-1", "primary", T0, stored)]
     assert judged(NONE_LOST, made).verdict == "fail"
 
 
-@pytest.mark.parametrize("control", ["", RECOVERED, TOO_SLOW])
-def test_data_that_was_not_read_is_unknown_on_any_machine(control: str) -> None:
-    assert judged(NONE_LOST, recorded(machine(ALWAYS), ("fail", 3), control=control)).verdict == "unknown"
+@pytest.mark.parametrize("idle", [0.2, 0])
+def test_data_that_was_not_read_is_unknown_on_any_machine(idle: float) -> None:
+    assert judged(NONE_LOST, recorded(machine(ALWAYS, idle=idle), ("fail", 3))).verdict == "unknown"
 
 
 @pytest.mark.parametrize("name", ["sessions", "single_leader", "failover"])
@@ -145,9 +180,19 @@ def test_where_no_operation_may_fail_the_timeouts_of_a_slow_stretch_do_not_count
     assert judged(NONE_FAILS, timing_out(recorded(machine(slow), ("ok", 10), ("fail", 2)))).verdict == verdict
 
 
-@pytest.mark.parametrize(("control", "verdict"), [("", "fail"), (NOT_RECOVERED, "fail"), (RECOVERED, "not timed")])
-def test_prompt_errors_are_broken_unless_they_stop_at_the_lightest_load(control: str, verdict: str) -> None:
-    assert judged(NONE_FAILS, recorded(machine(ALWAYS), ("ok", 4), ("fail", 4), control=control)).verdict == verdict
+@pytest.mark.parametrize(("seconds", "verdict"), [(7.5, "not timed"), (8.5, "fail")])
+def test_a_slow_machine_excuses_ten_seconds_of_timeouts(seconds, verdict):
+    found = judged(NONE_FAILS, timing_out(recorded(machine(ALWAYS), ("ok", 4), ("fail", seconds))))
+    assert found.verdict == verdict
+    assert is_late("fail", found.measured, "steady")
+
+
+@pytest.mark.parametrize("idle", [0.2, 0])
+@pytest.mark.parametrize("about", [NONE_FAILS, replace(BACK, bound=0)])
+def test_nothing_excuses_prompt_errors(about, idle):
+    found = judged(about, recorded(machine(ALWAYS, idle=idle), ("ok", 4), ("fail", 4)))
+    assert found.verdict == "fail"
+    assert not is_late("fail", found.measured, about.checker)
 
 
 @pytest.mark.parametrize(("pause_s", "verdict"), [(1, "not timed"), (10, "fail")])
@@ -167,9 +212,9 @@ def test_the_wait_for_a_failover_excuses_no_prompt_error_of_another_store(served
     assert judged(promise("steady", 0, "writes", paths=[other]), made).verdict == verdict
 
 
-@pytest.mark.parametrize("control", ["", RECOVERED])
-def test_every_fifth_operation_failing_for_good_is_broken_on_a_slow_machine(control: str) -> None:
-    made = recorded(machine(ALWAYS), *[("fail", 0.1), ("ok", 0.4)] * 79, control=control)
+@pytest.mark.parametrize("idle", [0.2, 0])
+def test_every_fifth_operation_failing_for_good_is_broken_on_a_slow_machine(idle: float) -> None:
+    made = recorded(machine(ALWAYS, idle=idle), *[("fail", 0.1), ("ok", 0.4)] * 79)
     assert [judged(each, made).verdict for each in (NONE_FAILS, NORMAL)] == ["fail", "fail"]
 
 
@@ -178,10 +223,9 @@ def test_a_timeout_at_the_very_end_of_a_slow_round_is_lateness() -> None:
     assert judged(BACK, made).verdict == "not timed"
 
 
-@pytest.mark.parametrize(("control", "verdict"), [("", "fail"), (NOT_RECOVERED, "fail"), (TOO_SLOW, "unknown")])
-def test_service_that_never_returns_is_broken_while_cpu_is_left(control: str, verdict: str) -> None:
-    made = recorded(machine(ALWAYS), ("fail", 40), control=control, **{NORMAL_AGAIN: False})
-    assert [judged(each, made).verdict for each in (BACK, NORMAL)] == [verdict, verdict]
+def test_service_that_never_returns_is_broken_while_cpu_is_left() -> None:
+    made = timing_out(recorded(machine(ALWAYS), ("fail", 40), normal_again=False))
+    assert [judged(each, made).verdict for each in (BACK, NORMAL)] == ["fail", "fail"]
 
 
 @pytest.mark.parametrize(("slow", "verdict"), [((-12, -6), "not timed"), ((0, 6), "fail")])
@@ -191,17 +235,10 @@ def test_the_first_samples_stand_for_the_logins_between_two_experiments(slow: An
     assert judged(NORMAL, timing_out(made)).verdict == verdict
 
 
-def test_a_round_that_needed_the_lightest_load_keeps_no_time() -> None:
-    made = recorded(machine(ALWAYS), ("fail", 5), control=RECOVERED)
+def test_a_recorded_round_that_dropped_its_load_keeps_a_good_time() -> None:
+    made = recorded(machine(ALWAYS), ("fail", 5), control={"at": T0 + 7 * SECOND, "outcome": "recovered"})
     made.operations = [op for n, op in enumerate(made.operations) if op.start < T0 + 7 * SECOND or n % 8 == 0]
-    assert [judged(each, made).verdict for each in (BACK, NORMAL)] == ["not timed", "not timed"]
-
-
-def test_a_round_that_began_at_the_lightest_load_checks_the_data_and_keeps_no_time() -> None:
-    made = recorded(machine(), ("fail", 3), pace=LIGHTEST)
-    stored = [op.id for op in made.operations if op.outcome == "ok"]
-    made.final_reads = [FinalRead("postgresql", "postgresql-1", "primary", T0, stored)]
-    assert [judged(each, made).verdict for each in (BACK, NONE_LOST)] == ["not timed", "pass"]
+    assert [judged(each, made).verdict for each in (BACK, NORMAL)] == ["pass", "pass"]
 
 
 def with_latency(made: Round, before_ms: int, after_ms: int) -> Round:
@@ -217,16 +254,16 @@ def with_latency(made: Round, before_ms: int, after_ms: int) -> Round:
         (machine(), False, 20, "fail"),
         (machine((0, 8)), True, 20, "fail"),
         (machine(ALWAYS), False, 20, "fail"),
-        (machine((5, 40)), True, 20, "not timed"),
+        (machine((5, 40)), True, 250, "not timed"),
         (machine(), True, 400, "pass"),
-        (machine((-12, 0)), True, 400, "not timed"),
+        (machine((-12, 0)), True, 400, "pass"),
     ],
     ids=["calm", "slow in the outage", "slow throughout", "slower at the end", "within its tolerance", "slow before"],
 )
-def test_a_platform_that_stays_slow_is_never_kept(
+def test_a_slow_machine_doubles_the_tolerance_for_latency(
     events: Any, normal_again: bool, before_ms: int, verdict: str
 ) -> None:
-    made = with_latency(recorded(events, ("fail", 3), **{NORMAL_AGAIN: normal_again}), before_ms, 1200)
+    made = with_latency(recorded(events, ("fail", 3), normal_again=normal_again), before_ms, 1200)
     assert judged(NORMAL, made).verdict == verdict
 
 
@@ -251,17 +288,22 @@ def test_a_thin_recording_or_a_missing_file_is_unknown_on_a_slow_machine(away_s:
     assert [judged(BACK, each).verdict for each in (slow, damaged)] == ["unknown", "unknown"]
 
 
-@pytest.mark.parametrize("away_s", [3, 30])
-def test_a_slow_round_is_repeated_if_the_rates_are_lower_now_whatever_it_found(
-    away_s: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(promises, "of_run", lambda _: [BACK])
-    stall = Event(T0, "tick", {"late": 400 * MS})
-    tries = [(machine(), 2), (machine(ALWAYS), 2), ([*machine(ALWAYS), stall], 4), ([*machine(), stall], 4)]
-    rounds = [replace(recorded(each, ("fail", away_s), pace=pace), number=n) for n, (each, pace) in enumerate(tries, 1)]
-    run = Run(Path(), {"rates": {"pace": 4}}, experiments=[RunExperiment(EXPERIMENT, rounds)])
-    assert still_disturbed(run) == [2, 4]
-    assert still_disturbed(replace(run, facts={"rates": {"pace": 4, "load": 50}})) == [4]
+@pytest.mark.parametrize(
+    ("about", "away_s", "stall_ms", "verdict"),
+    [
+        (BACK, 3, 2000, "pass"),
+        (BACK, 5.8, 400, "pass"),
+        (BACK, 30, 2000, "fail"),
+        (NONE_FAILS, 0, 400, "pass"),
+        (NONE_FAILS, 0, 2000, "not timed"),
+    ],
+)
+def test_a_round_is_repeated_if_our_clients_could_have_missed_a_breach(about, away_s, stall_ms, verdict, monkeypatch):
+    monkeypatch.setattr(promises, "of_run", lambda _: [about])
+    made = recorded([*machine(ALWAYS), Event(T0 + 9 * SECOND, "tick", {"late": stall_ms * MS})], ("fail", away_s))
+    assert judged(about, made).verdict == verdict
+    repeated = still_disturbed(Run(Path(), experiments=[RunExperiment(EXPERIMENT, [made])]))
+    assert repeated == [made.number] * (verdict == "not timed")
 
 
 def test_the_chart_of_a_round_shows_when_the_machine_was_slow() -> None:

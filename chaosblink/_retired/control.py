@@ -6,9 +6,9 @@ import time
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from chaosblink.judgement.slowness import CONTROL, NOT_RECOVERED, RECOVERED, TOO_SLOW
+from chaosblink._retired.gauge import Gauge, Usage
+from chaosblink._retired.judgement import CONTROL, NOT_RECOVERED, RECOVERED, TOO_SLOW
 from chaosblink.platforms import PlatformError
-from chaosblink.runs.gauge import Gauge, Usage
 from chaosblink.runs.streams import waited_in_vain
 
 CONTROL_S = 60.0
@@ -25,6 +25,10 @@ class TooSlow(PlatformError):
             f"this machine cannot carry the platform: work takes {slowness:.1f} times as long as on the reference "
             "machine, and no CPU is left"
         )
+
+
+class Overloaded(TooSlow):
+    """A whole round starved the machine."""
 
 
 class _Clients(Protocol):

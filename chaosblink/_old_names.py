@@ -1,0 +1,102 @@
+"""Keeps the engine's retired names working, with a warning. Their code is in `_retired/`, and is loaded on demand."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import sys
+import warnings
+from collections.abc import Callable, Sequence
+from functools import partial
+from importlib.abc import Loader
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import ModuleType
+from typing import Any
+
+MODULES = {f"chaosblink.runs.{name}": name for name in ("control", "extra_time", "gauge")}
+"""Whole modules, and their files in `_retired/`."""
+NAMES = {
+    "chaosblink.companions.companion": ("adaptation", "Companion.lighten"),
+    "chaosblink.judgement.machine": ("early_rounds", "allowance wants_repeat without_slow"),
+    "chaosblink.judgement.not_timed": (
+        "judgement",
+        "ABOUT_LEADERS ABOUT_SERVICE CONTROLS NORMAL_AGAIN NORMAL_SERVICE ON_ANY_MACHINE given_up slow_for_long",
+    ),
+    "chaosblink.judgement.reruns": ("judgement", "ABOUT_LEADERS"),
+    "chaosblink.judgement.slowness": ("judgement", "CONTROL LIGHTEST NOT_RECOVERED RECOVERED TOO_SLOW"),
+    "chaosblink.judgement.verdicts": ("judgement", "FROM_T0"),
+    "chaosblink.runs.hold": ("judgement", "ABOUT_OUTAGES"),
+    "chaosblink.runs.rates": ("adaptation", "LIGHTEST MOST_CHANGES lower pace_at rise"),
+    "chaosblink.runs.round": ("adaptation", "RoundUnderWay.control"),
+    "chaosblink.runs.streams": (
+        "adaptation",
+        "STARVES_FOR_S Streams.follow_machine Streams.gauge Streams.lighten Streams.outdated Streams.starves "
+        "Streams.usage",
+    ),
+}
+"""For a present module, a file in `_retired/`, and the names and members that have gone there."""
+
+
+def _retired(name: str, file: str) -> ModuleType:
+    warnings.warn(f"{name} is retired: see docs/upgrading.md", DeprecationWarning, stacklevel=3)
+    return importlib.import_module(f"chaosblink._retired.{file}")
+
+
+def _name(module: str, own: Callable[[str], Any] | None, name: str) -> Any:
+    """Return a retired name; this is the module's `__getattr__`, ahead of its own."""
+    file, names = NAMES[module]
+    if name in names.split():
+        return getattr(_retired(f"{module}.{name}", file), name)
+    if own:
+        return own(name)
+    raise AttributeError(f"module {module!r} has no attribute {name!r}")
+
+
+class _Member:
+    """A retired method or property, which the class of the same name in `_retired/` provides."""
+
+    def __init__(self, module: str, owner: str, name: str) -> None:
+        self._path = module, owner, name
+
+    def __get__(self, instance: object, kind: type) -> Any:
+        module, owner, name = self._path
+        namesake = getattr(_retired(".".join(self._path), NAMES[module][0]), owner)
+        return vars(namesake)[name].__get__(instance, kind)
+
+
+class _Alias(Loader):
+    """Imports a retired module by its old name."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = _retired(module.__name__, MODULES[module.__name__])
+
+
+class Completing(SourceFileLoader):
+    """Imports a present module as usual, and then gives it what earlier releases offered there."""
+
+    @classmethod
+    def completes(cls, name: str) -> bool:
+        """Return whether a module has lost names."""
+        return name in NAMES
+
+    @classmethod
+    def find_spec(cls, name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
+        """Claim the retired modules, and those that have lost names."""
+        if name in MODULES:
+            return ModuleSpec(name, _Alias())
+        spec = PathFinder.find_spec(name, path) if cls.completes(name) else None
+        if spec and isinstance(spec.loader, SourceFileLoader):
+            spec.loader = cls(name, spec.loader.path)
+        return spec
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Run the module, and add its retired names and members."""
+        super().exec_module(module)
+        if (name := module.__name__) in NAMES:
+            vars(module)["__getattr__"] = partial(_name, name, vars(module).get("__getattr__"))
+            for owner, member in (path.split(".") for path in NAMES[name][1].split() if "." in path):
+                setattr(getattr(module, owner), member, _Member(name, owner, member))
+
+
+if os.environ.get("CHAOSBLINK_OLD_NAMES") != "off":
+    sys.meta_path.insert(0, Completing)

@@ -1,0 +1,68 @@
+"""Judges the late times of rounds that were recorded before the machine was watched throughout."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from math import inf
+
+from chaosblink.history import Operation
+from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
+from chaosblink.judgement.checkers.coverage import disturbance, stalled_ms, stalls
+from chaosblink.judgement.checkers.finding import Finding
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.windows import Span, covered, joined
+from chaosblink.judgement.machine import measured
+from chaosblink.judgement.not_timed import Check
+from chaosblink.judgement.promises import Promise
+
+
+def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check) -> Finding:
+    """Judge a late time by the rule of earlier releases: the machine's speed before the fault extends the bound."""
+    (factor, why), bound = allowance(recorded), promise.bound
+    if bound is None or late.measured is None:  # without a figure, service never returned
+        return late
+    # A bound of 0 counts failed operations, so we extend each operation's time limit instead.
+    stalled = stalled_ms(recorded, late.measured if bound else inf)
+    reasons = " and ".join(filter(None, (why, f"our clients stood still for {stalled:g} ms" if stalled else "")))
+    if not reasons:
+        return late
+    most = bound * factor + stalled if bound else 0
+    if check(recorded if bound else without_slow(recorded, factor), most).verdict != "pass":
+        return replace(late, why=f"{late.why}; {reasons}, which does not explain it")
+    explained = f"up to {most:.0f} {promise.unit}" if bound else "one moment of missed deadlines"
+    return Finding("not timed", late.measured, f"{late.why}; {reasons}, which explains {explained}")
+
+
+def allowance(recorded: Round) -> tuple[float, str]:
+    """Return the factor by which the machine extends a bound, and why. A time within it is not timed, not broken."""
+    machine = measured(recorded)
+    return (machine.stretch, str(machine)) if machine else (1.0, "")
+
+
+def wants_repeat(recorded: Round) -> bool:
+    """Return whether our clients fell behind. The round is then retried, whether it passed or failed."""
+    return bool(disturbance(recorded))
+
+
+def without_slow(recorded: Round, stretch: float) -> Round:
+    """Return the round with the operations excused that timed out during one brief slowdown of the machine."""
+    stalled = stalls(recorded)
+    excused = [op.id for client in recorded.clients.values() for op in _slowed(client, stretch, stalled)]
+    return replace(recorded, excused=frozenset(excused))
+
+
+def _slowed(client: Client, stretch: float, stalled: list[Span]) -> list[Operation]:
+    """Return the late operations of a client that the machine explains.
+
+    None is excused if together they took longer than the limit times `stretch`, not counting stalls. Otherwise an
+    operation is excused if it overlaps a slow but answered operation, or if stalls took half of its limit. Without
+    either sign of a slow machine, the server is to blame.
+    """
+    limit = client.limit_ms * 1e6
+    late = [op for op in client.operations if op.reason == TOO_SLOW or "deadline" in op.reason]
+    spans = joined((op.start, op.end) for op in late)
+    if not late or sum(end - start - covered(stalled, start, end) for start, end in spans) > limit * stretch:
+        return []
+    answered = [op for op in client.operations if op.outcome == "ok" or op.reason == TOO_SLOW]
+    slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit / stretch)
+    return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit / 2]

@@ -1,0 +1,67 @@
+"""The content of round.json."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, TypedDict
+
+
+class PathFacts(TypedDict, total=False):
+    """How a path was probed. It is in `focus` if it measures the fault."""
+
+    interval_ms: float
+    deadline_ms: float
+    limit_ms: float
+    focus: bool
+
+
+class RoundFacts(TypedDict, total=False):
+    """What a round did. Any key may be missing if the round ended early, or an earlier release recorded it."""
+
+    # The plan: see `runs.plan.PlannedRound`.
+    experiment: str
+    round: int
+    folder: str
+    seed: int
+    set: int
+    delay_ms: int
+    command: str
+    repeats: int | None
+    false_starts: Sequence[str]
+
+    # The platform before the fault.
+    wall: str
+    monotonic_ns: int
+    component: str
+    led: str
+    one_set: bool  # the servers' names then need not tell their set
+    bounds: dict[str, Any]  # by component: the outage that its live settings allow
+    waits: list[dict[str, Any]]
+    detects_in_ms: float
+
+    # The clients.
+    paths: dict[str, PathFacts]
+    patient_paths: list[str]
+    under_load: bool
+    load: str
+    pace: int
+    logins: str
+    machine_watched: bool  # rounds without it are judged by the rule of their own release
+
+    # The result.
+    selector: str
+    victims: list[str]
+    held_until: int | None  # added from hold.json when the round is loaded
+    redundant_ms: float | None
+    normal_again: bool
+    in_doubt_since: int
+    not_back: list[str]
+    residue: list[str]
+    ended_early: str
+    not_begun: bool
+
+    # Only earlier releases wrote these.
+    control: dict[str, Any]  # `at` (ns) when the round dropped its load, and the `outcome`
+    described: bool
+    disturbed_threshold: float
+    toolkit: bool
