@@ -75,7 +75,7 @@ def _problems(one: RoundFigures) -> list[str]:
         "{}. What it would tell is unknown.": ", ".join(one.missing),
         "started again, because of the machine: {}.": "; ".join(one.false_starts),
         "ended early: {}.": one.recorded.settings.get("ended_early") or _why_stopped(one.journal),
-        "{}. A good time in it proves nothing; a late time and lost data count.": one.disturbed,
+        "{}. Its results count, unless the clients could have missed a breach.": one.disturbed,
         "left behind by the fault: {}.": "; ".join(one.residue),
     }
     problems = [text.format(what) for text, what in told.items() if what]

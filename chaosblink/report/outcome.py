@@ -77,7 +77,7 @@ def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
     let_pass |= {name: f"Known until {waiver.until} ({waiver.reason})" for name, waiver in known.items()}
 
     counts = _AMISS if options.get("strict") else (FAIL, UNKNOWN)
-    too_slow = [row for row in verdicts if _too_slow(row, checkers)]
+    too_slow = [row for row in verdicts if _too_slow(row, checkers, bool(options.get("slow_machine")))]
     failing = [row for row in verdicts if (word_of(row) in counts or row in too_slow) and key(row) not in let_pass]
     others = [*stored.failures, *_expired(stored.known, day), *([] if too_slow else _unjudged(verdicts, missing))]
     own = [_row(each) for each in others]
@@ -88,7 +88,7 @@ def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
     if too_slow and not _judged(verdicts):
         said = "the machine was too slow to judge anything"
     elif too_slow:
-        said += "; the machine was too slow to go on"
+        said += "; the machine was too slow for this platform"
     elif word == "INCONCLUSIVE" and failing:
         said += ", and a strict run needs every time"
     if known:
@@ -134,8 +134,10 @@ def _code(failing: list[Row], others: list[Failure], too_slow: bool) -> int:
     return BROKEN if failing else min((each.code for each in others), default=0)
 
 
-def _too_slow(row: Row, checkers: Mapping[str, str]) -> bool:
-    """Return whether the machine kept the run from a fault, or from a check of the data."""
+def _too_slow(row: Row, checkers: Mapping[str, str], late_may_pass: bool) -> bool:
+    """Return whether the machine was too small to judge a time, to reach a fault, or to check the data."""
+    if word_of(row) == NOT_TIMED and row["measured"].get("too_small"):
+        return not (late_may_pass and reruns.is_late(FAIL, row["measured"], checkers.get(row["promise"])))
     needed = row["promise"] == MACHINE_CARRIES or checkers.get(row["promise"]) in (_PROOF, *LOSSES)
     return needed and word_of(row) == NOT_TIMED
 

@@ -207,8 +207,7 @@ class Session:
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]
-        storm = any(each.storm_s for each in possible)
-        self._rates = _rates(target, folder, progress, options.load, storm) if possible else rates.Rates()
+        self._rates = _rates(target, folder, progress, options.load) if possible else rates.Rates()
         load = self._rates.facts() if possible else {}
         self.folder = run_folder.create(target, facts, folder=folder, facts=load)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
@@ -321,15 +320,11 @@ class Session:
         self._progress(f"{ended.experiment}: round {ended.round} ended early: {why}; repeat it with: {ended.command}")
 
 
-def _rates(
-    target: Target, folder: Path | None, progress: Progress, load: str | None = None, storm: bool = False
-) -> rates.Rates:
+def _rates(target: Target, folder: Path | None, progress: Progress, load: str | None = None) -> rates.Rates:
     """Choose a run's rates. A confirming run keeps those of the first, so that a failure never lightens the load."""
     if folder and folder.name.endswith(reruns.AGAIN):
         return rates.of_run(folder.with_name(folder.name.removesuffix(reruns.AGAIN)))
     found = costs.measured_rates(target, progress)
-    if storm and found.pace > rates.HALF:  # fewer logins would not fit between two waves
-        found = found.at(rates.HALF)
     if load is not None:
         number, is_share = rates.read_load(load)
         most = capacity.measured(target, progress) if is_share else None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import threading
 import time
+from pathlib import Path
 
 from chaoslib.exceptions import ActivityFailed
 
@@ -13,10 +14,12 @@ from chaosblink.components import store_for
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S, inject
-from chaosblink.injection.journal import mark
+from chaosblink.injection.journal import ROUND, mark
+from chaosblink.judgement.checkers.storm import IN_A_ROW
 from chaosblink.platforms import PlatformError, Target, in_cluster, open_target
 from chaosblink.platforms.holding import holding
 from chaosblink.platforms.selectors import SEED
+from chaosblink.runs import rates
 from chaosblink.runs.storm_plan import Wave, draw, left_out, victims_of
 
 __all__ = ["storm"]
@@ -60,7 +63,8 @@ def _carry_out(target: Target, wave: Wave, recovers_within: float = RECOVERS_S) 
         mark("mark", {"text": amiss, "recovered": False})
         raise ActivityFailed(f"after wave {wave.number}: {amiss}")
     mark("mark", {"text": f"recovered from wave {wave.number}", "recovered": True})
-    _pause(CALM_S)
+    login = rates.of_run(Path(os.environ[ROUND]).parents[1]).paths.get(rates.LOGIN) if ROUND in os.environ else None
+    _pause(max(CALM_S, IN_A_ROW * login.interval_ms / 1000 if login else 0))
 
 
 def _pause(seconds: float) -> None:

@@ -93,7 +93,7 @@ def test_people_keep_arriving_and_each_one_is_accounted_for(tmp_path: Path) -> N
         scene.people(lambda each: each.outcome == "behind")
         assert read_events(tmp_path / "timeline.jsonl")[-1].kind == "tick"
 
-        scene.load.lighten()
+        process.send_signal(signal.SIGUSR1)
         scene.people(lambda each: each.rate == 2)
 
 

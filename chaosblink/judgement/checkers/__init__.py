@@ -39,6 +39,7 @@ def checker(name: str) -> Checker:
 
 def __getattr__(name: str) -> Checker:
     """Let each checker be imported from here by its name, as in older releases."""
-    if name.startswith("_") or name not in _known():
+    is_module = name in (each.name for each in iter_modules(__path__))  # `_known` must not see it half imported
+    if name.startswith("_") or is_module or name not in _known():
         raise AttributeError(name)
     return _known()[name]
