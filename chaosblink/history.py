@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime, timedelta
@@ -236,7 +236,7 @@ class WallClock:
     monotonic_ns: int
 
     @classmethod
-    def of(cls, facts: dict[str, Any]) -> WallClock | None:
+    def of(cls, facts: Mapping[str, Any]) -> WallClock | None:
         """Return the clock of a round.json; None if it has none."""
         with suppress(KeyError, TypeError, ValueError):
             return cls(datetime.fromisoformat(facts["wall"]), int(facts["monotonic_ns"]))

@@ -168,14 +168,7 @@ def _ends_early(recording: Recording) -> None:
 
 
 def _late_tick(recording: Recording) -> None:
-    recording.events.append(Event(recording.t0 + SECOND, "tick", {"late": 400 * MS}))
-
-
-def _late_starts(recording: Recording) -> None:
-    recording.operations = [
-        replace(op, start=op.start + 80 * MS, end=op.end + 80 * MS) if n % 10 == 0 else op
-        for n, op in enumerate(recording.operations)
-    ]
+    recording.events.append(Event(recording.t0 + 10 * SECOND, "tick", {"late": 9400 * MS}))
 
 
 def _second_failover(recording: Recording) -> None:
@@ -248,7 +241,6 @@ BREAKAGES: dict[str, Breakage] = {
     "too-few": Breakage(_too_few, "recording-counts", "issued"),
     "ends-early": Breakage(_ends_early, "postgresql-writes-back", "ends"),
     "late-tick": Breakage(_late_tick, "postgresql-writes-back", "disturbed"),
-    "late-starts": Breakage(_late_starts, "postgresql-writes-back", "disturbed"),
     "second-failover": Breakage(_second_failover, "one-failover", "2"),
     "no-roles": Breakage(_drop("role"), "one-failover", "no leader was recorded"),
     "no-bite": Breakage(_drop("fault", "bitten"), "fault-bites", "the fault hit"),

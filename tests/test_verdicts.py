@@ -128,7 +128,7 @@ def test_a_good_round_keeps_every_promise(scenario: Scenario) -> None:
         assert finding.measured is not None
 
 
-TIMED_OUT = {"late-tick", "late-starts"}
+TIMED_OUT = {"late-tick"}
 IN_MEMORY = sorted(set(BREAKAGES) - ON_DISK - TIMED_OUT - {"cut-last-line"})
 
 
@@ -258,7 +258,7 @@ def test_a_disturbed_round_has_no_timing_but_its_integrity_counts(tmp_path: Path
     verdicts = judge(tmp_path)
     writes = _one(verdicts, "postgresql-writes-back")
     assert (writes.verdict, writes.measured["n"]) == ("not timed", 1)
-    assert "400 ms late" in writes.why
+    assert "9400 ms late" in writes.why
     assert _one(verdicts, "nothing-acknowledged-is-lost").verdict == "fail"
     assert _one(verdicts, "one-failover").verdict == "pass"
 

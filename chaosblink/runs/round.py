@@ -170,7 +170,7 @@ class RoundUnderWay:
                 fault = self._inject(toolkit)
             self._wait(fault)
         self._read(began.timestamp(), log_ends)
-        write_round(self._run, self._planned, self._experiment, **(self._facts | self._outcome(fault["bitten"])))
+        write_round(self._run, self._planned, self._experiment, self._facts | self._outcome(fault["bitten"]))
 
     def _prepare(self, writers: Companion, toolkit: Companion, weakened: bool) -> None:
         """Read the live settings, and wait until the platform is steady and every client is in normal service."""
@@ -386,7 +386,9 @@ def timed_from_its_end(run: Path, experiment: str) -> bool:
     return any(checker(each.checker).kind is Kind.RECOVERY or each.arguments.get("since") == "heal" for each in about)
 
 
-def write_round(run: Path, planned: PlannedRound, experiment: Experiment, **about: Any) -> None:
+def write_round(
+    run: Path, planned: PlannedRound, experiment: Experiment, found: RoundFacts | None = None, **about: Any
+) -> None:
     """Write round.json: what was planned, and the result."""
     facts = {**asdict(planned), "component": experiment.component, "led": components.store_for(experiment.component)}
-    (run / planned.folder / "round.json").write_text(json.dumps(facts | about, indent=1))
+    (run / planned.folder / "round.json").write_text(json.dumps({**facts, **(found or {}), **about}, indent=1))

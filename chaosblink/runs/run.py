@@ -313,7 +313,7 @@ class Session:
         """
         folder = self.folder / ended.folder
         folder.mkdir(parents=True, exist_ok=True)
-        write_round(self.folder, ended, chosen, **wholeness.not_begun(self._target, folder), ended_early=why)
+        write_round(self.folder, ended, chosen, wholeness.not_begun(self._target, folder), ended_early=why)
         events = read_events(folder / "timeline.jsonl")
         if ended.repeats and not any(event.data.get("event") == "bitten" for event in events):
             folder.rename(folder.with_name(f"without-fault-{ended.round:02d}"))

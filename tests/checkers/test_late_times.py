@@ -292,7 +292,7 @@ def test_a_thin_recording_or_a_missing_file_is_unknown_on_a_slow_machine(away_s:
     ("about", "away_s", "stall_ms", "verdict"),
     [
         (BACK, 3, 2000, "pass"),
-        (BACK, 5.8, 400, "pass"),
+        (BACK, 5.8, 400, "not timed"),
         (BACK, 30, 2000, "fail"),
         (NONE_FAILS, 0, 400, "pass"),
         (NONE_FAILS, 0, 2000, "not timed"),

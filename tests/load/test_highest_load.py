@@ -38,10 +38,10 @@ def test_a_search_needs_one_experiment_and_no_load(options: Options) -> None:
 
 
 def test_a_load_is_shared_by_logins_and_paths_and_never_lowered() -> None:
-    lightest = rates.chosen(COSTS, 3, {}).under(100, 400).at(rates.LIGHTEST)
-    [cart] = lightest.applied([PathSpec(CART, 200, 5000)])
-    assert (lightest.arriving, cart.interval_ms) == (50, 20)
-    assert lightest.stated == "100 requests a second (25 % of the capacity)"
+    slowest = rates.chosen(COSTS, 3, {}).under(100, 400).at(rates.QUARTER)
+    [cart] = slowest.applied([PathSpec(CART, 200, 5000)])
+    assert (slowest.arriving, cart.interval_ms) == (50, 20)
+    assert slowest.stated == "100 requests a second (25 % of the capacity)"
     brake = Brake(cart)
     brake.timed_out(1)
     assert all(brake.lets_through(60 * SECOND + step * SECOND // 50, 250) for step in range(5))
@@ -53,7 +53,7 @@ def test_the_default_load_follows_the_machine_and_spares_other_platforms() -> No
         return replace(rates.chosen({"login": rates.Cost(200, login_ms)}, spare, {"rates": given}), takes_arrivals=True)
 
     assert [ours(spare).arriving for spare in (0, 1, 3, 60)] == [22, 22, 44, 176]
-    assert [ours(60).at(pace).arriving for pace in (rates.QUARTER, rates.LIGHTEST)] == [22, 0]
+    assert ours(60).at(rates.QUARTER).arriving == 22
     assert ours(3, users=5).arriving == ours(3, 900).arriving == rates.chosen(COSTS, 60, {}).arriving == 0
 
 

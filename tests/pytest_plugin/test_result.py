@@ -72,8 +72,8 @@ def test_a_figure_that_was_not_measured_cannot_be_read(tmp_path, broken, figures
 @pytest.mark.parametrize(
     ("broken", "options", "raised"),
     [
-        ("late-starts", {}, pytest.skip.Exception),
-        ("late-starts", {"strict": True}, AssertionError),
+        ("late-tick", {}, pytest.skip.Exception),
+        ("late-tick", {"strict": True}, AssertionError),
         ("slow", {"slow_machine": True}, pytest.skip.Exception),
     ],
 )
@@ -87,7 +87,7 @@ def test_a_time_that_cannot_be_judged_skips_unless_the_run_is_strict(tmp_path, b
 
 
 def test_inside_a_strict_run_such_a_test_skips_because_the_outcome_decides(tmp_path):
-    verdicts = list(result(tmp_path, "late-starts", strict=True).verdicts.values())
+    verdicts = list(result(tmp_path, "late-tick", strict=True).verdicts.values())
     with pytest.raises(pytest.skip.Exception, match="not timed"):
         _ = Result(tmp_path, tmp_path / "index.html", verdicts).outage_s
 

@@ -23,7 +23,6 @@ from chaosblink.report import circumstances, known, summary
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.outcome import decide
 from chaosblink.runs import experiment, run
-from chaosblink.runs.control import TooSlow
 from chaosblink.runs.options import Options
 
 KILL, OTHER = "redis-master-kill", "vault-leader-kill"
@@ -72,6 +71,8 @@ CASES = {
     "interrupted": Case(130, "UNKNOWN", "it was interrupted", then="interrupt"),
     "error": Case(2, "UNKNOWN", "ended with an error", then="error"),
     "too slow": Case(2, "INCONCLUSIVE", "machine was too slow", {DATA: "unknown"}, SLOW, "stop"),
+    "too small": Case(2, "INCONCLUSIVE", "machine was too slow", UNTIMED | {"too_small": True}),
+    "too small, slow machine": Case(0, "INCONCLUSIVE", "not timed", UNTIMED | {"too_small": True}, SLOW),
     "too slow and broken": Case(1, "BROKEN", "machine was too slow", LOST, then="stop"),
     "known": Case(0, "BROKEN", "Known until 2999-01-01", LOST, listed(DATA), signs=True),
     "known and new": Case(1, "BROKEN", "still fails because", LOST | LATE, listed(DATA)),
@@ -92,7 +93,7 @@ def key(tmp_path_factory):
 
 def judged(recorded, chosen, _promises):
     words, ms = json.loads((recorded.folder / chosen.name / "found.json").read_text())
-    measured = {"rounds": [*range(ms, ms + 6)], "median": ms, "max": ms + 5, "n": 6}
+    measured = {"rounds": [*range(ms, ms + 6)], "median": ms, "max": ms + 5, "n": 6, "too_small": "too_small" in words}
     blank = verdicts.Verdict(chosen.name, "", "", "redis", 6000, None, "ms", measured, "pass", "as seen", [], "")
     return [replace(blank, promise=each, verdict=words.get(each, "pass")) for each in (TIME, DATA, FAULT)]
 
@@ -119,10 +120,10 @@ def ran(tmp_path, monkeypatch, key):
             run.write_round(folder, due[0], its)
             words = case.first if folder.name == name else case.second
             (folder / chosen / "found.json").write_text(json.dumps([words or {}, ms]))
-            if case.then == "stop":
-                raise TooSlow(9)
 
         def suite(session):
+            if case.then == "stop":
+                session._stop("this machine is too small")
             if case.then == "error":
                 raise PlatformError("gone")
             if case.then == "test fails" and session.folder.name == name:

@@ -39,7 +39,7 @@ class Round:
 
     @property
     def details(self) -> dict[str, Any]:
-        return self.recorded.settings
+        return dict(self.recorded.settings)
 
     @cached_property
     def operations(self) -> list[Operation]:
