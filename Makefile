@@ -80,7 +80,7 @@ helm: ## Unless Helm 4 is on PATH, put the pinned one into kind's cache for the 
 	@helm version --short 2>/dev/null | grep -q '^v[4-9]' || platform/kind/helm.sh || echo "the chart's tests will be skipped" >&2
 
 lock: $(TOX) ## Write constraints.txt after a dependency has changed; OPTIONS=--upgrade takes the newest versions
-	scripts/uv.sh pip compile --universal --python-version 3.11 --no-annotate --custom-compile-command 'make lock' \
+	scripts/uv.sh pip compile --universal --python-version 3.11 --no-annotate --refresh-package chaosblink --custom-compile-command 'make lock' \
 	  --all-extras pyproject.toml examples/mongodb/pyproject.toml scripts/tools.txt --output-file constraints.txt $(OPTIONS)
 
 $(TOX):
