@@ -7,6 +7,7 @@ import time
 from contextlib import suppress
 
 import httpx
+import pytest
 
 from blinkchamber.components.vault import HOST
 from blinkchamber.local.bring_up import set_up_vault
@@ -54,6 +55,7 @@ class Register:
             return client.request(method, path, json=body, headers=self._headers).raise_for_status()
 
 
+@pytest.mark.values("vault.product=openbao")
 def test_isolated_leader(trial: Trial) -> None:
     """A leader that is cut off from its peers steps down, calls itself a healthy standby, and serves old secrets."""
     trial.misconfigure("edge/start.sh", "GET /v1/sys/health", "GET /v1/sys/health?standbyok=true")

@@ -12,8 +12,10 @@ zitadel:
     DATABASE_MAX_OPEN_CONNS: "5" # ZITADEL's default is 10; on two cores, opening them delays the logins after a failover
 vault:
   enabled: true # false where Vault itself is installed beside this chart (platform/upstream)
-  product: openbao # or vault: HashiCorp Vault, whose program you install yourself (docs/guides/vault.md)
-  program: "" # the path of that program, if it is not `vault` on the PATH
+  # vault or openbao (docs/guides/vault.md). If it is empty, a new platform on this machine or on kind gets HashiCorp
+  # Vault. Helm by itself then runs OpenBao, because we publish no image with Vault.
+  product: ""
+  program: "" # the path of your own copy of Vault
   server:
     ha: {replicas: 3}
   setup: {enabled: true} # false: an operator runs `vault operator init`, as in the owner's document

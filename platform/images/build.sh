@@ -14,11 +14,8 @@ while IFS=: read -r script _ packages; do
   ALL+=("$server")
 done < <(grep --extended-regexp --with-filename '^# Debian packages(, unpacked)?:' "$ROOT"/platform/chart/files/*/start.sh)
 # Environment variable LEFT_OUT: images that the planned platform does not use.
-# HASHICORP_VAULT: the path of Vault's program, for vault.product=vault.
-if [[ -n ${HASHICORP_VAULT:-} ]]; then
-  ALL+=(vault)
-  [[ " ${LEFT_OUT:-} " == *" backup "* ]] || ALL+=(backup-vault)
-fi
+# HASHICORP_VAULT: the path of Vault's program; if it is empty, Vault's images are left out.
+ALL+=(vault backup-vault)
 # ZITADEL: the path of ZITADEL's program, for zitadel.program.
 [[ -z ${ZITADEL:-} ]] || ALL+=(zitadel)
 NAME=blinkchamber
@@ -40,6 +37,14 @@ while (($#)); do
   esac
   shift
 done
+# Without the variable, keep the program of the last build, so that an upgrade does not change Vault's version.
+if [[ ! -v HASHICORP_VAULT && " ${ONLY[*]:-vault} " == *[\ -]"vault "* ]]; then
+  HASHICORP_VAULT=$CACHE/vault/vault
+  [[ -x $HASHICORP_VAULT ]] || HASHICORP_VAULT=$("$ROOT/scripts/deploy-umbrella.sh" fetch-vault) ||
+    say "the images with HashiCorp Vault are left out, so a new platform runs OpenBao"
+fi
+[[ -n ${HASHICORP_VAULT:-} ]] || LEFT_OUT+=" vault backup-vault"
+[[ " ${LEFT_OUT:-} " != *" backup "* ]] || LEFT_OUT+=" backup-vault"
 if ((${#ONLY[@]} == 0)); then
   for image in "${ALL[@]}"; do [[ " ${LEFT_OUT:-} " == *" $image "* ]] || ONLY+=("$image"); done
 fi
@@ -143,7 +148,8 @@ one() {
   vault)
     [[ -f ${HASHICORP_VAULT:-} ]] || refuse "this image needs Vault's program: set HASHICORP_VAULT to its path"
     need base
-    install -D --compare --mode=755 "$HASHICORP_VAULT" "$CACHE/vault/vault"
+    [[ $HASHICORP_VAULT -ef $CACHE/vault/vault ]] ||
+      install -D --compare --mode=755 "$HASHICORP_VAULT" "$CACHE/vault/vault"
     image vault "$CACHE/vault" "$CACHE/vault" -- BASE="${TAG[base]}"
     ;;
   zitadel)

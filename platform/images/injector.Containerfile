@@ -1,4 +1,4 @@
-# HashiCorp's Vault injector: adds OpenBao's agent to pods that request secrets.
+# HashiCorp's Vault injector: adds an agent to pods that request secrets.
 ARG BASE
 FROM ${BASE}
 ARG VERSION

@@ -1,4 +1,4 @@
-# Adds the user's own copy of HashiCorp Vault to an image, with Python for the KMS stand-in.
+# Adds HashiCorp Vault to an image, with Python for the KMS stand-in.
 # The licence is BUSL-1.1: add its text before you pass this image on.
 ARG BASE
 FROM ${BASE}

@@ -10,6 +10,7 @@ import pytest
 from blinkchamber.cluster import chart_names
 from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.components.identity import runs_program
+from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import deployed
 from chaosblink.platforms import Target
@@ -64,6 +65,8 @@ def test_every_container_asks_for_what_it_needs_and_has_a_limit(target: Target) 
 def test_requests_and_limits_are_those_of_the_values(target: Target, component: str) -> None:
     usual, own = target.settings["resources"], target.settings["servers"].get(component, {})
     size = "zitadel" if component == "identity" and runs_program(target.settings) else component
+    if component in ("vault", "backup") and is_hashicorp(target.settings):
+        size = "hashicorp"
     wanted = own.get("resources") or usual.get(size, usual["server"])
     for name, box in servers(target, component):
         assert box["resources"] == wanted, name

@@ -12,7 +12,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from kubernetes.config import kube_config
 
-from blinkchamber.cluster import generated
+from blinkchamber.cluster import _vault_product, generated
 from blinkchamber.cluster.chart_names import VAULT_INIT
 from blinkchamber.cluster.images import unused as left_out
 from blinkchamber.cluster.release import Release, images, values
@@ -131,6 +131,41 @@ def test_tls_cannot_be_switched_on_while_the_platform_runs(monkeypatch: pytest.M
     release.api = SimpleNamespace(cluster="kind-x")
     with pytest.raises(PlatformError, match="install it again"):
         release.upgrade({"tls": {"everywhere": True}})
+
+
+@pytest.fixture
+def volumes(api: Api, monkeypatch: pytest.MonkeyPatch) -> list[dict]:
+    """Return the volumes of Vault on a kind cluster, to which a test may add."""
+    found: list[dict] = []
+    monkeypatch.setattr(_vault_product, "volumes", lambda _: found)
+    api.cluster = "kind-x"
+    return found
+
+
+def product(api: Api, **chosen: dict) -> str:
+    built = {"images": {"vault": {"repository": "vault", "tag": "a"}}}
+    return _vault_product.settle(api, built | chosen)["vault"]["product"]
+
+
+@pytest.mark.usefixtures("volumes")
+def test_a_new_installation_gets_vault_where_its_image_is_known_to_be(api: Api) -> None:
+    assert (product(api), product(api, images={})) == ("vault", "openbao")
+    api.cluster = "staging"
+    assert product(api) == "openbao"
+
+
+@pytest.mark.parametrize(("first", "other"), [("vault", "openbao"), ("openbao", "vault")])
+def test_volumes_keep_their_product(api: Api, volumes: list[dict], first: str, other: str) -> None:
+    product(api, vault={"product": first})
+    volumes.append({})
+    assert product(api) == first
+    with pytest.raises(PlatformError, match="cannot unseal"):
+        product(api, vault={"product": other})
+
+
+def test_volumes_of_an_earlier_release_are_openbaos_unless_the_user_says_otherwise(api: Api, volumes: list) -> None:
+    volumes.append({})
+    assert (product(api), product(api, vault={"product": "vault"})) == ("openbao", "vault")
 
 
 def test_images_env_becomes_values(tmp_path: Path) -> None:

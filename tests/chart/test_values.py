@@ -173,6 +173,14 @@ def test_hashicorp_vault_gets_its_image_and_its_kms(render: Render, name: str, i
     assert {"kms.py", "seal.hcl"} <= set(named(objects, "ConfigMap", f"{name}-files")["data"])
 
 
+def test_with_hashicorp_vault_no_pod_and_no_agent_runs_openbao(render: Render) -> None:
+    assert "openbao" not in str(pod_templates(render("vault.product=vault")))
+
+
+def test_helm_alone_keeps_openbao_for_a_release_that_names_no_product(render: Render) -> None:
+    assert pod_templates(render("")) == pod_templates(render("vault.product=openbao"))
+
+
 def test_vault_gets_its_backup_role_even_if_backups_are_switched_on_only_later(render: Render) -> None:
     pods = pod_templates(render("backup.enabled=false"))
     setup = next(pod for name, pod in pods.items() if name.startswith("vault-setup-"))

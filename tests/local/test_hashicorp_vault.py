@@ -31,7 +31,7 @@ def test_the_program_is_found_by_its_path_or_on_the_path(tmp_path: Path, monkeyp
     assert vault_program.chosen(load_values((f"vault.product=vault,vault.program={made}",))) == made
     monkeypatch.setenv("PATH", str(tmp_path))
     assert vault_program.find() == (made, "2.0.1")
-    assert vault_program.chosen(load_values()) is None
+    assert vault_program.chosen(load_values(("vault.product=vault",))) == made
 
 
 def test_a_missing_program_is_one_line_that_says_how_to_get_it(tmp_path: Path) -> None:
@@ -44,9 +44,9 @@ def test_openbao_is_not_reported_as_vault(tmp_path: Path) -> None:
         vault_program.find(str(program(tmp_path, "OpenBao v2.7.2")))
 
 
-def test_a_program_without_the_product_is_refused() -> None:
-    with pytest.raises(PlatformError, match=r"add --set vault\.product=vault"):
-        load_values(("vault.program=/usr/bin/vault",))
+def test_a_program_for_openbao_is_refused() -> None:
+    with pytest.raises(PlatformError, match=r"omit it with vault\.product=openbao"):
+        load_values(("vault.product=openbao,vault.program=/usr/bin/vault",))
 
 
 @contextmanager

@@ -4,7 +4,7 @@
   "AGENT_INJECT_LISTEN" ":8080"
   "AGENT_INJECT_VAULT_ADDR" (printf "https://%s:8200" (include "blinkchamber.host" (dict "root" $ "component" "vault" "service" "vault")))
   "AGENT_INJECT_VAULT_AUTH_PATH" "auth/kubernetes"
-  "AGENT_INJECT_VAULT_IMAGE" (include "blinkchamber.image" (dict "root" $ "image" "openbao"))
+  "AGENT_INJECT_VAULT_IMAGE" (include "blinkchamber.image" (dict "root" $ "image" (.Values.vault.product | default "openbao")))
   "AGENT_INJECT_TLS_CERT_FILE" "/tls/tls.crt"
   "AGENT_INJECT_TLS_KEY_FILE" "/tls/tls.key"
   "AGENT_INJECT_RUN_AS_USER" "10001"

@@ -1,5 +1,5 @@
 {{- if .Values.vault.setup.enabled }}
-{{- $setup := dict "root" $ "component" "vault-setup" "name" "vault-setup" "account" "vault-setup" "image" "openbao" "files" "vault" -}}
+{{- $setup := dict "root" $ "component" "vault-setup" "name" "vault-setup" "account" "vault-setup" "image" (.Values.vault.product | default "openbao") "files" "vault" -}}
 {{- $secrets := list "zitadel-password" "redis-password" "masterkey" "login-client-token" "user-password" "mail-password" "webmail-key" -}}
 {{- if .Values.zitadel.generatedIds }}{{ $secrets = concat $secrets (list "client-ids" "api-secret") }}{{ end -}}
 {{- /* Also without backups: they may be switched on later, and Vault is set up only once. */ -}}

@@ -203,8 +203,8 @@ def means_itself(host: str) -> bool:
 def _refuse_impossible(values: Values) -> None:
     """Raise PlatformError for valid values that cannot be combined."""
     vault = values["vault"]
-    if vault.get("program") and vault.get("product") != "vault":
-        raise PlatformError("vault.program is the path of HashiCorp Vault's program: add --set vault.product=vault")
+    if vault.get("program") and vault.get("product") == "openbao":
+        raise PlatformError("vault.program is the path of HashiCorp Vault: omit it with vault.product=openbao")
     if vault.get("product") == "vault" and not vault.get("enabled", True):
         raise PlatformError("vault.product=vault is for this chart's own servers: omit it with vault.enabled=false")
     database, redis = values["postgresql-ha"]["postgresql"], values["redis"]

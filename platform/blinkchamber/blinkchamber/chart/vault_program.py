@@ -1,21 +1,44 @@
-"""Finds HashiCorp Vault's program, which users install themselves because of its licence."""
+"""Chooses between HashiCorp Vault and OpenBao for a new platform, and finds Vault's program."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.chart import _vault_download
 from blinkchamber.chart.programs import Program
-from blinkchamber.components.vault import is_hashicorp
+from chaosblink.instances import PlatformError
 
 HOW_TO_GET = (
-    "download it yourself (licence BUSL-1.1) from HashiCorp or with `micromamba create -p DIR -c conda-forge vault`, "
-    "then put it on the PATH or add --set vault.program=DIR/bin/vault"
+    "download it yourself (licence BUSL-1.1) from HashiCorp or conda-forge, and name it with --set vault.program=PATH"
 )
 find = Program("HashiCorp Vault", "vault", "version", rb"Vault v([^\s,]*)", HOW_TO_GET).find
 """Refuses OpenBao, which is often installed under the same name."""
 
 
-def chosen(values: dict[str, Any]) -> Path | None:
-    """Return the program that the values ask for, None for OpenBao; PlatformError as in `find`."""
-    return find(values["vault"].get("program", ""))[0] if is_hashicorp(values) else None
+def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
+    """Return Vault's program for a new platform, or None for OpenBao.
+
+    If Vault cannot be had, fall back to OpenBao; PlatformError instead if the values ask for Vault.
+    """
+    vault = values["vault"]
+    product = vault.get("product")
+    if product == "openbao" or not vault.get("enabled", True):
+        return None
+    if vault.get("program"):
+        return find(vault["program"])[0]
+    if product:
+        with suppress(PlatformError):
+            return find()[0]
+    try:
+        program, version = find(str(_vault_download.fetch(progress)))
+    except PlatformError as error:
+        problem = f"HashiCorp Vault cannot be fetched ({str(error).removesuffix(f': {HOW_TO_GET}')})"
+        if product:
+            raise PlatformError(f"{problem}: {HOW_TO_GET}") from None
+        progress(f"{problem}, so this platform runs OpenBao; see docs/guides/vault.md")
+        return None
+    progress(f"HashiCorp Vault {version}, licence BUSL-1.1; --set vault.product=openbao runs OpenBao instead")
+    return program

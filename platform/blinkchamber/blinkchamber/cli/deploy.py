@@ -169,5 +169,16 @@ def test(context: str) -> None:
     click.echo(Release(context, progress()).test())
 
 
+@main.command("fetch-vault")
+def _fetch_vault() -> None:
+    """Download HashiCorp Vault (licence BUSL-1.1) unless it is cached, and print the program's path."""
+    from blinkchamber.chart import _vault_download
+
+    try:
+        click.echo(_vault_download.fetch(lambda line: click.echo(f"{line}; its licence is BUSL-1.1", err=True)))
+    except PlatformError as error:
+        raise PlatformError(f"HashiCorp Vault cannot be fetched ({error}): see docs/guides/vault.md") from None
+
+
 if __name__ == "__main__":
     main(prog_name="deploy-umbrella.sh")

@@ -18,7 +18,7 @@ from typing import Any
 import click
 import psutil
 
-from blinkchamber.chart import capacity, vault_program
+from blinkchamber.chart import _vault_download, capacity, vault_program
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.local import network, preflight
 from blinkchamber.local.layout import pg_bin
@@ -179,9 +179,11 @@ def _programs() -> list[Check]:
 
 
 def _vault() -> list[Check]:
-    name = "HashiCorp Vault, for --set vault.product=vault"
+    name = "HashiCorp Vault"
+    if not os.path.lexists(cached := _vault_download.place()):
+        return [Check(name, False, "not downloaded yet; a new platform fetches it, or else runs OpenBao")]
     try:
-        program, version = vault_program.find()
+        program, version = vault_program.find(str(cached))
     except PlatformError as error:
         return [Check(name, False, str(error))]
     return [Check(name, True, f"{version} at {program}")]

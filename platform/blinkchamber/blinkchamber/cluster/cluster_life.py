@@ -59,7 +59,8 @@ class Cluster:
         if not self._exists():
             from blinkchamber.cluster import images
 
-            chosen = images.variables(context_of(self.name), overrides)
+            chosen = images.variables(context_of(self.name), overrides, progress)
+            overrides = (*overrides, f"vault.product={'vault' if chosen['HASHICORP_VAULT'] else 'openbao'}")
             # the cluster's own pods start meanwhile
             _script("create-kind-cluster.sh", "--name", self.name, "--nodes-only", **chosen)
             progress(f"cluster kind-{self.name} is there")

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from blinkchamber.chart import vault_program, zitadel_program
 from blinkchamber.chart.chart_values import complete, overridden
 from blinkchamber.cluster.release import values as chosen
 
 
-def variables(context: str, overrides: tuple[str, ...]) -> dict[str, str]:
+def variables(
+    context: str, overrides: tuple[str, ...], progress: Callable[[str], None] = lambda _: None
+) -> dict[str, str]:
     """Return the environment of the scripts that build them."""
     values = complete(overridden({}, overrides))
-    programs = {"HASHICORP_VAULT": vault_program.chosen(values), "ZITADEL": zitadel_program.chosen(values)}
+    programs = {"ZITADEL": zitadel_program.chosen(values), "HASHICORP_VAULT": vault_program.chosen(values, progress)}
     return {"LEFT_OUT": " ".join(unused(context, overrides))} | {name: str(one or "") for name, one in programs.items()}
 
 

@@ -15,7 +15,7 @@ from blinkchamber import helm
 from blinkchamber.chart.capacity import fitting, here, said
 from blinkchamber.chart.chart_values import complete, laid_over, overridden, with_text_variables
 from blinkchamber.chart.zitadel_program import refuse_unfit
-from blinkchamber.cluster import cert_manager, chart_names, generated, zitadel
+from blinkchamber.cluster import _vault_product, cert_manager, chart_names, generated, zitadel
 from blinkchamber.cluster.chart_names import is_kind
 from blinkchamber.cluster.release_listing import PART_OF, pods, unready, workloads
 from blinkchamber.cluster.values import settle
@@ -114,6 +114,7 @@ class Release:
         if is_kind(self.api.cluster):
             self._progress(said(KIND, here(), complete(chosen)))
         chosen = laid_over(chosen, self.prepare(chosen, allow_chaos))
+        chosen = _vault_product.settle(self.api, chosen)
         self._apply_webhook(chosen)
         with self._watched("install") as client:
             client.install(CHART, chosen, within)
@@ -141,6 +142,8 @@ class Release:
             raise PlatformError(f"{RELEASE} is not installed on {self.api.cluster}: install it first")
         before = laid_over(usual(self.api.cluster), self.chosen_values())
         chosen = with_text_variables(laid_over(before, chosen))
+        if is_hashicorp(before) and not complete(chosen)["vault"].get("product"):  # as in a copy of values.yaml
+            chosen = laid_over(chosen, {"vault": {"product": "vault"}})
         if complete(chosen)["tls"]["everywhere"] != complete(before)["tls"]["everywhere"]:
             raise PlatformError(
                 "tls.everywhere cannot be changed while the platform runs, because servers are replaced one by one: "

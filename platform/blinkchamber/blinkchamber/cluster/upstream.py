@@ -11,7 +11,7 @@ import httpx
 
 from blinkchamber import helm
 from blinkchamber.chart.chart_values import complete, laid_over, merged
-from blinkchamber.cluster import chart_names, zitadel
+from blinkchamber.cluster import _vault_product, chart_names, zitadel
 from blinkchamber.cluster.generated import held_secret, put_secret, serves
 from blinkchamber.cluster.release import Progress, Release
 from blinkchamber.cluster.release_listing import PART_OF
@@ -24,7 +24,6 @@ from chaosblink.platforms.kubernetes.allowing import existing
 from chaosblink.platforms.kubernetes.api import CORE, Api, Json, of_context
 from chaosblink.platforms.kubernetes.listing import ready, why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier
-from chaosblink.platforms.kubernetes.names import COMPONENT
 from chaosblink.waiting import require
 
 UPSTREAM = PLATFORM / "upstream"
@@ -62,9 +61,9 @@ def install_all(platform: Release, chosen: Json, allow_chaos: bool, within: int,
     context = platform.api.cluster
     if complete(chosen)["tls"]["everywhere"]:
         raise PlatformError("--upstream needs tls.everywhere=false, because ZITADEL and Mailu reach Redis without TLS")
-    if _volumes_of_the_stand_in(platform.api):
+    if _vault_product.volumes(platform.api):
         raise PlatformError(
-            f"{context} has the data of Vault's stand-in, which Vault cannot read: "
+            f"{context} has the data of our chart's Vault, which Vault's own chart cannot unseal: "
             f"{SCRIPTS}/deploy-umbrella.sh uninstall --purge --context {context} removes it with all other data"
         )
     platform.prepare(chosen, allow_chaos)
@@ -173,12 +172,6 @@ def _whole_values(api: Api, release: Json) -> Json:
     if release["name"] == "mailu" and "subnet" not in values:
         values["subnet"] = str(_pod_network(api))
     return values
-
-
-def _volumes_of_the_stand_in(api: Api) -> list[Json]:
-    """Return the volumes of OpenBao, which have the same names as those of Vault's own chart."""
-    path, selector = f"{CORE}/namespaces/blinkchamber/persistentvolumeclaims", f"{PART_OF},{COMPONENT}=vault"
-    return list(api.ask("list Vault's volumes", path, labelSelector=selector)["items"])
 
 
 def _share_secrets(api: Api) -> None:

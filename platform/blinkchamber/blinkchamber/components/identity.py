@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from blinkchamber.components import edge
 from blinkchamber.components.deployed import Deployed, Group, LocalPlan
+from blinkchamber.components.vault import is_hashicorp
 from chaosblink.components.server import Bound, Library
 from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.instances import Instance
@@ -42,9 +43,9 @@ class Identity(server.Identity, Deployed):
 
     @classmethod
     def variables(cls, layout: LocalPlan, _instance: Instance) -> dict[str, str]:
-        """Its public host name, and the product if it is not the stand-in."""
+        """Its public host name, the product if it is not the stand-in, and the program of its secrets agent."""
         product = {"IDENTITY_PRODUCT": "zitadel"} if runs_program(layout.values) else {}
-        return {"EXTERNAL_URL": f"https://{HOST}"} | product
+        return {"EXTERNAL_URL": f"https://{HOST}", "BAO": "vault" if is_hashicorp(layout.values) else "bao"} | product
 
     def client(self, instance: Instance | None = None) -> httpx.Client:
         """An HTTP client through the edge, or of one node."""

@@ -67,7 +67,8 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
         progress(f"storage is left out: {why}")
         values = laid_over(values, {"storage": {"enabled": False}})
     namespaces = preflight.check(network_kind, name, values)
-    vault, identity = vault_program.chosen(values), zitadel.program(values, namespaces)
+    identity, vault = zitadel.program(values, namespaces), vault_program.chosen(values, progress)
+    values = laid_over(values, {"vault": {"product": "vault" if vault else "openbao"}})
     with usual_umask(), contextlib.ExitStack() as stack:
         layout, state = _claim(name, values, namespaces, stack)
         try:
@@ -163,10 +164,10 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
         kms = ("kms",) if vault and component in ("vault", "backup") else ()
         _copy(state / "files" / component, "tls", *kms, component)
     (state / "bin").mkdir()
-    _lay_out(preflight.bao().resolve(), state / "bin" / "bao")
     if vault:
         _lay_out(vault, state / "bin" / "vault")
     else:
+        _lay_out(preflight.bao().resolve(), state / "bin" / "bao")
         (state / "bin" / "vault").symlink_to("bao")  # the owner's commands say `vault`
     for instance in layout.instances():
         _furnish(layout, state, instance, authority)

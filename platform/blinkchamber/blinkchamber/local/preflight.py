@@ -120,7 +120,6 @@ def check(network_kind: str, name: str = DEFAULT_NAME, values: dict[str, Any] | 
         raise PlatformError(f"missing packages: {' '.join(missing)}; {how_to_install()}")
     if why := next(filter(None, obstacles(name, namespaces).values()), ""):
         raise PlatformError(why)
-    bao()
     return namespaces
 
 

@@ -1,0 +1,48 @@
+"""Downloads, verifies and unpacks one conda package: `python -m ... PATH SHA256 FOLDER`.
+
+The channel comes from standard input, because a mirror's address may hold a password. A problem is one line on standard
+output. This is a program of its own, so that rattler's threads do not stay in a run that forks.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import re
+import sys
+from pathlib import Path
+
+from rattler import Channel, Client
+from rattler.package_streaming import download_to_path, extract
+
+SILENT_S = 20
+"""Seconds without new data after which a download is given up, as behind a firewall that drops packets."""
+
+
+async def download(url: str, archive: Path) -> None:
+    """Download a file; TimeoutError if it stops growing."""
+    archive.touch()
+    task, size = asyncio.create_task(download_to_path(Client(), url, archive)), 0
+    while not (await asyncio.wait([task], timeout=SILENT_S))[0]:
+        if archive.stat().st_size == size:
+            raise TimeoutError(f"no data for {SILENT_S} s")
+        size = archive.stat().st_size
+    task.result()
+
+
+def unpack(channel: str, path: str, sha256: str, folder: Path) -> None:
+    """Put a package's files into `folder`/files, but only if it has this checksum."""
+    archive = folder / Path(path).name
+    asyncio.run(download(Channel(channel).base_url + path, archive))
+    with archive.open("rb") as file:
+        if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
+            raise ValueError("the package has the wrong checksum")
+    extract(archive, folder / "files")
+
+
+if __name__ == "__main__":
+    try:
+        unpack(input(), sys.argv[1], sys.argv[2], Path(sys.argv[3]))
+    except Exception as error:  # rattler's errors have no common base
+        print(re.sub(r"( for url)? \S*://\S+", "", " ".join(str(error).split())))
+        sys.exit(1)

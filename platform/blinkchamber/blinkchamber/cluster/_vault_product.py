@@ -1,0 +1,47 @@
+"""Decides whether an installation runs HashiCorp Vault or OpenBao. Neither can unseal the other's volumes."""
+
+from __future__ import annotations
+
+from blinkchamber.chart.chart_values import Values, complete, laid_over
+from blinkchamber.cluster.chart_names import is_kind
+from blinkchamber.cluster.release_listing import PART_OF
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes.api import CORE, Api, Json, Missing
+from chaosblink.platforms.kubernetes.names import COMPONENT
+
+NAMESPACE = f"{CORE}/namespaces/blinkchamber"
+RECORD = "vault-product"
+"""The ConfigMap that names the product. Like the volumes, it outlives the release."""
+
+
+def volumes(api: Api) -> list[Json]:
+    """Return the volumes of our chart's servers, which have the same names as those of Vault's own chart."""
+    selector = f"{PART_OF},{COMPONENT}=vault"
+    return list(api.ask("list Vault's volumes", f"{NAMESPACE}/persistentvolumeclaims", labelSelector=selector)["items"])
+
+
+def settle(api: Api, chosen: Values) -> Values:
+    """Return the values with their product, and record it; PlatformError if existing volumes are the other's."""
+    vault = complete(chosen)["vault"]
+    if not vault["enabled"]:
+        return chosen
+    product = vault.get("product") or ("vault" if vault.get("program") else "")
+    if volumes(api):
+        recorded = _recorded(api)
+        if recorded and product and product != recorded:
+            raise PlatformError(
+                f"{api.cluster} has volumes of vault.product={recorded}, which {product} cannot unseal: "
+                "keep that product, or remove all data with `uninstall --purge`"
+            )
+        product = product or recorded or "openbao"  # the default of releases that kept no record
+    else:
+        product = product or ("vault" if is_kind(api.cluster) and "vault" in chosen.get("images", {}) else "openbao")
+        api.put(f"{NAMESPACE}/configmaps", {"metadata": {"name": RECORD}, "data": {"product": product}})
+    return laid_over(chosen, {"vault": {"product": product}})
+
+
+def _recorded(api: Api) -> str:
+    try:
+        return str(api.ask("read Vault's product", f"{NAMESPACE}/configmaps/{RECORD}")["data"]["product"])
+    except Missing:
+        return ""
