@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from chaosblink.history import APPLICATIONS, Event, Operation
+from chaosblink.history import APPLICATIONS, Operation
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Finding
@@ -244,7 +244,7 @@ def _add(run: Path, gold: Recording, number: int, spoil: Callable[[Recording], N
 
 
 def _disturb(recording: Recording) -> None:
-    recording.events.append(Event(recording.t0 + SECOND, "tick", {"late": 400 * MS}))
+    BREAKAGES["late-tick"].spoil(recording)
 
 
 def _disturb_and_lose(recording: Recording) -> None:
