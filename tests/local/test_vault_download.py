@@ -1,0 +1,88 @@
+"""A new platform downloads HashiCorp Vault, here from a mirror on loopback, or else falls back to OpenBao."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import platform
+import tarfile
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from http.server import HTTPServer, SimpleHTTPRequestHandler
+from pathlib import Path
+
+import pytest
+
+from blinkchamber.chart import _vault_download as download
+from blinkchamber.chart import vault_program
+from blinkchamber.chart.chart_values import complete, overridden
+from chaosblink.environment import CALLERS
+from chaosblink.platforms import PlatformError
+
+PROGRAM = b"#!/bin/sh\necho Vault v2.0.1\n"
+
+
+@pytest.fixture
+def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """Yield the pinned package's file, which the mirror serves. The cache is empty."""
+    file, member = tmp_path / "vault.tar.bz2", tarfile.TarInfo("bin/vault")
+    member.size = len(PROGRAM)
+    with tarfile.open(file, "w:bz2") as archive:
+        archive.addfile(member, io.BytesIO(PROGRAM))
+    pinned = download.Package(
+        file.name, hashlib.sha256(file.read_bytes()).hexdigest(), file.stat().st_size, member.size
+    )
+    monkeypatch.setattr(download, "PACKAGES", {platform.machine(): pinned})
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setitem(CALLERS, "no_proxy", "*")
+    (tmp_path / "vault").symlink_to("/bin/true")  # hides a Vault that this machine has
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with HTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        monkeypatch.setenv(download.MIRROR, f"http://me:hush@127.0.0.1:{server.server_port}/")
+        yield file
+        server.shutdown()
+
+
+def chosen(*sets: str) -> tuple[Path | None, str]:
+    lines: list[str] = []
+    return vault_program.chosen(complete(overridden({}, sets)), lines.append), "\n".join(lines)
+
+
+def test_vault_is_downloaded_once_and_its_licence_is_named(package: Path) -> None:
+    with ThreadPoolExecutor() as pool:
+        said = [text for _, text in pool.map(lambda _: chosen(), range(3))]
+    assert (str(said).count("downloading"), [text.count("BUSL-1.1") for text in said]) == (1, [1, 1, 1])
+    package.unlink()
+    assert chosen("vault.product=vault")[0].read_bytes() == PROGRAM
+
+
+@pytest.mark.usefixtures("package")
+def test_a_truncated_program_is_replaced() -> None:
+    chosen()[0].write_bytes(PROGRAM[:5])
+    assert chosen()[0].read_bytes() == PROGRAM
+
+
+@pytest.mark.parametrize("problem", ["wrong checksum", "404", "no build is pinned", "invalid port"])
+def test_only_a_user_who_chose_no_product_gets_openbao(
+    package: Path, monkeypatch: pytest.MonkeyPatch, problem: str
+) -> None:
+    {
+        "wrong checksum": lambda: package.write_bytes(package.read_bytes() + b"x"),
+        "404": package.unlink,
+        "no build is pinned": download.PACKAGES.clear,
+        "invalid port": lambda: monkeypatch.setenv(download.MIRROR, "http://127.0.0.1:hush"),
+    }[problem]()
+    program, said = chosen()
+    assert (program, problem in said, "runs OpenBao" in said, "hush" in said) == (None, True, True, False)
+    with pytest.raises(PlatformError, match=rf"^.*{problem}.*vault\.program=PATH$"):
+        chosen("vault.product=vault")
+    assert [file for file in download.place().parent.glob("*") if file.stat().st_size] == []
+
+
+@pytest.mark.usefixtures("package")
+@pytest.mark.parametrize("value", ["vault.product=openbao", "vault.enabled=false"])
+def test_nothing_is_downloaded_for_a_platform_without_vault(value: str) -> None:
+    assert chosen(value) == (None, "")
