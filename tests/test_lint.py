@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import platform
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -59,6 +61,8 @@ def is_shell(path: Path) -> bool:
 )
 def test_nothing_to_object_to(command: list[str]) -> None:
     program = Path(sys.executable).with_name(command[0])
+    if command[0] == "shellcheck" and platform.machine() == "aarch64":
+        program = Path(shutil.which("shellcheck") or pytest.skip("on arm64, install your system's package shellcheck"))
     assert program.exists(), f"{command[0]} is missing: pip install -e .[lint]"
     done = subprocess.run([program, *command[1:]], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
