@@ -101,6 +101,8 @@ class _Measurements:
             return {"state": "measured", "value": measure()}
         except _Missing as missing:
             return {"state": missing.args[0], "why": missing.args[1]}
+        except Exception as error:  # a damaged recording must fail only the tests that read this figure
+            return {"state": _NOT_MEASURED, "why": f"{type(error).__name__}: {error}"}
 
     def outage_s(self) -> float:
         """Return the time without writes in the worst round."""

@@ -9,8 +9,15 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from .testing import *  # noqa: F403
 
-_HOME = "chaosblink" if metadata.entry_points(group="pytest11", name="chaosblink.pytest_plugin") else __name__
+_ENGINES = [each.dist for each in metadata.entry_points(group="pytest11", name="chaosblink.pytest_plugin") if each.dist]
+_HOME = "chaosblink" if _ENGINES else __name__
 pytest_plugins = [f"{_HOME}.pytest_plugin"]
+
+
+def pytest_report_header() -> list[str]:
+    """Say so if the engine's copy is older than this package's first release."""
+    old = [each.name for each in _ENGINES if each.version == "0.3.0"]
+    return [f"chaosblink: the old fixture of {name} 0.3.0 is in use: run `pip uninstall {name}`" for name in old]
 
 
 def __getattr__(name: str) -> Any:
