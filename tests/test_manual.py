@@ -11,6 +11,7 @@ ROOT = Path(__file__).parents[1]
 MANUAL = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(ROOT.glob("docs/**/*.md"))]
 PAGES = [*MANUAL, *sorted(ROOT.glob("platform/*/README.md"))]
 MOST_WORDS_IN_A_PARAGRAPH = 80
+MOST_WORDS_IN_THE_README = 900
 
 every_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 
@@ -50,3 +51,7 @@ def test_no_paragraph_or_list_item_is_long(page: Path) -> None:
     text = re.sub(r"^ *[|#].*", "", prose(page), flags=re.MULTILINE)  # tables and headings
     paragraphs = re.split(r"\n\s*\n|\n *(?:-|\d+\.) ", text)
     assert [each for each in paragraphs if len(each.split()) > MOST_WORDS_IN_A_PARAGRAPH] == []
+
+
+def test_the_readme_is_short() -> None:
+    assert len((ROOT / "README.md").read_text(encoding="utf-8").split()) <= MOST_WORDS_IN_THE_README
