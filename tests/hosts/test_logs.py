@@ -44,6 +44,20 @@ def test_a_unit_gives_its_journal_unless_logs_are_off(tmp_path, caller, wanted):
     assert log.endswith(f"--since @{end} --unit db@a.service\n") if wanted else not log
 
 
+@pytest.mark.parametrize(
+    ("written_to", "log", "found"), [("a.log", True, "new\n"), ("a.log", False, ""), ("b", True, "")]
+)
+def test_a_log_beside_the_pid_file_is_found_unless_it_is_a_link(tmp_path, written_to, log, found):
+    (file := tmp_path / written_to).write_text("old\n")
+    if written_to != "a.log":
+        (tmp_path / "a.log").symlink_to(file)
+    with in_use(entry(tmp_path, pid_file=f"{tmp_path}/{{name}}.pid", log=log)) as target:
+        [server] = target.instances()
+        end = target.log_end(server)
+        file.write_text("old\nnew\n")
+        assert target.log(server, end) == found
+
+
 def test_a_pipe_is_not_read_and_the_log_says_so(tmp_path):
     os.mkfifo(tmp_path / "pipe")
     with in_use(entry(tmp_path, log=f"{tmp_path}/pipe")) as target:

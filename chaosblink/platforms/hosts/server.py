@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 import socket
 from contextlib import suppress
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from chaosblink.instances import Lifetime, PlatformError
@@ -125,10 +126,11 @@ class HostedServer:
             reader = f"inside tail -c +{start + 1} {shlex.quote(self._log_file)}"
         return self.shell.run(f"{reader} 2>&1 | head -c {READ}")
 
-    @property
+    @cached_property
     def _log_file(self) -> str:
-        named = self.entry.get(LOG)
-        return named.replace("{name}", self.name.rpartition("@")[2]) if isinstance(named, str) else ""
+        if isinstance(named := self.entry.get(LOG), str):
+            return named.replace("{name}", self.name.rpartition("@")[2])
+        return self.shell.run("usual_log") if "pid_file" in self.entry else ""
 
     def firewall_tool(self, **way: str) -> str:
         """Return `nft` or `iptables`, whichever may change the server's network in this way; empty if neither."""

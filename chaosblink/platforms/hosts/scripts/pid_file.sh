@@ -40,5 +40,14 @@ dependants() { :; }
 revive() { :; }
 left_dependants() { :; }
 
-# Only the entry's `log` can tell where such a server writes.
+# Print the log that is named after the first pid file: beside it, or below /var/log if that is below /run.
+usual_log() {
+  stem=$(echo "$pid_files" | head -n 1)
+  stem=${stem%.pid}
+  for file in "$stem.log" "$(echo "$stem.log" | sed -E 's,^(/var)?/run/,/var/log/,')"; do
+    if [ -f "$file" ] && [ -r "$file" ] && [ ! -L "$file" ]; then echo "$file" && return; fi
+  done
+}
+
+# Any other log must be named in the entry's `log`.
 output_since() { :; }
