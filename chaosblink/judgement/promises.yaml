@@ -355,8 +355,8 @@ promises:
 
   - id: $component-loss-is-bounded$suffix
     name: loss-is-bounded
-    sentence: When $event, only writes acknowledged within {bound} $side that are lost
-    case_name: When $event, only the last writes are lost
+    sentence: When $it_happens, only writes acknowledged within {bound} $side that are lost
+    case_name: When $it_happens, only the last writes are lost
     component: $component
     applies_to: {except: [storm, second-at-a-stage, every-pod-replaced, many-switchovers]}
     needs: {may_lose: true}

@@ -17,6 +17,12 @@ from chaosblink.injection.staged import Staging
 from chaosblink.platforms import PlatformError, selectors
 from chaosblink.runs.experiment_environment import OURS
 
+_WITH_CLIENTS = {
+    "cut off from all but the clients": "cut off from its peers and its clients",
+    "cut off from its peers, but not from its clients": "cut off from its peers and its clients",
+}
+"""How our titles change if `clients: true` cuts off the clients too."""
+
 
 def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any]]) -> tuple[list[str], dict[str, Any]]:
     """Return the selectors of our actions, and the configuration; PlatformError for an argument that cannot work."""
@@ -33,6 +39,23 @@ def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any
     except PlatformError as error:
         raise PlatformError(f"{file}: {error}") from None
     return found, configuration
+
+
+def _reworded(content: dict[str, Any], configuration: dict[str, Any]) -> dict[str, Any]:
+    """Return the experiment with a title and an event that are true for its configuration."""
+    if configuration.get("clients") is not True:
+        return content
+
+    def true(text: str) -> str:
+        return next((text.replace(old, new) for old, new in _WITH_CLIENTS.items() if old in text), text)
+
+    cuts = [step["provider"] for step in content["method"] if step.get("provider", {}).get("func") == "isolate"]
+    if not any(substitute(each.get("arguments", {}), configuration, None).get("clients") for each in cuts):
+        return content
+    extensions = [
+        each | {"event": true(each["event"])} if "event" in each else each for each in content.get("extensions", ())
+    ]
+    return content | {"title": true(str(content["title"]))} | ({"extensions": extensions} if extensions else {})
 
 
 def setting(

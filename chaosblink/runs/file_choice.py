@@ -66,7 +66,7 @@ def _with_values(
 
     def changed(made: Experiment) -> Experiment:
         parsed = experiment.parsed(made.file, filled[made.name])
-        return replace(made, content=parsed.content, staging=parsed.staging)
+        return replace(made, content=parsed.content, title=parsed.title, staging=parsed.staging)
 
     return [changed(each) if "configuration" in templates.get(each.name, ()) else each for each in found]
 

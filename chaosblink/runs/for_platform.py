@@ -194,6 +194,7 @@ class _Case:
             "component": STORM if chosen.storm_s else chosen.component,
             "store": self._store,
             "event": event,
+            "it_happens": "the fault hits" if chosen.file.suffix else event,
             "origin": "we undo the fault" if methods.HELD in tags else event,
             "suffix": "" if DEFAULT in tags else f"-after-{chosen.name.removeprefix(f'{chosen.component}-')}",
             "since": "heal" if methods.HELD in tags else "t0",

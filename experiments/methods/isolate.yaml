@@ -1,8 +1,8 @@
 name: ${server}-isolate
 event: ${the_server} is cut off from all but the clients
 description: >-
-  All packets between the server and its peers are dropped. Clients still reach it, so they are on the side of the
-  partition on which writes can be lost.
+  All packets between the server and its peers are dropped. Unless `clients` is true, clients still reach it, so they
+  are on the side of the partition on which writes can be lost.
 hits: [leader, follower, server]
 tags: [partition, one-component]
 leader_tags: [leader-returns]

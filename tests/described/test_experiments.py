@@ -1,6 +1,7 @@
 """The experiments of a platform file, and the promises that each one gets."""
 
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -49,6 +50,32 @@ def test_the_released_names_of_test_cases_stay(tmp_path):
     assert (
         names["identity-redundant-within"] == "Every server is back in service in time after an identity node is killed"
     )
+
+
+@pytest.mark.parametrize(
+    ("in_file", "variables", "whom"),
+    [
+        ("true", (), "its peers and its clients"),
+        ("false", ("clients=true",), "its peers and its clients"),
+        ("true", ("clients=false",), "all but the clients"),
+    ],
+)
+def test_a_partition_says_whether_the_clients_are_cut_off(tmp_path, in_file, variables, whom):
+    name = "postgresql-primary-isolate"
+    text = f"{SHOP}\nexperiments: {{{name}: {{configuration: {{clients: {in_file}}}}}}}"
+    found = promised(tmp_path, text, name, variables=variables)
+    assert found["postgresql-writes-within-after-primary-isolate"].sentence.endswith(whom)
+    [chosen] = file_choice.experiments(
+        platform_file.read(tmp_path / "shop.yaml"), Options((name,), variables=variables)
+    )
+    assert chosen.title == chosen.content["title"] == f"The PostgreSQL primary is cut off from {whom}"
+
+
+def test_the_promise_about_losses_is_a_sentence_for_an_experiment_file_too(tmp_path):
+    parts = platform_file.read(written(tmp_path, f"{SHOP}\nexperiments: {{postgresql-primary-kill: {{may_lose: 2s}}}}"))
+    [kill] = file_choice.experiments(parts, Options())
+    found = for_platform.promised([replace(kill, file=Path("mine.yaml"))], Description(parts.content), {})
+    assert any(each.sentence.startswith("When the fault hits, only writes") for each in found)
 
 
 def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):
