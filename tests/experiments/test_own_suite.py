@@ -69,7 +69,8 @@ def test_it_is_judged_whatever_settings_the_current_folder_has(
     assert "1 deselected" in done.stdout
     stored = own_tests.read(run)
     assert {each.experiment for each in stored} == {"vault-leader-kill"}
-    assert [each.result for each in stored if "test_failover" in each.name] == ["pass"] * ours
+    skipped = [verdict] if verdict == "not timed" else []
+    assert [each.result for each in stored if "test_failover" in each.name] == skipped + ["pass"] * ours
     assert [each.result for each in stored if "test_own" in each.name] == [verdict.replace("timed", "run")]
 
 

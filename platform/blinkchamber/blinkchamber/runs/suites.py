@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from collections.abc import Generator, Iterable
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -51,14 +51,6 @@ class _Run:
     def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
         """Called by pytest for both: its own exit code is 2 for either."""
         self.interrupted = isinstance(excinfo.value, KeyboardInterrupt)
-
-    @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Store no result if one of our tests of failovers skips: its promise says whether the time counts."""
-        report = yield
-        if report.skipped and any(map(item.path.match, _FAILOVER)):
-            vars(report).pop("chaos_experiment", None)
-        return report
 
 
 def try_files(
