@@ -1,4 +1,4 @@
-"""Lets this process read and write UTF-8 in any locale, and print on any terminal."""
+"""Lets this process read and write UTF-8 in any locale, and print on any terminal, briefly or in detail."""
 
 from __future__ import annotations
 
@@ -16,6 +16,13 @@ SPELLED = {"\N{CHECK MARK}": "ok", "\N{BALLOT X}": "no", "\N{EN DASH}": "-", "\N
 
 ENCODING = "CHAOSBLINK_ENCODING"
 """Environment: the terminal's encoding, if this process uses another one."""
+VERBOSE = "CHAOSBLINK_VERBOSE"
+"""Environment: 1 has the effect of `--verbose`."""
+
+
+def is_verbose() -> bool:
+    """Return whether the user has asked for every step and every promise."""
+    return os.environ.get(VERBOSE) == "1"
 
 
 def use_utf8() -> None:

@@ -18,7 +18,7 @@ Tasks = Mapping[str, Mapping[click.Command, str]]
 """Commands by task, each with its line, which fits a terminal of 80 columns."""
 OTHERS = "Other commands"
 SUBJECTS = {
-    "Common options": ("--list", "--rounds", "--all", "--seed"),
+    "Common options": ("--list", "--rounds", "--all", "--seed", "--verbose"),
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
     "How much load": ("--load", "--find-load"),
     "Which platform": ("--platform", "--yes", "--name", "--context"),

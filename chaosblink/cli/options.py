@@ -15,6 +15,7 @@ import click
 
 from chaosblink import scalars
 from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
+from chaosblink.terminal import VERBOSE
 
 BAD_INPUT = 2
 ECHO_S = 2.0
@@ -111,6 +112,14 @@ context_option = click.option(
     expose_value=False,
     callback=to_environment(CONTEXT),
     help="The kubeconfig's context that names the cluster.",
+)
+verbose_option = click.option(
+    "--verbose",
+    "-v",
+    is_flag=True,
+    expose_value=False,
+    callback=lambda context, _, chosen: set_until_closed(context, VERBOSE, "1") if chosen else None,
+    help="Also print the details of what went well.",
 )
 platform_option = click.option(
     "--platform",

@@ -17,7 +17,7 @@ import click
 from chaosblink import text_files
 from chaosblink.cli import completion
 from chaosblink.cli.help_page import BySubject
-from chaosblink.cli.options import Duration, name_option, platform_option, progress, result_option
+from chaosblink.cli.options import Duration, name_option, platform_option, progress, result_option, verbose_option
 from chaosblink.cli.signoff_commands import FOLDER, earlier_options
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.runs.options import Options
@@ -65,6 +65,7 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
 )
 @result_option
 @earlier_options
+@verbose_option
 def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) -> None:
     """Run experiments on the platform and write the report.
 
@@ -153,6 +154,7 @@ def rollback(name: str, file: Path | None = None) -> None:
     "--promises", type=click.Path(path_type=Path), metavar="FILE", help="Judge the run by this file's promises."
 )
 @earlier_options
+@verbose_option
 def report(run: Path, promises: Path | None, baseline: Path | None, history: Path | None) -> None:
     """Judge a run again from its folder alone, write its report and print the verdict.
 
@@ -199,6 +201,7 @@ def folder_for_report(run: Path) -> Path:
 )
 @click.option("--session", is_flag=True, hidden=True, help="For the pytest plugin: read its tests, and answer in JSON.")
 @earlier_options
+@verbose_option
 def combine(
     folders: tuple[Path, ...],
     expect: tuple[str, ...],

@@ -14,6 +14,7 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, LOSSES, way_of
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
+from chaosblink.report import _stated_load
 from chaosblink.report.canvas import is_number
 from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
 from chaosblink.report.figures import RoundFigures
@@ -78,6 +79,8 @@ def applications(judged: Sequence[Judged], rounds: Measured) -> list[Application
         answer = _but(answer, worse, _verdict_of(judged, NORMAL))
         if any(path in one.served.aided for one in rounds):
             answer = _but(answer, [f"it {ONLY_AFTER_UNDO}"], FAIL)
+        if rate := _stated_load.rate(path, [one.recorded for one in rounds]):
+            answer = replace(answer, details=[f"at {rate} requests a second"])
         about_loss = [pair for pair in judged if pair[1].arguments.get("stores") == store]
         found.append(Application(store.removeprefix(OWN_PATH), answer, _lost_by(store, about_loss, rounds)))
     return found
@@ -280,8 +283,12 @@ def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     return _but(_data(judged, rounds), list(filter(None, wrong)), FAIL)
 
 
+def _counts_losses(name: str) -> bool:
+    return name in LOSSES or checker(name).counts_losses
+
+
 def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    about = [pair for pair in judged if pair[1].checker in LOSSES or checker(pair[1].checker).counts_losses]
+    about = [pair for pair in judged if _counts_losses(pair[1].checker)]
     stores = [store for one in rounds for store in one.stores]
     numbers: Numbers = {
         word: sum(getattr(store, word) or 0 for store in stores) for word in ("lost", "phantom", "duplicate")

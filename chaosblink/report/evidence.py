@@ -23,16 +23,20 @@ class Evidence:
     sentences: list[str] = field(default_factory=list)
     losses: list[Loss] = field(default_factory=list)
     components: list[str] = field(default_factory=list)
+    errors: list[tuple[float, str]] = field(default_factory=list)
+    """The errors that the servers answered with, each with its ms after the fault."""
 
 
 def evidence(recorded: Round, course: Course) -> Evidence:
     """Return the evidence of a round; none if its fault was not recorded."""
     if recorded.t0 is None:
         return Evidence()
-    lost = losses(recorded)
-    sentences = [*_times(recorded, course), *(each.sentence for each in lost), *_commonest_error(recorded)]
+    lost, t0 = losses(recorded), recorded.hit_at
+    bad = (op for op in (*recorded.operations, *recorded.patient) if op.said and op.end > t0)
+    errors = [((op.end - t0) / 1e6, op.said) for op in bad]
+    sentences = [*_times(recorded, course), *(each.sentence for each in lost), *_commonest_error(errors)]
     sentences += [*_open_connections(recorded, course), *_states(recorded), *_files(recorded)]
-    return Evidence(sentences, lost, sorted({recorded.component, *hit_stores(recorded).values()}))
+    return Evidence(sentences, lost, sorted({recorded.component, *hit_stores(recorded).values()}), errors)
 
 
 def _times(recorded: Round, course: Course) -> Iterator[str]:
@@ -43,9 +47,8 @@ def _times(recorded: Round, course: Course) -> Iterator[str]:
         yield "; ".join([hit, *(f"{what} at {clock.at(at):%H:%M:%S}" for at, what in moments)]) + "."
 
 
-def _commonest_error(recorded: Round) -> Iterator[str]:
-    bad = (op for op in (*recorded.operations, *recorded.patient) if op.said and op.end > recorded.hit_at)
-    for said, count in Counter(op.said for op in bad).most_common(1):
+def _commonest_error(errors: list[tuple[float, str]]) -> Iterator[str]:
+    for said, count in Counter(said for _, said in errors).most_common(1):
         yield f'The servers\' most frequent error ({count:,} x) was "{said}".'
 
 

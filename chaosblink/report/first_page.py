@@ -7,7 +7,7 @@ import textwrap
 from collections import Counter
 from itertools import accumulate
 
-from chaosblink.report.summary import Broken, Fault, Summary, reasons
+from chaosblink.report.summary import Broken, Fault, Summary, _first_reasons, _lost_data, _questions, reasons
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, Row
 from chaosblink.signoff.comparison import WORSE, Comparison
 from chaosblink.signoff.signature import Decision, Waiver
@@ -18,7 +18,9 @@ LINES, COLUMNS = 100, 90
 TITLE, CELLS, STRIP = 16, (16, 15, 23), 3
 """Characters in a printed line of a fault's title and of its three answers, and the lines that its strip takes."""
 REASONS = 3
-"""The most reasons that are listed below a fault."""
+"""The most reasons that are listed below a fault, unless more are about lost data."""
+_ALWAYS = 6
+"""A run with up to this many faults, as the default one, has them all on its first page."""
 
 
 def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision: Decision | None) -> Row:
@@ -33,6 +35,7 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         *(f"{waiver.promise} {sentence} {waiver.reason}" for waiver, sentence in waivers),
         *(broken.sentence for broken, _ in reasons(summary.broken)),
         *("; ".join([why, *what]) for why, what in summary.not_run.items()),
+        *(", ".join([why, *tests]) for why, tests in summary.skipped_tests.items()),
         timed_again,
         *summary.notes,
         *summary.left_behind,
@@ -45,6 +48,8 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
     room = LINES - sum(map(_lines, below))
     faults = sorted(summary.faults, key=lambda fault: _worry(fault, worse[fault.experiment]))
     fit = max(1, sum(used <= room for used in accumulate(_height(fault, bool(compared)) for fault in faults)))
+    if len(faults) <= _ALWAYS:
+        fit = len(faults)
     return {
         "faults": faults[:fit],
         "others": faults[fit:],
@@ -52,14 +57,21 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         "about_others": _about(faults[fit:]),
         "timed_again": timed_again,
         "reasons": REASONS,
+        "listed": _listed,
+        "questions": _questions(faults),
         "worse": worse,
         "waivers": waivers,
     }
 
 
+def _listed(fault: Fault) -> list[tuple[Broken, int]]:
+    return _first_reasons(fault.broken, REASONS)
+
+
 def _worry(fault: Fault, worse: int) -> tuple[float, ...]:
-    """Order faults by two leaders, verdict, regressions, lost data, an untested failover, and the bound's share."""
-    return not fault.two_leaders, ORDER.index(fault.verdict), -worse, not _lost(fault), not fault.caveat, -_share(fault)
+    """Order by lost data, two leaders, verdict, regressions, allowed losses, no failover, and the bound's share."""
+    failures = not _lost_data(fault), not fault.two_leaders, ORDER.index(fault.verdict)
+    return *failures, -worse, not _lost(fault), not fault.caveat, -_share(fault)
 
 
 def _lost(fault: Fault) -> bool:
@@ -95,18 +107,16 @@ def _waived(waiver: Waiver, own: Snapshot) -> str:
 
 
 def _height(fault: Fault, compared: bool) -> int:
-    """Estimate a fault's printed lines: its highest cell, then its notes and reasons."""
+    """Estimate a fault's printed lines: its highest cell, then its reasons and the notes that are not folded away."""
     cells = [
         sum(_wrapped(line, width) for line in (one.measured, *one.details, f"promised: {one.promised}"))
         + (_wrapped(f"before: {one.measured}", width) if compared else 0)
         for one, width in zip((fault.writes, fault.logins, fault.data), CELLS, strict=True)
     ]
-    found = [broken for broken, _ in reasons(fault.broken)]
-    shown = [f"{each.sentence} {each.measured} {_shown_reason(each)}" for each in found[:REASONS]]
-    notes = [fault.explanation, " ".join(fault.stages), fault.caveat, fault.two_leaders, fault.claimed]
-    notes += [fault.evidence, *fault.likely_settings]
+    shown = [f"{each.sentence} {each.measured} {_shown_reason(each)}" for each, _ in _listed(fault)]
+    notes = [fault.caveat, fault.two_leaders, *fault.likely_settings]
     below = sum(map(_lines, [*notes, *shown])) + STRIP * len(fault.applications)
-    if len(found) > REASONS:
+    if len(reasons(fault.broken)) > len(shown):
         below += 1
     return 1 + max(STRIP, _wrapped(fault.title, TITLE), *cells) + below
 

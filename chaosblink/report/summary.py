@@ -15,13 +15,24 @@ import msgspec
 from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
+from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import conditions, offered, served, staged
-from chaosblink.report.answers import Answer, Application, applications, data, logins, seconds, writes
+from chaosblink.report import _clues, _stated_load, conditions, served, staged
+from chaosblink.report.answers import (
+    NOT_MEASURED,
+    Answer,
+    Application,
+    _counts_losses,
+    applications,
+    data,
+    logins,
+    seconds,
+    writes,
+)
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
-from chaosblink.report.likely_settings import advice_for, evidence_of
+from chaosblink.report.likely_settings import _named, advice_for, evidence_of
 from chaosblink.report.outcome import decide
 from chaosblink.report.single_points import CHECKER, SinglePoints, single_points
 from chaosblink.report.verdict_view import (
@@ -56,6 +67,8 @@ class Broken:
     """The worst round's time, or its share of another time; empty for a count, which the answers show."""
     follows_from: str = ""
     """The reason of another promise, if this one broke only as a consequence."""
+    lost_data: bool = False
+    """Whether it is a broken promise about data. Those are listed first, and never left out."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +104,10 @@ class Fault:
     likely_settings: list[str] = field(default_factory=list)
     """A sentence for each setting that this evidence points to."""
     applications: list[Application] = field(default_factory=list)
+    clues: list[str] = field(default_factory=list)
+    """What the servers answered and logged while an outage was unexplained, or a server was missing."""
+    load: str = ""
+    """How often our probers wrote to the store, as a sentence."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,18 +152,45 @@ class Summary:
     """None in the summary of an earlier release."""
     notes: list[str] = field(default_factory=list)
     """What an option or the list of known failures lets pass."""
+    skipped_tests: dict[str, list[str]] = field(default_factory=dict)
+    """The names of the tests that were skipped or did not count, by reason."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
-    """Return one broken promise for each reason, and how many more have the same one."""
+    """Return one broken promise for each reason, and how many more have the same one. Lost data comes first."""
     alike: dict[tuple[str, str, str], list[Broken]] = {}
-    for one in broken:
+    for one in sorted(broken, key=_urgency):
         alike.setdefault((one.experiment, one.verdict, one.follows_from or one.why), []).append(one)
     return [(first, len(more)) for first, *more in alike.values()]
 
 
+def _urgency(broken: Broken) -> tuple[bool, int]:
+    return not broken.lost_data, ORDER.index(broken.verdict)
+
+
+def _first_reasons(broken: Iterable[Broken], most: int) -> list[tuple[Broken, int]]:
+    """Return the `most` urgent reasons, and every further one that is about lost data."""
+    return [each for position, each in enumerate(reasons(broken)) if position < most or each[0].lost_data]
+
+
+def _lost_data(fault: Fault) -> bool:
+    return any(each.lost_data for each in fault.broken)
+
+
+def _questions(faults: Sequence[Fault]) -> list[str]:
+    """Return which of `writes`, `logins` and `data` get a column: those that were measured or promised."""
+    own = [each for fault in faults for each in fault.applications]
+    answers = {
+        "writes": [fault.writes for fault in faults] + [each.service for each in own],
+        "logins": [fault.logins for fault in faults],
+        "data": [fault.data for fault in faults] + [each.data for each in own],
+    }
+    empty = (NOT_MEASURED, NOT_RUN)
+    return [name for name, found in answers.items() if any((each.measured, each.verdict) != empty for each in found)]
+
+
 def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
-    """Summarise a judged run; faults with a broken promise come first."""
+    """Summarise a judged run; faults that lost data come first, then those with another broken promise."""
     left_out = run.plan.get("not_run") or {}
     judged, words = decide(run.folder, verdicts), [*map(word_of, verdicts)]
     promised = with_promises(run, verdicts)
@@ -164,21 +208,20 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         target=conditions.text(run.facts.get("target")),
         commit=conditions.text(run.facts.get("commit"))[:40],
         when=conditions.moment(run.facts.get("wall")),
-        faults=sorted(faults, key=lambda fault: ORDER.index(fault.verdict)),
+        faults=sorted(faults, key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
         broken=_broken(verdict for verdict in judged.rows if verdict.get("experiment") not in titles),
         not_run=_not_run(verdicts, left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         rates=conditions.rates(run),
-        load=offered.stated(
-            (str(one.recorded.settings.get("load", "")) for one in every), (one.people for one in every)
-        ),
+        load=_stated_load.of_run([(one.recorded, one.people) for one in every]),
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},
         advice=conditions.advice(run, verdicts) if judged.word == "INCONCLUSIVE" else "",
         exit_code=judged.code,
         notes=judged.notes,
+        skipped_tests=_skipped_tests(verdicts),
         single_points=single_points(promised, experiments),
     )
 
@@ -225,6 +268,8 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
     downtime = downtimes(promised, experiment.rounds)[0]
     explanation, spent = explained(downtime)
+    about_data = [promise.id for _, promise in promised if _counts_losses(promise.checker)]
+    clues = _clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
     return Fault(
         experiment=experiment.name,
         title=experiment.title,
@@ -235,7 +280,7 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         writes=writes(promised, experiment.rounds),
         logins=logins(promised, experiment.rounds),
         data=data(promised, experiment.rounds),
-        broken=_with_one_cause(_broken(mine), promised),
+        broken=_with_one_cause(_broken(mine, about_data), promised),
         stages=staged.sentences([one.hits for one in hit]),
         caveat=_restarts(hit, downtime),
         two_leaders=_overlaps(hit, "Two leaders at once", only_claimed=False),
@@ -246,7 +291,15 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         evidence=evidence_of(promised, hit),
         likely_settings=advice_for(run.facts.get("settings"), promised, hit),
         applications=applications(promised, experiment.rounds),
+        clues=clues + _about_missing_server(promised, hit),
+        load=_stated_load.of_store([one.recorded for one in hit]),
     )
+
+
+def _about_missing_server(promised: list[Judged], rounds: Sequence[RoundFigures]) -> list[str]:
+    """Quote the logs of the first round whose servers were not all back in time."""
+    late = [row for row, promise in promised if promise.checker == "redundancy" and word_of(row) in (FAIL, UNKNOWN)]
+    return _clues.of_missing_server(_named(late[0], rounds)[0].recorded) if late and rounds else []
 
 
 def _with_one_cause(broken: list[Broken], promised: list[Judged]) -> list[Broken]:
@@ -290,7 +343,7 @@ def _measured(verdict: Row) -> str:
     return amount(worst, unit) if unit.startswith("%") else ""
 
 
-def _broken(verdicts: Iterable[Row]) -> list[Broken]:
+def _broken(verdicts: Iterable[Row], about_data: Collection[str] = ()) -> list[Broken]:
     found = [
         Broken(
             experiment=str(verdict.get("experiment") or ""),
@@ -300,18 +353,31 @@ def _broken(verdicts: Iterable[Row]) -> list[Broken]:
             why=str(verdict.get("why") or "no reason was given"),
             reproduce=str(verdict.get("reproduce") or ""),
             measured=_measured(verdict),
+            lost_data=word_of(verdict) == FAIL and verdict.get("promise") in about_data,
         )
         for verdict in verdicts
-        if word_of(verdict) in (FAIL, UNKNOWN, NOT_TIMED)
+        if word_of(verdict) in (FAIL, UNKNOWN, NOT_TIMED) and not _is_skipped_test(verdict)
     ]
-    return sorted(found, key=lambda broken: ORDER.index(broken.verdict))
+    return sorted(found, key=_urgency)
+
+
+def _is_skipped_test(verdict: Row) -> bool:
+    return verdict.get("component") == TESTS and word_of(verdict) in (NOT_RUN, NOT_TIMED)
+
+
+def _skipped_tests(verdicts: list[Row]) -> dict[str, list[str]]:
+    found: dict[str, list[str]] = {}
+    for verdict in filter(_is_skipped_test, verdicts):
+        why = NOT_TIMED if word_of(verdict) == NOT_TIMED else str(verdict.get("why") or "no reason was given")
+        found.setdefault(why, []).append(str(verdict.get("promise")))
+    return found
 
 
 def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[str]]:
     """List what was not run, by reason: experiments that were left out once, otherwise each promise not tested."""
     found: dict[str, list[str]] = {}
     for verdict in verdicts:
-        if word_of(verdict) == NOT_RUN:
+        if word_of(verdict) == NOT_RUN and not _is_skipped_test(verdict):
             name = str(verdict.get("experiment") or "")
             what = title(name) if name in left_out else sentence(verdict)
             names = found.setdefault(str(verdict.get("why") or "no reason was given"), [])

@@ -25,6 +25,7 @@ from chaosblink.runs.options import Options
 from chaosblink.runs.refusals import UnopenedCluster
 from chaosblink.runs.run import brought_back
 from chaosblink.runs.variables import portable
+from chaosblink.terminal import is_verbose
 
 
 def rights(chosen: Experiment) -> list[str]:
@@ -56,7 +57,7 @@ def run(
         there = tuple(str(FILES / each.file.name) if each.file.suffix else each.name for each in chosen)
         options = replace(options, experiments=there)
     files[GRANTED] = " ".join(granted).encode()
-    arguments = [f"--name={file.stem}", *options.arguments()]
+    arguments = [f"--name={file.stem}", *options.arguments(), *(["--verbose"] if is_verbose() else [])]
     job = DescribedJob(api, usable(parts, progress), arguments, selected, folder, files=files)
     return brought_back(*jobs.follow(api, job, folder, progress), earlier)
 

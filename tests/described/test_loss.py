@@ -74,6 +74,7 @@ def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_
     write_lines(recorded.folder / "history.jsonl", [lost, refused])
     page = publish(run).read_text()
     print_table(run)
+    assert json.loads((run / "summary.json").read_text())["faults"][0]["broken"][0]["lost_data"]
     assert "Settings, read from the servers" in page
     assert "&lt;b&gt;no" in page
     for shown in (page, (run / "summary.md").read_text().replace("\\", ""), " ".join(capsys.readouterr().out.split())):

@@ -137,7 +137,8 @@ def run(tmp_path_factory):
         "the owner's charts do not have them",
     ],
 )
-def test_page_terminal_and_job_page_say_the_same(run, said):
+def test_page_terminal_and_job_page_say_the_same(run, said, monkeypatch):
+    monkeypatch.setenv("CHAOSBLINK_VERBOSE", "1")
     page = read(run / "index.html").text.partition("Every promise")[0]
     terminal = io.StringIO()
     print_summary(summary.read(run), Console(file=terminal, width=200))

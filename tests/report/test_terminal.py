@@ -34,7 +34,14 @@ terminal.close()
 """
 
 
-def test_in_a_pipe_every_line_stays() -> None:
+def test_a_pipe_gets_a_line_for_each_round_and_each_experiment() -> None:
+    done = subprocess.run([sys.executable, "-c", RUN], capture_output=True, text=True, check=True)
+    said = [line.removeprefix("The Vault leader is killed: ") for line in done.stdout.splitlines()]
+    assert said == ["seed 7, 2 rounds", "round 1 of 2", "round 2 of 2", "1 of 3 promises kept", "round 1 of 1"]
+
+
+def test_a_verbose_run_prints_every_step_and_every_promise(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CHAOSBLINK_VERBOSE", "1")
     done = subprocess.run([sys.executable, "-c", RUN], capture_output=True, text=True, check=True)
     assert done.stderr == ""
     assert done.stdout.splitlines() == [

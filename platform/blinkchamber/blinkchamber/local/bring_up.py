@@ -236,19 +236,19 @@ def _start(target: LocalTarget, progress: Progress) -> None:
         for name in names:
             for instance in target.instances(name):
                 _until_healthy(target, instance)
-            progress(f"{name} healthy")
+            progress(f"  {name} healthy")
 
     start("vault", "postgresql", "redis", "edge")
     healthy("redis")
     start("sentinel")
     set_up_vault(target)
-    progress("vault set up")
+    progress("  vault set up")
     healthy("vault", "postgresql")
     start("pgpool", "identity")
     healthy("pgpool", "sentinel", "identity", "edge")
     if runs_program(target.settings):
         zitadel.set_up(target)
-        progress("ZITADEL set up")
+        progress("  ZITADEL set up")
     last = [name for name in COMPONENTS if name not in started and target.instances(name)]
     start(*last)
     healthy(*last)

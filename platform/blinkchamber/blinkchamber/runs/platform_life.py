@@ -26,6 +26,7 @@ from chaosblink.interrupts import undisturbed
 from chaosblink.platforms import Instance, PlatformError, Target, open_target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.runs import run_folder
+from chaosblink.terminal import is_verbose
 from chaosblink.waiting import Timeout, until
 
 REDUNDANT_WITHIN = 60.0
@@ -75,7 +76,7 @@ def at_hand(name: str, overrides: tuple[str, ...], keep: bool, progress: Callabl
     run_folder.check_parent()
     is_new = not names.in_pod() and not os.path.lexists(state_of(name))
     if is_new:
-        bring_up(name, overrides, "auto", progress)
+        bring_up(name, overrides, "auto", progress if is_verbose() else _without_steps(progress))
     elif overrides:
         raise PlatformError(f"--set needs a new platform, but {name!r} is up: `chaosblink down` first")
     try:
@@ -83,6 +84,11 @@ def at_hand(name: str, overrides: tuple[str, ...], keep: bool, progress: Callabl
     finally:
         if is_new and not keep:
             _remove(name, progress)
+
+
+def _without_steps(progress: Callable[[str], None]) -> Callable[[str], None]:
+    """Return a function that passes on all lines except the indented ones."""
+    return lambda text: None if text.startswith(" ") else progress(text)
 
 
 def _remove(name: str, progress: Callable[[str], None]) -> None:

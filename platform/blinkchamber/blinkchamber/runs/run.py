@@ -13,6 +13,7 @@ from chaosblink.runs import resolver
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import Progress, brought_back, check_options, on
+from chaosblink.terminal import is_verbose
 
 
 def run(
@@ -43,4 +44,4 @@ def _command(chosen: list[Experiment], options: Options) -> list[str]:
     if absent := [each.argument for each in chosen if each.argument != each.name]:
         raise PlatformError(f"{absent[0]} is not in the suite's image: put it into experiments/ and deploy again")
     named = tuple(each.name for each in chosen) if options.experiments else ()
-    return ["run", *replace(options, experiments=named).arguments()]
+    return ["run", *replace(options, experiments=named).arguments(), *(["--verbose"] if is_verbose() else [])]

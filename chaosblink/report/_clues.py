@@ -1,0 +1,126 @@
+"""Quotes what the servers said during an unexplained outage, or while a server stayed out of service.
+
+It knows the usual formats of logs, but no product's messages.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from pathlib import Path
+from textwrap import shorten
+
+from chaosblink.history import WallClock
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report.explanation import Spent
+from chaosblink.report.figures import RoundFigures
+from chaosblink.report.recovery import victims_of
+
+_QUOTED = 4
+"""The most warnings that are quoted for one span of time."""
+_LONGEST = 160
+"""Characters of a quoted warning."""
+_ZONE_S = 900
+"""Time zones differ from UTC by multiples of this many seconds."""
+_DAY_S = 86_400
+_OUR_LOGS = ("chaos", "chaostoolkit", "writers")
+_TIME = re.compile(r"(?<![\d:])(\d\d):(\d\d):(\d\d)(?:[.,](\d+))?")
+_LEVEL = re.compile(
+    r"(?:\b(?P<word>WARN(?:ING)?|ERR(?:OR)?|FATAL|PANIC|CRIT(?:ICAL)?|ALERT"
+    r"|INFO|NOTICE|LOG|DEBUG|TRACE|DETAIL|HINT|CONTEXT|STATEMENT)\b"
+    r"|(?:\blevel\"?[=:] ?\"?|\"s\":\")(?P<field>\w+)\"?"
+    r"|\[(?P<bracket>warn|warning|error|crit|alert|info|notice)\]"
+    r"|\.\d{3} (?P<sign>[#*]) )[\]:, ]*"
+)
+_SERIOUS = re.compile(r"[#wefpa]|crit", re.IGNORECASE)
+"""Matches the beginning of a level from `warning` up."""
+_NUMBERS = re.compile(r"\b\w*\d\w*")
+_VALUES = re.compile(r"[\w.+-]+@[\w.-]+|(?<!\w)'[^']*'|(?<=: )\"[^\"]*\"$|(?<=\)=)\(.*\)")
+"""What looks like the users' data, which must not travel from the logs into a report."""
+_CONTROLS = re.compile(r"\x1b\[[\d;]*m|[\x00-\x08\x0a-\x1f\x7f-\x9f]")
+
+
+@dataclass(frozen=True, slots=True)
+class _Warning:
+    """A line of a log, `ms` after the fault. Lines of one `kind` differ only in their numbers."""
+
+    ms: float
+    text: str
+    kind: str
+
+
+def of_outage(one: RoundFigures, stages: Sequence[Spent]) -> list[str]:
+    """Return sentences about the longest unexplained stage of a round's outage; none if it has no such stage."""
+    stage = max((each for each in stages if each.unexplained), key=lambda each: each.ms, default=None)
+    if stage is None:
+        return []
+    when = f"in the unexplained time of round {one.recorded.number}"
+    errors = Counter(said for ms, said in one.evidence.errors if stage.start_ms <= ms <= stage.end_ms)
+    answered = [f'The most frequent error {when} ({count:,} x) was "{said}".' for said, count in errors.most_common(1)]
+    return answered + _quoted(one.recorded, stage.start_ms, stage.end_ms, when)
+
+
+def of_missing_server(recorded: Round) -> list[str]:
+    """Return a sentence about the time after the fault, for a round in which a server was back late or never."""
+    start, end = ((at - recorded.hit_at) / 1e6 for at in (recorded.reverted or recorded.hit_at, recorded.events[-1].at))
+    end = recorded.settings.get("redundant_ms") or end
+    return _quoted(recorded, start if start < end else 0, end, f"while round {recorded.number} lacked a server")
+
+
+def _quoted(recorded: Round, start_ms: float, end_ms: float, when: str) -> list[str]:
+    """Quote one warning of each server: those of the victims first, then those that stood for longest."""
+    if not (clock := WallClock.of(recorded.settings)):
+        return []
+    fault_s, victims = clock.at(recorded.hit_at).timestamp(), set(victims_of(recorded))
+    servers, texts, stood = defaultdict[str, list[str]](list), dict[str, str](), Counter[str]()
+    for log in sorted(log for log in recorded.folder.glob("logs/*.log") if log.stem not in _OUR_LOGS):
+        during = [each for each in _new_warnings(log, fault_s) if start_ms <= each.ms <= end_ms]
+        for kind, ms in _standing(during, end_ms).most_common(1):
+            servers[kind].append(log.stem)
+            texts.setdefault(kind, next(each.text for each in during if each.kind == kind))
+            stood[kind] += ms
+    kinds = sorted(stood, key=lambda kind: (victims.isdisjoint(servers[kind]), -stood[kind]))[:_QUOTED]
+    quotes = [f'{names(servers[kind])}: "{shorten(_VALUES.sub("...", texts[kind]), _LONGEST)}"' for kind in kinds]
+    return [f"New warnings {when}: {'; '.join(quotes)}."] if quotes else []
+
+
+def _standing(warnings: list[_Warning], end_ms: float) -> Counter[str]:
+    """Return for how many ms each kind was the server's latest warning. A stuck server repeats one, or falls silent."""
+    stood = Counter[str]()
+    for each, following in pairwise([*warnings, _Warning(end_ms, "", "")]):
+        stood[each.kind] += round(following.ms - each.ms)
+    return stood
+
+
+def _new_warnings(log: Path, fault_s: float) -> Iterator[_Warning]:
+    """Yield the warnings of the kinds that the log did not have before the fault."""
+    usual = set()
+    for ms, line in _timed_lines(log, fault_s):
+        if (level := _LEVEL.search(line)) and _SERIOUS.match("".join(level.groups(""))):
+            text = line[level.end() :].strip()
+            kind = _NUMBERS.sub("", text)
+            if ms < 0:
+                usual.add(kind)
+            elif text and kind not in usual:
+                yield _Warning(ms, text, kind)
+
+
+def _timed_lines(log: Path, fault_s: float) -> Iterator[tuple[float, str]]:
+    """Yield each line with its ms after the fault, in any time zone. A line without a time has that of the last one."""
+    try:
+        lines = log.read_text(encoding="utf-8", errors="replace").splitlines()
+    except OSError:
+        return
+    ms, zone_s = 0.0, None
+    for line in (_CONTROLS.sub("", each[:1000]) for each in lines):
+        if time := _TIME.search(line[:120]):
+            hours, minutes, seconds, fraction = time.groups("999")
+            after_s = 3600 * int(hours) + 60 * int(minutes) + float(f"{seconds}.{fraction}") - fault_s
+            if zone_s is None:
+                zone_s = _ZONE_S * round(after_s / _ZONE_S)
+            ms = 1000 * ((after_s - zone_s + _DAY_S / 2) % _DAY_S - _DAY_S / 2)
+        yield ms, line

@@ -1,0 +1,68 @@
+"""An unexplained outage is shown with the servers' errors, and with the warnings that are new in their logs."""
+
+from dataclasses import replace
+
+import pytest
+
+from chaosblink.report import _clues
+from chaosblink.report.explanation import Spent
+from chaosblink.report.figures import figures
+from tests.synthetic_history import T0, a_round, around
+
+STAGE = Spent("leader", 0, 50_000, "until a standby led", unexplained=True)
+
+
+@pytest.fixture
+def recorded(tmp_path):
+    (tmp_path / "logs").mkdir()
+    return replace(a_round([], [], wall="2030-01-01T00:00:00+00:00", monotonic_ns=T0), folder=tmp_path)
+
+
+def told(recorded, *lines, stage=STAGE):
+    (recorded.folder / "logs" / "a.log").write_text("\n".join(lines))
+    return " ".join(_clues.of_outage(figures(recorded), [stage]))
+
+
+@pytest.mark.parametrize(("before", "after"), [("23:59", "00:00"), ("05:29", "05:30"), ("15:59", "16:00")])
+@pytest.mark.parametrize(
+    "form",
+    [
+        "7:X 01 Jan 2030 {}.401 # {}",
+        "2030-01-01 {}.120 UTC [23] FATAL:  {}",
+        "2030-01-01T{}.910Z [WARN]  {}",
+        "2030-01-01 {},123 \x1b[31mWARNING\x1b[0m: {}",
+        "ts=2030-01-01T{}Z level=error {}",
+    ],
+)
+def test_the_new_warning_that_stood_for_longest_is_quoted_in_any_time_zone(recorded, form, before, after):
+    said = {"01": "brief", "02": "stuck", "20": "client 2 left", "45": "vote 1", "46": "vote 2", "51": "later"}
+    lines = [form.format(f"{after}:{second}", text) for second, text in said.items()]
+    assert told(recorded, form.format(f"{before}:50", "client 1 left"), *lines).endswith('round 1: a: "stuck".')
+
+
+def test_nothing_is_quoted_without_a_warning_or_for_an_explained_stage(recorded):
+    assert not told(recorded, "00:00:01 INFO no ERROR", "00:00:02 STATEMENT: SELECT 'FATAL'", "00:00:03.000 * fine")
+    assert not told(recorded, "00:00:01 ERROR stuck", stage=replace(STAGE, unexplained=False))
+
+
+@pytest.mark.parametrize("text", ["no user ann@example.org", "duplicate 'ann'", 'bad integer: "ann"', "(name)=(ann)"])
+def test_values_stay_in_the_log(recorded, text):
+    said = told(recorded, f"00:00:01 ERROR {text}")
+    assert "..." in said
+    assert "ann" not in said
+
+
+def test_the_error_is_that_of_the_unexplained_stage(recorded):
+    failed = [op for op in around([("fail", 9)], "postgresql/fresh", 1000) if op.outcome == "fail"]
+    recorded.operations = [replace(op, said="login_retry" if op is failed[-1] else "refused") for op in failed]
+    stage = replace(STAGE, start_ms=(failed[-1].end - T0) / 1e6)
+    assert told(recorded, stage=stage).endswith('(1 x) was "login_retry".')
+
+
+def test_a_missing_victim_is_quoted_before_noisier_servers(recorded):
+    recorded.settings["redundant_ms"] = 50_000
+    for name in "abcde":
+        (recorded.folder / "logs" / f"{name}.log").write_text(f"00:00:30 ERROR {name} is noisy")
+    (recorded.folder / "logs" / "postgresql-0.log").write_text("00:00:49 FATAL: no password")
+    [said] = _clues.of_missing_server(recorded)
+    assert 'lacked a server: postgresql-0: "no password"; a: ' in said
