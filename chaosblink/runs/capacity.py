@@ -59,15 +59,31 @@ def measured(target: Target, progress: Callable[[str], None]) -> float:
 
 def highest(step: Callable[[int], Step]) -> float:
     """Open more requests at once until the throughput stops growing or over 1 % fail; return the best throughput."""
-    best = 0.0
+    best, served = 0.0, 0
     for at_once in AT_ONCE:
-        this = step(at_once)
-        if this.failed > max(1, this.per_second * STEP_S / 100):
-            break
-        before, best = best, max(best, this.per_second)
+        if _overloaded(this := step(at_once)):
+            return _below_the_limit(step, best, served, at_once)
+        before, best, served = best, max(best, this.per_second), at_once
         if best <= GROWTH * before:
             break
     return best
+
+
+def _below_the_limit(step: Callable[[int], Step], best: float, served: int, refused: int) -> float:
+    """Bisect between two numbers of open requests, because a limit on connections may be anywhere between them."""
+    while refused > max(served + 1, GROWTH * served):
+        middle = (served + refused) // 2
+        if _overloaded(this := step(middle)):
+            refused = middle
+        elif this.per_second <= best:
+            break
+        else:
+            best, served = this.per_second, middle
+    return best
+
+
+def _overloaded(step: Step) -> bool:
+    return step.failed > max(1, step.per_second * STEP_S / 100)
 
 
 def _of_logins(target: Target, folder: Path, at_once: int) -> Step:
@@ -110,6 +126,8 @@ class _ManyAtATime(Prober):
                 await asyncio.wait(self._open, return_when=asyncio.FIRST_COMPLETED)
             per_second = counts["ok"] / (time.monotonic() - began)
             await self._until_all_ended()
+            # Slow requests end in batches, and the step may have ended just before one.
+            per_second = max(per_second, counts["ok"] / (time.monotonic() - began))
         finally:
             await self._path.close()
         return Step(per_second, counts["due"] - counts["ok"])

@@ -63,6 +63,9 @@ def search(
     def step(load: float) -> Step:
         progress(f"trying {load:g} of {most:.0f} requests a second")
         place = folder / highest_load.folder_of(load)
+        if place.exists():
+            progress("this is the second try, because service was not normal before the fault")
+            place.rename(f"{place}-first-try")
         run(replace(options, find_load=False, load=f"{load:g}", rounds=options.rounds or 1), place)
         return highest_load.step_of(place, load, _stays_unwell(target, experiment, progress))
 
@@ -83,7 +86,10 @@ def bisection(most: float, step: Callable[[float], Step]) -> Iterator[Step]:
         if (load := rates.share_of(most, percent)) in tried:
             return
         tried.add(load)
-        yield (last := step(load))
+        last = step(load)
+        if not (last.injected or last.unwell or last.lost_data):  # one bad moment must not halve the answer
+            last = step(load)
+        yield last
         if last.unwell:
             return
         low, high = (percent, high) if last.verdict == highest_load.KEPT else (low, percent)

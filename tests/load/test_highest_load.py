@@ -70,7 +70,28 @@ def test_a_load_that_cannot_be_sent_as_stated_is_refused() -> None:
 @pytest.mark.parametrize(("failed", "expected"), [(0, 210), (50, 200)])
 def test_the_capacity_is_the_best_step_without_failures(failed: int, expected: int) -> None:
     steps = {2: capacity.Step(90, 0), 8: capacity.Step(200, 0), 32: capacity.Step(210, failed)}
-    assert capacity.highest(steps.__getitem__) == expected
+    assert capacity.highest(lambda at_once: steps[at_once if at_once <= 8 else 32]) == expected
+
+
+def test_the_capacity_is_close_to_any_limit_on_connections() -> None:
+    for limit in range(129):
+        found = capacity.highest(
+            lambda at_once, most=limit: capacity.Step(5 * min(at_once, most), 99 * (at_once > most))
+        )
+        assert 5 * limit / capacity.GROWTH <= found <= 5 * limit
+
+
+def test_a_load_gets_a_second_try_only_if_no_fault_was_injected() -> None:
+    tried = []
+
+    def step(load: float) -> Step:
+        tried.append(load)
+        if len(tried) == 1 or load == 120:
+            return Step(load, "unknown", None, injected=False)
+        return Step(load, "pass" if load <= 100 else "fail", 5)
+
+    assert [each.verdict for each in load_search.bisection(160, step)] == ["pass", "unknown", "pass", "fail"]
+    assert tried == [80, 80, 120, 120, 100, 110]
 
 
 def test_an_outage_ends_when_arriving_people_are_served_although_earlier_ones_still_hang() -> None:
