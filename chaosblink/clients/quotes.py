@@ -36,7 +36,7 @@ def in_fields(told: Mapping[str, Any]) -> str:
 def safe(text: str, secrets: Iterable[str]) -> str:
     """Return a text as one short line, without these secrets, possible tokens and control characters."""
     forms = {form for each in secrets if each for form in (each, quote(each), quote_plus(each), json.dumps(each)[1:-1])}
-    for form in sorted(forms, key=len, reverse=True):
+    for form in sorted((each for each in forms if each in text), key=len, reverse=True):
         text = re.sub(re.escape(form) if len(form) > 5 else rf"(?<!\w){re.escape(form)}(?!\w)", "***", text)
     text = "".join(each if each.isprintable() else " " for each in re.sub(TOKEN, "***", text))
     return " ".join(text.split())[:LONGEST]

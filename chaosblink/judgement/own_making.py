@@ -14,7 +14,7 @@ from chaosblink.judgement.checkers.rounds import Round
 CREDENTIALS = "its token or cookie may have expired; add a `login` to the path, or keep a valid one in a `file:`"
 RATE = "they exceed its rate limit or quota; raise that for the test account, or lower `rates.requests`"
 REMEDIES = {
-    **dict.fromkeys(("status:401", "status:403"), CREDENTIALS),
+    **dict.fromkeys(("status:401", "status:403", "redirected to a login page"), CREDENTIALS),
     **dict.fromkeys(("login:status:400", "login:status:401", "login:status:403"), "check the account of its `login`"),
     **dict.fromkeys(("status:402", "status:429", "login:status:429"), RATE),
 }

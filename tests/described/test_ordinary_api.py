@@ -5,10 +5,13 @@ import json
 import ssl
 import subprocess
 from dataclasses import replace
+from pathlib import Path
 from urllib.parse import parse_qsl
 
+import aiohttp
 import pytest
 
+from chaosblink.clients import https
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https import own_path, read_back
 from chaosblink.components.advice import PlaceAdvice
@@ -107,6 +110,7 @@ def test_an_error_with_the_status_of_a_success_is_no_lost_write(shop):
     shop.write(2)
     found = shop.finding()
     assert (found.verdict, "Add `contains`" in found.why) == ("unknown", True)
+    assert f"such as {shop.writes[2].id}: `read_back` got status 200 and" in found.why
 
 
 def test_writes_beyond_the_first_page_are_not_lost(shop):
@@ -185,3 +189,103 @@ def test_a_private_ca_is_trusted_once_the_account_names_it(shop, monkeypatch):
         assert not shop.problem()
     with pytest.raises(PlatformError, match="account: it takes PEM"):
         shop.describe("account: {ca.crt: 'env:A'}")
+
+
+def test_a_missing_write_is_named_with_its_number_and_the_answer(shop):
+    shop.describe(BY_NUMBER)
+    shop.instead = [(200, {"data": {"id": 77}})]
+    shop.write(2)
+    assert f"{shop.writes[0].id}: {{answer.data.id}} was 77, `read_back` got status 404" in shop.finding().why
+
+
+def test_a_blank_record_acknowledges_nothing(shop, monkeypatch):
+    shop.describe(BY_NUMBER)
+    monkeypatch.setattr(own_path, "new_id", lambda: "ours")
+    shop.instead = [(200, {"data": {"id": 0, "name": name}}) for name in ("", "ours")]
+    shop.write(1)
+    with pytest.raises(Refused, match="the id is missing"):
+        shop.write(1)
+
+
+@pytest.mark.parametrize("page", ["/login?next=/orders", "/users/sign_in"])
+def test_a_redirect_to_the_login_page_is_no_success(shop, page):
+    shop.describe(f"{COOKIE}, status: 302")
+    login = 200, {}, [("Set-Cookie", "session=a")]
+    out, done = ((302, "", [("Location", each)]) for each in (page, "/orders/1"))
+    shop.instead = [login, out, login, done, out, login, out][::-1]
+    shop.write(1)
+    with pytest.raises(Refused, match="redirected to a login page"):
+        shop.write(1)
+    assert not shop.instead
+
+
+@pytest.mark.parametrize("keys", ["status: 302", "status: 302, headers: {Cookie: a=b}, contains: /login"])
+def test_a_path_may_expect_the_login_page(shop, keys):
+    shop.describe(keys)
+    shop.instead = [(302, "", [("Location", "/login")])]
+    assert not shop.problem()
+
+
+def test_a_rotated_cookie_is_used_also_by_the_read_back(shop):
+    shop.describe(f"{COOKIE}, {BY_NUMBER}")
+    shop.token = "first-one"
+    shop.write(1)
+    shop.token, shop.instead = "second-one", [(503, {}, [("Set-Cookie", "session=second-one")])]
+    with pytest.raises(Refused):
+        shop.write(1)
+    shop.write(1)
+    assert (shop.finding().verdict, shop.logins) == ("pass", 1)
+    assert "second-one" in logs.secrets_of(shop.spec.services)
+
+
+def test_a_proxys_404_does_not_delay_the_next_login(shop):
+    shop.describe(BEARER)
+    shop.token, shop.instead = "first-one", [(404, "no route")]
+    with pytest.raises(Refused, match="login:status:404"):
+        shop.write(1)
+    shop.write(1)
+    assert len(shop.orders) == 1
+
+
+@pytest.mark.parametrize("method", ["GET", "PUT", "DELETE"])
+def test_a_dropped_request_is_not_repeated(shop, method):
+    seen = []
+
+    async def drop(reader, writer):
+        seen.append(await reader.readline())
+        writer.close()
+
+    async def ask():
+        async with await asyncio.start_server(drop, "127.0.0.1") as server:
+            shop.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+            shop.describe(f"method: {method}")
+            with pytest.raises(aiohttp.ClientConnectionError):
+                await shop.client.operate(Attempt("", 0, 0, 5))
+            async with https.session("127.0.0.1", shop.client.account.trust, 1) as of_logins:
+                with pytest.raises(aiohttp.ClientConnectionError):
+                    await of_logins.request(method, shop.url)
+
+    asyncio.run(ask())
+    assert len(seen) == 2
+
+
+@pytest.mark.skipif(not Path("/proc/net/tcp").exists(), reason="needs Linux's table of sockets")
+def test_a_request_frees_its_local_port_at_once(shop):
+    async def answer(reader, writer):
+        await reader.readline()
+        used.append([f"0100007F:{writer.get_extra_info(end)[1]:04X}" for end in ("peername", "sockname")])
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+        await asyncio.gather(reader.read(), return_exceptions=True)  # the client closes first
+        writer.close()
+        closed.set()
+
+    async def ask():
+        async with await asyncio.start_server(answer, "127.0.0.1") as server:
+            shop.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+            shop.describe("status: 200")
+            await shop.client.operate(Attempt("", 0, 0, 5))
+            await asyncio.wait_for(closed.wait(), 30)
+
+    used, closed = [], asyncio.Event()
+    asyncio.run(ask())
+    assert " ".join(used[0]) not in Path("/proc/net/tcp").read_text()

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import socket
 import ssl
+import struct
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 import aiohttp
@@ -68,7 +70,7 @@ def session(
         connector=connector,
         cookie_jar=aiohttp.DummyCookieJar(),
         timeout=aiohttp.ClientTimeout(total=None),
-        trace_configs=[_sent_marker()],
+        trace_configs=[_sent_marker(), _sent_once()],
     )
 
 
@@ -82,3 +84,43 @@ def _sent_marker() -> aiohttp.TraceConfig:
     trace.on_connection_create_end.append(mark)
     trace.on_connection_reuseconn.append(mark)
     return trace
+
+
+def _sent_once() -> aiohttp.TraceConfig:
+    """Keep aiohttp from repeating a GET, PUT or DELETE that the server dropped on a new connection.
+
+    It may still repeat one on a kept connection, as browsers do: the server may have closed that as idle.
+    """
+
+    async def connected(_session: aiohttp.ClientSession, context: Any, _parameters: Any) -> None:
+        context.was_new = True
+
+    async def redirected(_session: aiohttp.ClientSession, context: Any, _parameters: Any) -> None:
+        context.was_new = False
+
+    async def connecting(_session: aiohttp.ClientSession, context: Any, _parameters: Any) -> None:
+        if getattr(context, "was_new", False):
+            raise aiohttp.ServerDisconnectedError
+
+    trace = aiohttp.TraceConfig()
+    trace.on_connection_create_end.append(connected)
+    trace.on_request_redirect.append(redirected)
+    trace.on_connection_create_start.append(connecting)
+    trace.on_connection_reuseconn.append(connecting)
+    return trace
+
+
+class _Resetting(aiohttp.TCPConnector):
+    """A connector whose connections end with a reset. TIME_WAIT would use up the local ports at 470 a second."""
+
+    async def connect(self, *arguments: Any, **options: Any) -> aiohttp.connector.Connection:
+        connection = await super().connect(*arguments, **options)
+        if connection.transport and (opened := connection.transport.get_extra_info("socket")):
+            with suppress(OSError):  # the server has closed it already
+                opened.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        return connection
+
+
+def _for_one_request(trace: aiohttp.TraceConfig) -> aiohttp.ClientSession:
+    """Return a client that sends its request once, and tells the server that the connection ends with the answer."""
+    return aiohttp.ClientSession(connector=_Resetting(force_close=True), trace_configs=[trace, _sent_once()])

@@ -18,6 +18,7 @@ import aiohttp
 
 from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Path, Refused
+from chaosblink.clients.https import _for_one_request
 from chaosblink.clients.https.account import Account
 from chaosblink.clients.paths import PathKind
 from chaosblink.clients.spec import PathSpec, Spec
@@ -35,6 +36,12 @@ LOGGED_OUT = (302, 303, 307, 401, 403)
 """The statuses with which applications ask for a new login."""
 LOGINS_APART_S, AFTER_REFUSAL_S = 1.0, 10.0
 """Seconds before the next login, and before that after a refused one, which may count towards a lockout."""
+_FROM_A_PROXY = (404, 408, 421)
+"""The statuses below 500 with which a proxy answers for a server that is away; no password was checked."""
+_LOGIN_PAGE = re.compile(r"(?i)[/-](log[_-]?[io]n|sign[_-]?in|sso|auth|authorize|sessions?/new)(\.\w+)?/?$")
+"""How the path of a login page usually ends."""
+_MOST_SECRETS = 50
+"""Cookies may change with every answer. Beyond this many secrets, logs lose them only by their form."""
 _PLACEHOLDER = re.compile("|".join([re.escape(ID), ASSIGNED.pattern, FROM_LOGIN.pattern]))
 _COOKIE = "{cookie."
 
@@ -101,7 +108,7 @@ class Request:
         if body and _is_json(body):
             headers = _merged({"Content-Type": "application/json"}, headers)
         async with (
-            aiohttp.ClientSession(trace_configs=[trace]) as client,
+            _for_one_request(trace) as client,
             client.request(method, url, data=body, headers=headers, ssl=self.trust, allow_redirects=False) as answer,
         ):
             text = b""
@@ -119,8 +126,9 @@ class Request:
         return placeholders.findall(" ".join([self.told["url"], self.told.get("body", ""), *self.headers.values()]))
 
     def has_text(self, reply: Reply, identity: str) -> bool:
-        """Return whether the answer has the text of `contains`."""
-        return self._filled(self.told.get("contains", ""), identity, str).encode() in reply.text
+        """Return whether the answer has the text of `contains`; a redirect may have it in its `Location`."""
+        text = self._filled(self.told.get("contains", ""), identity, str)
+        return text.encode() in reply.text or (reply.status // 100 == 3 and text in reply.location)
 
     def wrong_status(self, reply: Reply, secrets: Iterable[str] = ()) -> str:
         """Return what is wrong with an answer's status, in the server's words and without anything that was sent."""
@@ -180,6 +188,7 @@ class HttpPath(Path):
         self._session: dict[str, str] = self.account.notes().get(LOGIN, {}) if LOGIN in self._requests else {}
         self._logging_in, self._next_login = asyncio.Lock(), -inf
         self._login_refusal = f"{LOGIN}:no answer", f"{LOGIN}: it got no answer"
+        self._logins, self._echoes = 0, False
         self.op = "write" if self.read_back else "read"
         self.last_refusal = ""
         """What was wrong with the last unexpected answer, in the server's words."""
@@ -191,7 +200,11 @@ class HttpPath(Path):
         if wrong := self._wrong(self._request, reply, attempt.id):
             raise self._refused(attempt, *wrong)
         values = {each: self._location(reply) if each == LOCATION else reply.value(each) for each in self.assigned}
-        for lacking in (each for each in values if not values[each]):
+        echoes = attempt.id.encode() in reply.text.lower()
+        self._echoes |= echoes
+        # A server that cannot load what it has just stored may answer with a blank record, whose number is 0.
+        blank = ("", "0") if self._echoes and not echoes else ("",)
+        for lacking in (each for each in values if values[each] in blank):
             raise self._refused(attempt, "the id is missing", f"the answer has no {lacking}, which `{READ_BACK}` needs")
         if self.read_back:
             words = [] if "contains" in self._request.told else reply.words()
@@ -201,13 +214,47 @@ class HttpPath(Path):
         """Send the request of this key, and once more after a new login if the application asks for one."""
         if LOGIN in self._requests and not self._session:
             await self._renew(self._session, attempt)
-        session, request = self._session, self._prepared(key, values or {})
-        reply = await request.send(attempt)
-        if session and reply.status in LOGGED_OUT and reply.status != request.status:
-            await self._renew(session, attempt)
-            if self._session is not session:
-                return await self._prepared(key, values or {}).send(attempt)
+        logins = self._logins
+        for last in (False, False, True):  # the second try may have only a rotated cookie of the expired session
+            session, request, renewed = self._session, self._prepared(key, values or {}), self._logins > logins
+            reply = await request.send(attempt)
+            if not self._is_logged_out(request, reply, attempt.id):
+                self._take_cookies(session, request, reply)
+                return reply
+            if session and not (renewed or last):
+                await self._renew(session, attempt)
+            if renewed or self._session is session:
+                break
+        if reply.status == request.status:
+            why = "it is redirected to a login page; check its credentials, or name that page in `contains`"
+            raise self._refused(attempt, "redirected to a login page", why)
         return reply
+
+    def _is_logged_out(self, request: Request, reply: Reply, identity: str) -> bool:
+        """Return whether an answer asks for a login. If success is a redirect too, only the `Location` differs."""
+        if reply.status != request.status or reply.status not in LOGGED_OUT:
+            return reply.status in LOGGED_OUT
+        if "contains" in request.told and request.has_text(reply, identity):
+            return False
+        has_account = self._session or {"cookie", "authorization"} & {name.lower() for name in request.headers}
+        page = urlsplit(urljoin(request.told["url"], reply.location)).path.partition(";")[0].rstrip("/")
+        own, login = (
+            urlsplit(each.told["url"]).path.rstrip("/") for each in (request, self._requests.get(LOGIN, request))
+        )
+        return bool(has_account and page and page != own and (page == login or _LOGIN_PAGE.search(page)))
+
+    def _take_cookies(self, used: dict[str, str], request: Request, reply: Reply) -> None:
+        """Take the new values of the login's cookies from a server that got the current ones."""
+        sent = " ".join(request.headers.values())
+        given = {f"{_COOKIE}{name}}}": value for name, value in reply.cookies}
+        new = {
+            key: given[key] for key, old in used.items() if given.get(key, old) != old and (old in sent or key in sent)
+        }
+        if new and self._session is used:
+            self._session, self._login_refusal = used | new, ("", "")
+            self.account.note(LOGIN, self._session)
+            if len(self.account.secrets) < _MOST_SECRETS:
+                self.account.hide(new.values())
 
     def _prepared(self, key: str, values: Mapping[str, str]) -> Request:
         """Return a request with the current secrets. The path's headers and cookies go only to its own server."""
@@ -247,9 +294,10 @@ class HttpPath(Path):
             wrong = "no session", f"the answer has no {lacking[0]}"
         if wrong:
             self._login_refusal = f"{LOGIN}:{wrong[0]}", f"{LOGIN}: {wrong[1]}"
-            self._next_login += AFTER_REFUSAL_S if reply.status < 500 else 0
+            self._next_login += AFTER_REFUSAL_S if reply.status < 500 and reply.status not in _FROM_A_PROXY else 0
         else:
             self._session, self._login_refusal = session, ("", "")
+            self._logins += 1
             self.account.note(LOGIN, session)
 
     def _wrong(self, request: Request, reply: Reply, identity: str) -> tuple[str, str] | None:
@@ -264,7 +312,7 @@ class HttpPath(Path):
     def wrong_status(self, request: Request, reply: Reply) -> str:
         """Return what is wrong with an answer's status, without any secret of the path."""
         sent = {f"{key} {name}": value for key, each in self._requests.items() for name, value in each.headers.items()}
-        return replace(request, headers=sent).wrong_status(reply, self.account.secrets)
+        return replace(request, headers=sent).wrong_status(reply, [*self.account.secrets, *self._session.values()])
 
     def _refused(self, attempt: Attempt, reason: str, why: str) -> Refused:
         self.last_refusal, said = why, why.partition(' "')[2][:-1] if "status:" in reason else ""

@@ -16,6 +16,7 @@ from pathlib import Path
 import aiohttp
 import tenacity
 
+from chaosblink.clients import quotes
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https.own_path import LONGEST_ANSWER, HttpPath, new_id
 from chaosblink.clients.spec import PathSpec, Spec
@@ -52,6 +53,7 @@ class ReadBack:
         self._client, self._request, self._deadline_s = client, client.read_back, path.deadline_ms / 1000
         self._gone = [int(self._request.told["missing"])] if "missing" in self._request.told else GONE
         self._notes = client.account.notes()
+        self._answers: dict[str, str] = {}
         self._patiently = tenacity.AsyncRetrying(
             retry=tenacity.retry_if_exception_type(Unreadable),
             stop=tenacity.stop_after_delay(patience_s),
@@ -94,6 +96,12 @@ class ReadBack:
         usual = set.intersection(*(words[op.id] for op in found)) if found else set()
         unusual = [op.id for op in missing if not usual <= words[op.id] and op.id not in too_old]
         return {why: ids for why, ids in ((TOO_OLD, too_old), (OTHER_ANSWER, unusual)) if ids}
+
+    def example(self, identity: str) -> str:
+        """Return a missing write's id, what the server called it, and the last answer to its `read_back`."""
+        values, secrets = self._notes.get(identity, {}).get("values", {}), self._client.account.secrets
+        given = [f"{key} was {quotes.safe(value.partition('?')[0], secrets)}" for key, value in values.items()]
+        return f"{identity}: {', '.join([*given, f'`{READ_BACK}` got {self._answers[identity]}'])}"
 
     async def _missing(self, ids: list[str]) -> list[str]:
         waiting, missing = iter(ids), list[str]()
@@ -144,6 +152,7 @@ class ReadBack:
         except NO_ANSWER as error:  # its text may have the URL, and with it a secret
             raise Unreadable(f"it got no answer ({type(error).__name__})") from None
         if reply.status in self._gone:
+            self._answers[identity] = self._client.wrong_status(self._request, reply)
             return False
         if reply.status != self._request.status:
             raise Unreadable(self._client.wrong_status(self._request, reply))
@@ -151,6 +160,9 @@ class ReadBack:
         found = is_ours and replace(self._request, values=values).has_text(reply, identity)
         if not found and len(reply.text) >= LONGEST_ANSWER:
             raise Unreadable("its answer is too long to be searched; ask for one write only")
+        if not found:
+            lacking = "the text of `contains`" if is_ours else "that id"
+            self._answers[identity] = f"status {reply.status} and {len(reply.text)} bytes without {lacking}"
         return found
 
 
@@ -180,6 +192,7 @@ def final_reads(spec: Spec, path: PathSpec) -> list[FinalRead]:
         ids, why, unproven = [], f"{READ_BACK}: {error}", {}
     read = FinalRead(store, store.removeprefix(OWN_PATH), "active", time.monotonic_ns(), ids, not why, why)
     doubts = "; ".join(
-        f"{len(some)} of {len(acknowledged)} writes are missing, {but}" for but, some in unproven.items()
+        f"{len(some)} of {len(acknowledged)} writes are missing (such as {reader.example(some[0])}), {but}"
+        for but, some in unproven.items()
     )
     return [replace(read, removed=[each for some in unproven.values() for each in some], removed_why=doubts)]
