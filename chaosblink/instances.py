@@ -54,6 +54,8 @@ FACTS = {
     "takes_prepared_statements": "no pooler on the way breaks prepared statements",
 }
 """What the description of a store's service may state. Without a fact, the clients behave as careful guests."""
+LIBRARIES, NO_LIBRARY = "libraries", "none"
+"""The setting of a `Service` that lists the stock clients to be judged, and its value for an empty list."""
 LISTED = "listed"
 """The setting of a `Service` whose applications have a list of hosts, and search it for one that takes writes."""
 

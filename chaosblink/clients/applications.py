@@ -25,7 +25,8 @@ from chaosblink.clients.stores import Acknowledged, Write
 from chaosblink.clients.workload import allowed
 from chaosblink.companions.address_book import follow, update_instances
 from chaosblink.companions.companion import watch
-from chaosblink.history import APPLICATIONS, Operation, Outcome, kind_of, store_of
+from chaosblink.history import APPLICATIONS, UNUSED, Operation, Outcome, kind_of, store_of
+from chaosblink.instances import LIBRARIES, Service
 
 EVERY_S = 0.25
 LONGEST_PAUSE_S = 1.0
@@ -35,7 +36,13 @@ def clients_of(spec: Spec) -> dict[str, Callable[[Spec], Write]]:
     """Return the applications that the platform's stores and accounts allow, by their paths."""
     every = [stores.of(spec, name) for name in stores.written_to(spec)]
     paths = [PathSpec(f"{store.name}/{client}", 0, 0) for store in every for client in store.stock_clients]
-    return {path.path: partial(client, path.path) for path in allowed(spec, paths)}
+    return {_marked(spec, path.path): partial(client, path.path) for path in allowed(spec, paths)}
+
+
+def _marked(spec: Spec, path: str) -> str:
+    """Mark the path of a library that the user's applications do not use. `a+b` is one way to use the library `a`."""
+    named = spec.services.get(store_of(path).partition("-")[0], Service()).value(LIBRARIES)
+    return path + UNUSED if named and kind_of(path).partition("+")[0].lower() not in named.split(",") else path
 
 
 def client(path: str, spec: Spec) -> Write:

@@ -9,7 +9,7 @@ from typing import Any
 
 from chaosblink import components, scalars
 from chaosblink.components.other_servers import SERVERS
-from chaosblink.instances import ENDPOINT
+from chaosblink.instances import ENDPOINT, LIBRARIES, NO_LIBRARY
 from chaosblink.platforms.place_keys import mapping
 from chaosblink.schemas import Schema, did_you_mean
 from chaosblink.text_files import FileError
@@ -112,6 +112,8 @@ class Description:
         }
         self.managed = {name for name in self._by_component if ENDPOINT in content[name]}
         """The components of which only an endpoint is known."""
+        self.without_libraries = {name for name in self._by_component if content[name].get(LIBRARIES) == NO_LIBRARY}
+        """The stores of which no stock client is judged."""
         self._by_pattern = {
             pattern: settings_in(entry, f"{EXPERIMENTS}.{pattern}.")
             for pattern, entry in content.get(EXPERIMENTS, {}).items()

@@ -13,7 +13,7 @@ from typing import Any
 from chaosblink import components, plugins, scalars, schemas, yaml_files
 from chaosblink.components.entry import TLS, Entry, Values
 from chaosblink.components.other_servers import is_other
-from chaosblink.instances import ENDPOINT, FACTS, LISTED, Service, Services, entrances
+from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, LISTED, NO_LIBRARY, Service, Services, entrances
 from chaosblink.platforms import path_keys, server_keys, urls
 from chaosblink.platforms.method_settings import EXPERIMENTS, SETTINGS_SCHEMA, Description
 from chaosblink.platforms.place_keys import (
@@ -53,6 +53,7 @@ KEYS: dict[str, Schema] = {
     "port": {"type": "integer", "minimum": 1, "maximum": 65535, "description": "a port's number"},
     **dict.fromkeys((*BOUNDS, LOSS), text(r"[1-9]\d{0,2}s", "1 to 999 seconds, as in 30s")),
     "hand_over": COMMAND,
+    LIBRARIES: text(r"[\w.,+/@ -]+", "a list of client libraries, or []"),
     UNLISTED: {"type": "integer", "minimum": 0, "maximum": 99, "description": "a number of servers"},
     **dict.fromkeys((*FACTS, server_keys.CLIENT), text("yes|no", "true or false")),
     "url": text(r"https?://[\w.:\[\]-]+(/[!-~]*)?", "a URL without a password, as in http://web.shop/cart"),
@@ -81,6 +82,8 @@ def _entry(name: str, place: str = CLUSTER) -> Schema:
     settings = {key: setting for key, setting in entry.settings.items() if setting.in_cluster or place != CLUSTER}
     properties = {key: text(setting.pattern, setting.description) for key, setting in settings.items()}
     properties |= {key: schema for key, schema in (usual | own).items() if takes.get(key, True)}
+    if entry.has_data:
+        properties[LIBRARIES] = KEYS[LIBRARIES]
     if place in (CONTAINERS, MACHINES):
         each = {"type": ["integer", "object"], "additionalProperties": KEYS["port"]}
         properties["port"] = KEYS["port"] | each | {"description": "a port's number, or one for each server"}
@@ -169,7 +172,7 @@ class Part:
     def for_clients(self, values: Values, entrance: tuple[str, int], host: str, private: Path) -> Service:
         """Return the service with these `Entry.values`, and write its secrets to files in a private folder."""
         settings, secrets = self.entry.for_clients(values, host)
-        passed = ("hand_over", AFTER_START, ENDPOINT, *FACTS)
+        passed = ("hand_over", AFTER_START, ENDPOINT, LIBRARIES, *FACTS)
         settings |= {key: self.written[key] for key in passed if key in self.written}
         settings |= {LISTED: "yes"} if "," in self.service else {}
         files = {name: private / f"{self.kind}-{name}" for name in secrets if name not in settings}
@@ -283,6 +286,10 @@ def _typed(key: str, value: Any) -> Any:
             return scalars.switch(value)
         if key in ("service", ENDPOINT) and isinstance(value, list | str):
             return ",".join(str(each).strip() for each in (value.split(",") if isinstance(value, str) else value))
+        if key == LIBRARIES and isinstance(value, list | str):
+            return (
+                (value if isinstance(value, str) else ",".join(map(str, value)) or NO_LIBRARY).lower().replace(" ", "")
+            )
         if key == "port" and isinstance(value, dict):
             return {str(server): _typed(key, each) for server, each in value.items()}
         if key in (UNLISTED, "port", "status", "missing"):
@@ -399,12 +406,23 @@ def _contradictions(parts: Parts) -> Iterator[str]:
             except ValueError:
                 yield f"{kind}.{key}: close its quotes"
         yield from (f"{kind}.{line}" for line in part.entry.contradictions(part.written))
+        yield from _unknown_libraries(part)
         if (owner := part.entry.account_of) and owner not in parts:
             yield f"{kind}: it uses the account of {owner}, so describe that too"
     yield from path_keys.mistakes(parts.paths, parts.namespaces)
     for name in parts.paths:
         if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
+
+
+def _unknown_libraries(part: Part) -> Iterator[str]:
+    if (named := part.written.get(LIBRARIES, NO_LIBRARY)) == NO_LIBRARY:
+        return
+    clients = components.store_class(part.kind).stock_clients if part.kind in plugins.installed("stores") else ()
+    known = dict.fromkeys(each.partition("+")[0] for each in clients)
+    for name in (each for each in named.split(",") if each not in map(str.lower, known)):
+        step = f"choose from [{', '.join(known)}], or write [] and test your application through `{PATHS}`"
+        yield f"{part.kind}.{LIBRARIES}: no stock client uses {name}; {step}"
 
 
 def _unmanaged(part: Part) -> Iterator[str]:

@@ -12,6 +12,7 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.components.waits import Wait
 from chaosblink.history import DIRECT, Event, Operation, kind_of, store_of
 from chaosblink.instances import ENDPOINT
+from chaosblink.judgement.checkers.clients import unused
 from chaosblink.judgement.checkers.failover import Failover, leadership, roles_under_fault
 from chaosblink.judgement.checkers.leaders import peers, roles_by_store
 from chaosblink.judgement.checkers.outage import outage_of
@@ -130,7 +131,8 @@ def course(recorded: Round, stages: Blame | None) -> Course:
     visible, undone = ENDPOINT not in recorded.proof, recorded.undone_at or recorded.reverted
     fresh = recorded.clients.get(f"{recorded.store}/fresh")
     stock = {op.path for op in recorded.applications if store_of(op.path) == recorded.store}
-    waited = [(kind_of(path), outage_of(recorded.clients[path], t0).ms or 0.0) for path in sorted(stock)]
+    clients = recorded.clients | {each.path: each for each in unused(recorded.applications)}
+    waited = [(kind_of(path), outage_of(clients[path], t0).ms or 0.0) for path in sorted(stock)]
     followed_ms = outage_of(fresh, t0).ms if fresh else None
     try:
         waits = msgspec.convert(recorded.settings.get("waits", ()), tuple[Wait, ...])

@@ -113,6 +113,9 @@ class _Case:
         """Return whether a promise applies to this kind of experiment, and the platform has what it needs."""
         store = self._stores.get(self._store)
         hit = [self._stores[name] for name in self._hit if name in self._stores] if self._chosen.storm_s else [store]
+        judged = {
+            name for name, each in self._stores.items() if each.stock_clients
+        } - self._description.without_libraries
         facts = {
             "store": self._store if store else "",
             "other_stores": any(name != self._store for name in self._stores),
@@ -120,8 +123,8 @@ class _Case:
             "may_lose": bool(store and self._may_lose(self._store)),
             "names_servers": all(each and each.names_servers for each in hit),
             "all_write": bool(store and store.server.all_write),
-            "applications": bool(store and store.stock_clients),
-            "stock_clients": any(each.stock_clients for each in self._stores.values()),
+            "applications": self._store in judged,
+            "stock_clients": bool(judged),
             "logins": plugins.load("paths", LOGIN_PATH).component in self._description.components,
         }
         met = (facts[key] == wanted or bool(facts[key]) is wanted for key, wanted in entry.get("needs", {}).items())

@@ -118,3 +118,11 @@ def test_missing_data_is_unknown(recorded, why):
     found = judged(recorded)
     assert found.verdict == "unknown"
     assert why in found.why
+
+
+def test_a_library_that_the_team_does_not_use_is_shown_but_not_judged():
+    slow = writes(("fail", 13), ("ok", 10), client=f"{POOL} (unused)")
+    found = judged(slow, writes(("fail", 2), ("ok", 21), client=ENGINE))
+    assert (found.verdict, found.measured) == ("pass", 2002)
+    assert found.why.endswith("; not judged: postgresql/psycopg_pool (unused) was unavailable for 13002 ms")
+    assert judged(slow).verdict == "unknown"

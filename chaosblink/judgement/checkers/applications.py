@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Literal
 
 from chaosblink.history import APPLICATIONS
+from chaosblink.judgement.checkers.clients import Client, unused
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
-from chaosblink.judgement.checkers.outage import judged, worst
+from chaosblink.judgement.checkers.outage import judged, outage_of, worst
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round, store_of
 
 
@@ -17,9 +19,17 @@ def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystand
     The run never restarts these clients, so they must recover by themselves.
     """
     paths = dict.fromkeys(op.path for op in recorded.applications)
-    chosen = [path for path in paths if (store_of(path) == recorded.store) == (stores == "under-fault")]
+    every = [path for path in paths if (store_of(path) == recorded.store) == (stores == "under-fault")]
+    chosen = [path for path in every if path in recorded.clients]
     if not chosen and stores == "bystanders":
         return Finding("not run", None, "no other store has a stock client")
     if not chosen:
         return unknown(f"no stock client wrote to {recorded.store}")
-    return worst([judged(recorded, recorded.clients[path], bound) for path in chosen])
+    found = worst([judged(recorded, recorded.clients[path], bound) for path in chosen])
+    shown = [_shown(each, recorded.hit_at) for each in unused(recorded.applications) if each.path in every]
+    return replace(found, why="; not judged: ".join([found.why, *shown]))
+
+
+def _shown(client: Client, t0: int) -> str:
+    ms = outage_of(client, t0).whole_ms
+    return f"{client.title} {'was not seen to recover' if ms is None else f'was unavailable for {ms:g} ms'}"

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from math import inf
 from typing import Any
 
-from chaosblink.history import LOCUST, OWN_LOAD, Operation
+from chaosblink.history import LOCUST, OWN_LOAD, UNUSED, Operation
 
 STOCK_LIMIT_MS = 1000.0
 """A stock client's write is bad if it takes longer, even if the client's own retries succeed in the end."""
@@ -80,12 +80,21 @@ def gathered(
     """
     probed = by_path(probes)
     found = [_probed(path, probed.get(path, []), paths.get(path, {})) for path in dict.fromkeys([*paths, *probed])]
-    found += [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in by_path(stock).items()]
+    found += [each for each in _stock(stock) if not each.path.endswith(UNUSED)]
     load = by_path(one if isinstance(one, Operation) else as_operation(at, one) for at, one in enumerate(requests))
     think_ms = 0 if arrives else paths.get("login", {}).get("interval_ms", 0)
     pause_ms = max(LOCUST_PAUSE_MS, LOGINS_IN_A_PAUSE * think_ms)
     found += [Client(path, ops, REQUEST_LIMIT_MS, pause_ms=pause_ms, arrives=arrives) for path, ops in load.items()]
     return {client.path: _judged(client, excused) for client in found}
+
+
+def unused(stock: Iterable[Operation]) -> list[Client]:
+    """Return the stock clients that `gathered` leaves out, because the user's applications have other libraries."""
+    return [_judged(each, ()) for each in _stock(stock) if each.path.endswith(UNUSED)]
+
+
+def _stock(operations: Iterable[Operation]) -> list[Client]:
+    return [Client(path, ops, STOCK_LIMIT_MS, pause_ms=STOCK_PAUSE_MS) for path, ops in by_path(operations).items()]
 
 
 def by_path(operations: Iterable[Operation]) -> dict[str, list[Operation]]:

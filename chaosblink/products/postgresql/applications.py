@@ -1,4 +1,4 @@
-"""Writes to PostgreSQL through stock clients with their own defaults."""
+"""Writes to PostgreSQL through stock clients with their own defaults and the user's timeouts."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from chaosblink.clients.connections import Refused
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.instances import Service, entrances
+from chaosblink.products.postgresql.description import TIMEOUTS
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, for_libpq
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
@@ -57,8 +58,8 @@ def _database(spec: Spec) -> dict[str, object]:
     name = own_sweeper().name  # a stock client's COMMIT cannot be marked for the sweeper
     hosts, ports = (",".join(map(str, each)) for each in zip(*entrances(route.address, route.port), strict=True))
     place = {"host": hosts, "port": ports, "dbname": route.database, "application_name": name}
-    if timeout := spec.services.get("postgresql", Service()).value("connect_timeout"):
-        place["connect_timeout"] = timeout
+    service = spec.services.get("postgresql", Service())
+    place |= {key: service.value(key) for key in TIMEOUTS if service.has(key)}
     account = {"user": route.user, "password": secret(route.password_file), "client_encoding": "UTF8"}
     # Before version 1.21, PgBouncer breaks prepared statements even without a fault.
     pooled = {} if spec.states("postgresql", "takes_prepared_statements") else {"prepare_threshold": None}

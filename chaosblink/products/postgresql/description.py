@@ -25,13 +25,27 @@ ADMINISTRATOR = ("admin_username", "admin_password", "admin_dbname")
 """An optional account that may read the state of replication, such as a member of `pg_monitor`."""
 CLIENT_CERTIFICATE = ("sslcert", "sslkey")
 SSLMODES = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
+_SECONDS = Setting("whole seconds, as in 5", r"\d{1,5}")
+TIMEOUTS = {
+    **dict.fromkeys(("connect_timeout", "keepalives_idle", "keepalives_interval"), _SECONDS),
+    "keepalives": Setting("0 or 1", "[01]"),
+    "keepalives_count": Setting("a number, as in 3", r"\d{1,3}"),
+    "tcp_user_timeout": Setting("milliseconds, as in 3000", r"\d{1,9}"),
+}
+"""The parameters of libpq that apply only to the stock clients. The probers have their own deadlines."""
+_OTHER_TIMEOUTS = {
+    "connectTimeout": ("connect_timeout", 1),
+    "socketTimeout": ("tcp_user_timeout", 1000),
+    "socket_timeout": ("tcp_user_timeout", 1000),
+}
+"""The timeouts of JDBC and Prisma in seconds, each with libpq's closest parameter and the factor to its unit."""
 LIBPQ_SETTINGS = {
     "sslmode": Setting(f"one of {', '.join(SSLMODES)}", "|".join(SSLMODES), in_cluster=False),
     "target_session_attrs": Setting("read-write, primary or any", "read-write|primary|any", in_cluster=False),
-    "connect_timeout": Setting("whole seconds, as in 5", r"\d{1,4}", in_cluster=False),
+    **TIMEOUTS,
     "options": Setting("a session's options, as in -c search_path=shop", in_cluster=False),
 }
-"""They mean what they mean in libpq. `connect_timeout` applies only to the stock clients."""
+"""They mean what they mean in libpq."""
 _SCHEMA = r"[\w$.-]{1,63}"
 _USUAL_KEY = "~/.postgresql/postgresql.key"
 """Where libpq looks for the key of a client certificate."""
@@ -78,6 +92,9 @@ class PostgresqlEntry(Entry):
         own = {name: value for name, value in options.items() if (name, value) not in OTHER_DRIVERS}
         for pair in options.items():
             said |= OTHER_DRIVERS.get(pair, {})
+        for name, (closest, factor) in _OTHER_TIMEOUTS.items():
+            if re.fullmatch(_SECONDS.pattern, options.get(name, "")):
+                said[closest] = str(int(options[name]) * factor)
         said |= {name: own[name] for name in (*LIBPQ_SETTINGS, *CLIENT_CERTIFICATE) if name in own}
         return {name: value for name, value in said.items() if value and (name, value) != (CA, "system")}
 

@@ -25,6 +25,9 @@ USERNAME = Setting("a name")
 """Not taken from the account unasked: a secret that other servers share may name their user."""
 URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
+_SECONDS = Setting("seconds above 0, as in 0.5", r"(?=.*[1-9])\d{0,5}\.?\d{1,6}")
+TIMEOUTS = ("socket_timeout", "socket_connect_timeout")
+"""The options of redis-py that apply only to the stock clients. The probers have their own deadlines."""
 
 
 class RedisEntry(Entry):
@@ -33,6 +36,7 @@ class RedisEntry(Entry):
     settings: ClassVar = {
         "username": USERNAME,
         "db": Setting("a database's number", r"\d{1,5}", in_cluster=False),
+        **dict.fromkeys(TIMEOUTS, _SECONDS),
         TLS: Setting("true, false or unverified", "yes|no|unverified", in_cluster=False),
     }
     has_service, may_have_service = False, True
@@ -42,8 +46,9 @@ class RedisEntry(Entry):
 
     @classmethod
     def from_url(cls, url: Url) -> Values:
-        """Take the account, the database and the TLS options, as redis-py and Celery write them."""
+        """Take the account, the database, the timeouts and the TLS options, as redis-py and Celery write them."""
         said = super().from_url(url) | {"db": url.options.get("db", url.path.strip("/")).lstrip("0")}
+        said |= {key: url.options[key] for key in TIMEOUTS if re.fullmatch(_SECONDS.pattern, url.options.get(key, ""))}
         if "password" not in said and "username" in said:  # as redis-cli reads redis://PASSWORD@host
             said["password"] = said.pop("username")
         if said.get("username") == "default":  # servers without ACLs refuse any name

@@ -25,8 +25,9 @@ from chaosblink.history import (
     read_operations,
     store_of,
 )
-from chaosblink.instances import Instance, PlatformError, entrances, reached_at
+from chaosblink.instances import Instance, PlatformError, Service, entrances, reached_at
 from chaosblink.products.redis import check as redis_check
+from chaosblink.products.redis.description import TIMEOUTS
 from chaosblink.products.redis.link import RedisRoute
 from chaosblink.products.redis.server import Redis as Servers
 from chaosblink.products.redis.server import connection, for_redis
@@ -260,7 +261,8 @@ def redis_client(spec: Spec) -> Write:
     """Return a write through redis-py, to the address that follows the master of set 1."""
     route = RedisRoute.of(spec)
     address = route.edge_address.split(",")[0]
-    client = redis.Redis(address, route.edge_port, route.db, **_account(route.username, route.password_file))
+    options = _account(route.username, route.password_file) | _timeouts(spec)
+    client = redis.Redis(address, route.edge_port, route.db, **options)
     return lambda: Acknowledged("", _write(spec, client))
 
 
@@ -281,9 +283,9 @@ class _Sentinels(Sentinel):
 def sentinel_client(spec: Spec, number: int) -> Write:
     """Return a write through redis-py to the master that the Sentinels name for a set."""
     route = RedisRoute.of(spec)
-    asking = _account(route.sentinel_username, route.sentinel_password_file)
+    asking = _account(route.sentinel_username, route.sentinel_password_file) | _timeouts(spec)
     client = _Sentinels(spec, sentinel_kwargs=asking, **for_redis()).master_for(
-        route.master or f"set-{number}", **_account(route.username, route.password_file)
+        route.master or f"set-{number}", **_account(route.username, route.password_file), **_timeouts(spec)
     )
 
     def write() -> Acknowledged:
@@ -300,3 +302,8 @@ def _write(spec: Spec, client: redis.Redis) -> str:
 
 def _account(username: str, password_file: str) -> dict[str, Any]:
     return {"username": username or None, "password": (password_file and secret(password_file)) or None, **for_redis()}
+
+
+def _timeouts(spec: Spec) -> dict[str, Any]:
+    service = spec.services.get("redis", Service())
+    return {key: float(service.value(key)) for key in TIMEOUTS if service.has(key)}
