@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from chaosblink import version
+from chaosblink import subject, version
+from chaosblink.instances import PlatformError
 
 
 @pytest.fixture(autouse=True)
@@ -64,3 +65,21 @@ def test_an_installed_package_names_the_commit_that_the_build_wrote_down(tmp_pat
     committed(checkout)
     (checkout / "chaosblink/commit.txt").write_text("0123abc\n")
     assert commit_of(checkout) == "0123abc"
+
+
+def test_the_subject_is_the_users_commit_and_never_ours(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv(subject.VARIABLE, raising=False)
+    (file := tmp_path / "platform.yaml").touch()
+    assert not subject.current(file)
+    head = committed(tmp_path)
+    assert subject.matches(subject.current(file), head)
+    file.write_text("changed")
+    assert not subject.matches(subject.current(file), head)
+    monkeypatch.setenv(subject.VARIABLE, "2.4.100-rc1")
+    assert [subject.matches(subject.current(file), each) for each in ("2.4.100-rc1", "2.4.100")] == [True, False]
+
+
+@pytest.mark.parametrize("stated", ["a\nb", "$(HOME)", "x" * 201])
+def test_an_unusable_subject_is_refused(stated: str) -> None:
+    with pytest.raises(PlatformError, match="--subject"):
+        subject.checked(stated)

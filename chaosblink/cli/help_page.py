@@ -21,7 +21,7 @@ SUBJECTS = {
     "Common options": ("--list", "--rounds", "--all", "--seed", "--verbose"),
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
     "How much load": ("--load", "--find-load"),
-    "Which platform": ("--platform", "--yes", "--name", "--context"),
+    "Which platform": ("--platform", "--yes", "--name", "--context", "--subject"),
     "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known"),
     "Earlier runs": ("--baseline", "--history"),
     "For your tests": ("--result",),

@@ -13,7 +13,7 @@ from typing import Any
 
 import click
 
-from chaosblink import scalars
+from chaosblink import scalars, subject
 from chaosblink.platforms import CONTEXT, DEFAULT_NAME, TARGET, PlatformError
 from chaosblink.terminal import VERBOSE
 
@@ -106,6 +106,25 @@ def set_until_closed(context: click.Context, variable: str, value: str) -> None:
     )
 
 
+def _stated_subject(context: click.Context, _option: click.Parameter, stated: str | None) -> None:
+    if stated is not None:
+        set_until_closed(context, subject.VARIABLE, subject.checked(stated))
+
+
+def _subject_of_file(context: click.Context, _option: click.Parameter, file: Path | None) -> Path | None:
+    if file and subject.VARIABLE not in os.environ:
+        set_until_closed(context, subject.VARIABLE, subject.current(file))
+    return file
+
+
+subject_option = click.option(
+    "--subject",
+    metavar="VERSION",
+    envvar=subject.VARIABLE,
+    expose_value=False,
+    callback=_stated_subject,
+    help="The version under test [default: your repository's commit].",
+)
 context_option = click.option(
     "--context",
     metavar="NAME",
@@ -126,6 +145,7 @@ platform_option = click.option(
     "file",
     type=click.Path(path_type=Path),
     metavar="FILE",
+    callback=_subject_of_file,
     help="YAML file that describes your servers (`chaosblink describe` writes a first one).",
 )
 

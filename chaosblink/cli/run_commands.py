@@ -17,7 +17,15 @@ import click
 from chaosblink import text_files
 from chaosblink.cli import completion
 from chaosblink.cli.help_page import BySubject
-from chaosblink.cli.options import Duration, name_option, platform_option, progress, result_option, verbose_option
+from chaosblink.cli.options import (
+    Duration,
+    name_option,
+    platform_option,
+    progress,
+    result_option,
+    subject_option,
+    verbose_option,
+)
 from chaosblink.cli.signoff_commands import FOLDER, earlier_options
 from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.runs.options import Options
@@ -58,6 +66,7 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
 @name_option
 @click.argument("named", nargs=-1, metavar="[EXPERIMENT]...", shell_complete=completion.experiments)
 @platform_option
+@subject_option
 @_options_of_a_run
 @click.option("--list", "listing", is_flag=True, help="List what can be run; with --all, also why the rest cannot.")
 @click.option(
@@ -159,6 +168,7 @@ def report(run: Path, promises: Path | None, baseline: Path | None, history: Pat
     """Judge a run again from its folder alone, write its report and print the verdict.
 
     A run is judged by the promises stored with it; `--promises FILE` uses others instead.
+    Lost data still counts then, and `sign` needs waivers for what the run's own promises found.
     The exit code is that of the run, or 2 when the folder has no run.
     """
     from chaosblink.judgement.promises import ask
@@ -212,7 +222,7 @@ def combine(
 ) -> None:
     """Combine runs of different experiments into one run with one report, which can be signed.
 
-    The runs must have the same commit, target, values, server versions and promises. Their folders are not changed.
+    The runs must have the same subject, target, values, server versions and promises. Their folders are not changed.
     Name all experiments with --expect, so that a folder that is missing cannot go unnoticed.
     The exit code is that of one such run, or 2 when the runs do not fit.
     """

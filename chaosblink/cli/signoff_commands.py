@@ -14,7 +14,7 @@ from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
 
 if TYPE_CHECKING:
-    from chaosblink.signoff.signature import Decision
+    from chaosblink.signoff.signature import Decision, Scope
 
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -41,8 +41,9 @@ def earlier_options(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.argument("old", type=FOLDER)
 @click.argument("new", type=FOLDER)
 @click.option("--all", "everything", is_flag=True, help="List every difference in versions and configuration.")
+@click.option("--partial", is_flag=True, help="Accept that the new run has only some of the old run's experiments.")
 @clear_errors
-def compare(old: Path, new: Path, everything: bool) -> None:
+def compare(old: Path, new: Path, everything: bool, partial: bool = False) -> None:
     """Say which figures really changed between two runs, and which versions and settings differ.
 
     Exit code 1 for a regression, 2 when the runs cannot be compared, otherwise 0. Neither folder is changed.
@@ -63,6 +64,8 @@ def compare(old: Path, new: Path, everything: bool) -> None:
     if compared.of(comparison.WORSE, comparison.BROKEN):
         sys.exit(1)
     check_comparable(compared)
+    if compared.left_out and not partial:
+        raise PlatformError(f"the new run lacks {', '.join(compared.left_out)}: run those too, or use --partial")
 
 
 @click.command()
@@ -97,7 +100,8 @@ def sign(
     decision = signing.sign(run, decision, key)
     if compared := summary.read(run).comparison:
         _print(compared)
-    _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}", *_scope(decision))
+    _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}")
+    _print(*_waivers(decision), *_scope(decision.scope))
     _print(f"report: {run / 'index.html'}")
 
 
@@ -105,18 +109,36 @@ def sign(
 @click.argument("run", type=FOLDER)
 @click.option("--signers", type=FILE, help="ssh-keygen's file of allowed signers; without it, any key is accepted.")
 @click.option("--complete", is_flag=True, help="Require every file of the run, not only the three of a baseline.")
+@click.option("--subject", metavar="VERSION", help="Require that the run tested this commit or stated version.")
+@click.option("--expect", multiple=True, metavar="NAME", help="Require this experiment, or `conformance` (repeatable).")
+@click.option(
+    "--rounds",
+    type=click.IntRange(1),
+    metavar="N",
+    help="Require N rounds of each expected experiment, or else of all.",
+)
 @clear_errors
-def verify(run: Path, signers: Path | None, complete: bool) -> None:
+def verify(
+    run: Path,
+    signers: Path | None,
+    complete: bool,
+    subject: str | None = None,
+    expect: tuple[str, ...] = (),
+    rounds: int | None = None,
+) -> None:
     """Check a run's signature, and list every file that was changed, added or removed since.
 
     A folder with only figures.json, signoff.json and signoff.json.sig is checked as a baseline.
-    Exit code 0 when the run was accepted, is unchanged and no waiver has expired, 1 otherwise, 2 for bad input.
+    Exit code 0 when the run was accepted, is unchanged, has what you require and no waiver has expired,
+    1 otherwise, 2 for bad input.
     """
     from chaosblink.judgement.recorded_run import check_folder
     from chaosblink.signoff import signature
     from chaosblink.signoff.files import HARMLESS
     from chaosblink.signoff.snapshot import FIGURES
 
+    if not all(each.strip() for each in (subject, *expect) if each is not None):
+        raise PlatformError("--subject or --expect is empty: give it a value, or leave it out")
     if not signature.is_signed(run) and not (run / FIGURES).exists():
         check_folder(run)
     if signers and signers.resolve().is_relative_to(run.resolve()):
@@ -129,21 +151,27 @@ def verify(run: Path, signers: Path | None, complete: bool) -> None:
     decision, differences = statement.decision, signature.differences(run, statement)
     absent = set() if complete else signature.beyond_baseline(statement, differences)
     differences = [each for each in differences if each not in absent]
+    scope, changed = decision.scope, any(what not in HARMLESS for what, _ in differences)
+    if scope and not (scope.tool or changed or absent):  # an earlier release signed these facts only as files
+        from chaosblink.report.signing import completed
+
+        scope = completed(scope, run)
     objections = {
-        "CHANGED since it was signed": any(what not in HARMLESS for what, _ in differences),
+        "CHANGED since it was signed": changed,
         "REJECTED by its signer": not decision.accepted,
         "EXPIRED: a waiver has ended": any(waiver.expired for waiver in decision.waivers),
     }
     found = [text for text, applies in objections.items() if applies]
+    found += _unmet(scope or signature.Scope([], {}, {}), subject, expect, rounds)
     unchanged = "BASELINE ONLY: decision and figures are as signed" if absent else "UNCHANGED since it was signed"
     _print(*found or [unchanged], *_differences(differences))
     if absent:
         _print(f"The report and the recordings ({len(absent)} files) are not here and were NOT checked.")
     _print(f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}")
-    _print(*(f"  waived until {waiver.until}: {waiver.promise} ({waiver.reason})" for waiver in decision.waivers))
+    _print(*_waivers(decision))
     if decision.note:
         _print(f"  note: {decision.note}")
-    _print(*_scope(decision))
+    _print(*_scope(scope))
     _print(_trust(signers, retired))
     sys.exit(1 if found else 0)
 
@@ -164,14 +192,41 @@ def _differences(differences: list[tuple[str, str]]) -> Iterator[str]:
         yield "Only logs or hidden files are missing: check .gitignore, or whether an upload skips hidden files."
 
 
-def _scope(decision: Decision) -> Iterator[str]:
+def _unmet(scope: Scope, subject: str | None, expected: tuple[str, ...], rounds: int | None) -> Iterator[str]:
+    """Yield a line for each requirement that the signed run does not meet."""
+    from chaosblink.subject import matches
+
+    if subject and not matches(scope.subject, subject.strip()):
+        yield f"OTHER SUBJECT: {subject} is required, but the signature names {scope.subject or 'none'}"
+    if absent := [name for name in expected if name not in scope.experiments or scope.rounds.get(name) == 0]:
+        yield f"NOT TESTED: the signature does not rest on {', '.join(absent)}"
+    if rounds and not scope.rounds:
+        yield "TOO FEW ROUNDS: the signature names none"
+    for name, count in scope.rounds.items():
+        if rounds and count < rounds and (name in expected or not expected):
+            yield f"TOO FEW ROUNDS: {name} has {count} of {rounds}"
+
+
+def _waivers(decision: Decision) -> Iterator[str]:
+    for waiver in decision.waivers:
+        ceiling = f", up to {waiver.ceiling}" if waiver.ceiling else ""
+        yield f"  waived until {waiver.until}: {waiver.promise} ({waiver.reason}){ceiling}"
+
+
+def _scope(scope: Scope | None) -> Iterator[str]:
     """Yield what the decision rests on, and what was not run or not timed."""
-    if not (scope := decision.scope):
+    if not scope:
         yield "  not run: this signature of an earlier release has no list; see the report"
         return
+    yield f"  tested: {scope.subject or 'no commit or version was recorded (`run --subject` states one)'}"
+    if scope.tool:
+        yield f"  with: BlinkChaos {scope.tool}"
     yield f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
+    for name, count in scope.rounds.items():
+        yield f"    {name}: {count} round{'s' * (count != 1)}; load: {scope.loads.get(name) or 'see the report'}"
     for word, reasons in (("not run", scope.not_run), ("not timed", scope.not_timed)):
         yield from (f"  {word}: {', '.join(promises)} ({why})" for why, promises in reasons.items())
+    yield from scope.warnings
 
 
 def _trust(signers: Path | None, retired: bool) -> str:

@@ -289,6 +289,16 @@ def of_run(run: Path) -> list[Promise]:
     raise PromiseError(f"{run} has no {OWN}, and no installed platform has promises: name a file with --promises")
 
 
+def replaced(run: Path) -> list[Promise]:
+    """Return a run's own promises if it is judged by others, and otherwise none."""
+    return _stored(run / OWN) if (run / ASKED).exists() and (run / OWN).exists() else []
+
+
+def asked_from(run: Path) -> str:
+    """Return the name of the file whose promises judge a run; empty if its own do."""
+    return str(text_files.read_json(run / ASKED)["source"]) if (run / ASKED).exists() else ""
+
+
 def _stored(file: Path) -> list[Promise]:
     """Read a run's promises. Releases without `on_hosts` used the cluster's bound there, and their runs keep it."""
     earlier = {entry["id"] for entry in entries(file) if "on_hosts" not in entry}
@@ -297,8 +307,8 @@ def _stored(file: Path) -> list[Promise]:
 
 def judged_by(run: Path, target: str) -> str:
     """Return, for a run's page, which promises judge it and which of them have changed since."""
-    if (run / ASKED).exists():
-        return f"{text_files.read_json(run / ASKED)['source']}, as asked for; the run's own are in {OWN}"
+    if source := asked_from(run):
+        return f"{source}, as asked for; the run's own are in {OWN}"
     try:
         today = {promise.id: promise.on(target).bound for promise in load()}
     except text_files.FileError:

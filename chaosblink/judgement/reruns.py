@@ -17,19 +17,22 @@ AGAIN = "-again"
 """The suffix of the folder for the second run that `--confirm` starts."""
 
 
-def to_repeat(run: Path, slow_machine: bool = False, known: Collection[str] = ()) -> tuple[str, ...]:
+def to_repeat(
+    run: Path, slow_machine: bool = False, known: Collection[str] = (), compared: bool = False
+) -> tuple[str, ...]:
     """Return the experiments of a judged run that broke a promise and must run again.
 
     If such a promise compares two experiments, both run again. With `slow_machine`, late times cause no second run.
     Nor do the user's tests, and each `experiment/promise` in `known`.
 
     The result is empty if the first verdict is final: every promise was kept, data was lost, or the run cannot be
-    judged. In a strict run, a time that is late or not timed is final too.
+    judged. In a strict run, and in one that is `compared` with a named baseline, a time that is late or not
+    timed is final too.
     """
     checkers = _checkers(run)
     judged = [each for each in read_verdicts(run) if f"{each.experiment}/{each.promise}" not in known]
     timed = [each.verdict for each in judged if _timing(checkers.get(each.promise))]
-    if is_strict(run) and {"fail", "not timed"} & {*timed}:
+    if (compared or is_strict(run)) and {"fail", "not timed"} & {*timed}:
         return ()
     left = [
         each
@@ -43,8 +46,8 @@ def to_repeat(run: Path, slow_machine: bool = False, known: Collection[str] = ()
         if verdict.promise != unbegun.EVERY_ROUND
         if verdict.promise not in checkers or (verdict.verdict == "fail" and about_data(checkers[verdict.promise]))
     ]
-    compared = {promise.id: promise.arguments.get("crash") for promise in promises.of_run(run)}
-    again = [name for verdict in left for name in (verdict.experiment, compared.get(verdict.promise)) if name]
+    crashes = {promise.id: promise.arguments.get("crash") for promise in promises.of_run(run)}
+    again = [name for verdict in left for name in (verdict.experiment, crashes.get(verdict.promise)) if name]
     return () if final else tuple(dict.fromkeys(again))
 
 

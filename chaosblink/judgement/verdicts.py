@@ -33,6 +33,8 @@ STOPPED, MACHINE_CARRIES = "stopped", "machine-carries-the-platform"
 """The key of plan.json that says why a slow machine stopped the run early, and the id of the matching verdict."""
 CONFORMANCE = "conformance.json"
 """The file in a run's folder with the verdicts of the platform's conformance suites."""
+OVERRULED = "verdicts-overruled.json"
+"""In a run that is judged by other promises: the verdicts on its own that were not kept, and are now different."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -180,9 +182,30 @@ def write_verdicts(run: Path, recorded: Run | None = None) -> list[Verdict]:
     """Judge a run and return the verdicts. Write them to `verdicts.json`, and keep a copy of the promises beside it."""
     promise_file.keep(run)
     verdicts = judge(run, recorded=recorded)
-    text = json.dumps([asdict(verdict) for verdict in verdicts], indent=1, ensure_ascii=False)
-    text_files.write_text(run / "verdicts.json", text + "\n")
+    if own := promise_file.replaced(run):
+        verdicts, overruled = _beside_own(verdicts, judge(run, own), own)
+        _write(run / OVERRULED, overruled)
+    else:
+        (run / OVERRULED).unlink(missing_ok=True)
+    _write(run / "verdicts.json", verdicts)
     return verdicts
+
+
+def _beside_own(asked: list[Verdict], first: list[Verdict], own: list[Promise]) -> tuple[list[Verdict], list[Verdict]]:
+    """Return the verdicts that count, and those on the run's own promises that they overrule. Lost data stays."""
+    final = {promise.id for promise in own if not_timed.about_data(promise.checker)}
+    counting, overruled = {(each.experiment, each.promise): each for each in asked}, []
+    for each in (each for each in first if each.verdict not in ("pass", "not run")):
+        now = counting.get((each.experiment, each.promise))
+        if each.verdict == "fail" and each.promise in final:
+            counting[each.experiment, each.promise] = each
+        elif not now or (now.verdict, now.measured) != (each.verdict, each.measured):
+            overruled.append(each)
+    return list(counting.values()), overruled
+
+
+def _write(file: Path, verdicts: list[Verdict]) -> None:
+    text_files.write_text(file, json.dumps([*map(asdict, verdicts)], indent=1, ensure_ascii=False) + "\n")
 
 
 def read_verdicts(run: Path) -> list[Verdict]:

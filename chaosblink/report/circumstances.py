@@ -38,6 +38,8 @@ class Circumstances:
     known: list[Known] = field(default_factory=list)
     passed_again: list[str] = field(default_factory=list)
     """Each `experiment/promise` that failed here, but not in the second run of `--confirm`."""
+    was_worse: list[str] = field(default_factory=list)
+    """The failed comparisons that a later `--baseline` has replaced."""
 
 
 def read(run: Path) -> Circumstances:

@@ -7,7 +7,7 @@ import shlex
 import shutil
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -26,7 +26,7 @@ from chaosblink.signoff.snapshot import NO_VERSION, started
 
 SHARDS = "shards"
 """In the run.json of a combined run: the experiments, seed and machine of each shard."""
-ALIKE = ("commit", "target", "chaosblink", "records", "values", "versions", "stand_ins")
+ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins")
 """Keys of run.json that say what was tested, and so must be the same in all shards."""
 GENERATED = ("values.tls.caBundle", "values.tls.caChecksum", "values.tls.certificates")
 """Values that every installation generates anew."""
@@ -82,6 +82,9 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
         promises.store(folder, _all_promises(shards))
     else:  # the first release stored its bounds only with its verdicts
         _dump(folder / VERDICTS, [verdict for shard in shards for verdict in _verdicts(shard.run.folder / VERDICTS)])
+    if source := promises.asked_from(shards[0].run.folder):
+        asked = _all_promises(shards, promises.ASKED)
+        _dump(folder / promises.ASKED, {"source": source, "promises": [*map(asdict, asked)]})
     _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
     _dump(folder / RUN, _facts(shards))
     for test in (test for shard in shards for test in own_tests.read(shard.run.folder)):
@@ -97,6 +100,7 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
             name = shard.run.folder.resolve().name
             joined.failures += [replace(each, why=f"{name}: {each.why}") for each in own.failures]
             joined.passed_again += own.passed_again
+            joined.was_worse += own.was_worse
             for entry in own.known:
                 joined.known.append(entry if all(entry in other.known for other in every) else _narrowed(entry, shard))
         joined.known = list(dict.fromkeys(joined.known))
@@ -105,7 +109,7 @@ def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:
 def _narrowed(entry: Known, shard: Shard) -> Known:
     keys = [outcome.key(row) for row in _verdicts(shard.run.folder / VERDICTS)]
     covered = tuple(name for name in keys if any(waiver.covers(name) for waiver in entry.waivers))
-    return Known(covered, entry.until, entry.reason, entry.verdict)
+    return Known(covered, entry.until, entry.reason, entry.verdict, entry.ceiling)
 
 
 def is_name(name: str) -> bool:
@@ -147,6 +151,9 @@ def _check_alike(one: Run, other: Run) -> None:
             raise PlatformError(f"{one.folder} and {other.folder} differ in {name} ({told}): {step}")
     if not _agree(_promises(one), _promises(other)):
         raise PlatformError(f"{one.folder} and {other.folder} differ in their promises ({promises.OWN}): {step}")
+    if not _agree(_promises(one, promises.ASKED), _promises(other, promises.ASKED)):
+        step = "run `chaosblink report` on both with the same --promises, or without"
+        raise PlatformError(f"{one.folder} and {other.folder} were judged by different promises: {step}")
 
 
 def _tested(run: Run) -> dict[str, str]:
@@ -154,8 +161,8 @@ def _tested(run: Run) -> dict[str, str]:
     return {name: value for name, value in found if name not in GENERATED}
 
 
-def _promises(run: Run) -> list[promises.Promise]:
-    return promises.read(run.folder / promises.OWN) if (run.folder / promises.OWN).exists() else []
+def _promises(run: Run, file: str = promises.OWN) -> list[promises.Promise]:
+    return promises.read(run.folder / file) if (run.folder / file).exists() else []
 
 
 def _agree(ones: list[promises.Promise], others: list[promises.Promise]) -> bool:
@@ -174,10 +181,10 @@ def _named(own: list[promises.Promise]) -> set[str]:
     return {name for each in own for name in each.experiments}
 
 
-def _all_promises(shards: Sequence[Shard]) -> list[promises.Promise]:
+def _all_promises(shards: Sequence[Shard], file: str = promises.OWN) -> list[promises.Promise]:
     """Return each promise once, with its experiments in all shards."""
     found: dict[str, promises.Promise] = {}
-    for promise in (each for shard in shards for each in _promises(shard.run)):
+    for promise in (each for shard in shards for each in _promises(shard.run, file)):
         known = found.setdefault(promise.id, promise).experiments
         known += [name for name in promise.experiments if name not in known]
     return list(found.values())

@@ -26,6 +26,7 @@ from chaosblink.signoff.comparison import (
 from chaosblink.signoff.rank_test import ALPHA
 from chaosblink.signoff.snapshot import Figure, Snapshot, started
 from chaosblink.signoff.trend import Entry
+from chaosblink.subject import shortened
 
 WIDTH, HEIGHT, MARGIN = 240, 56, 5
 """Of a trend chart, in SVG units."""
@@ -53,6 +54,8 @@ def sentence(compared: Comparison) -> str:
         higher = [change for change in compared.of(TOO_FEW) if change.suspect]
         example = f", {_example(higher)}" if higher and not compared.of(WORSE, BROKEN, UNCLEAR, BETTER) else ""
         hint = f" ({len(higher)} {HIGHER}{example})" if higher else ""
+        same = all(each.old and each.new and each.old.verdict == each.new.verdict for each in compared.changes)
+        parts += ["the same verdicts"] if same and not parts else []
         parts.append(f"too few rounds to compare {counted(few, 'figure')}{hint}")
     elif not compared.of(WORSE, BROKEN, UNCLEAR):
         parts.append("nothing found worse" if parts else SAME)
@@ -129,7 +132,7 @@ def rows(compared: Comparison) -> Iterator[Row]:
             "why": change.why or (HIGHER if change.word == TOO_FEW and change.suspect else ""),
             "fault": experiments[name].title if name in experiments else name,
         }
-        if name not in old & new:
+        if name and name not in old & new:
             seen.add(name)
             broken = sum(each.experiment == name and each.verdict == FAIL for each in compared.new.figures.values())
             yield row | {"key": name, "sentence": "All promises", "why": f"{broken} broken" if broken else ""}
@@ -190,9 +193,13 @@ def trend_view(own: Snapshot, runs: Sequence[Entry]) -> Row | None:
         "marks": "".join(f"M{x} 0v{HEIGHT}" for x, what in zip(places, changed, strict=True) if what),
         "charts": charts,
         "runs": [
-            [moment(run.wall), run.name, run.commit, run.word, what] for run, what in zip(runs, changed, strict=True)
+            [moment(run.wall), run.name, _tested(run), run.word, what] for run, what in zip(runs, changed, strict=True)
         ],
     }
+
+
+def _tested(run: Entry) -> str:
+    return shortened(run.subject) or f"BlinkChaos {run.commit}"
 
 
 def _chart(figure: Figure, points: dict[float, tuple[float | None, str]]) -> Row:

@@ -15,14 +15,16 @@ import click
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.outage import configured_ms
+from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import COMPARES, judge
 from chaosblink.report import circumstances, comparison_view
 from chaosblink.report.circumstances import NOT_WORSE, Failure
 from chaosblink.report.conditions import load, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
+from chaosblink.report.outcome import decide
 from chaosblink.report.summary import Fault, Summary, summarise
-from chaosblink.report.verdict_view import NOT_RUN, Row, read_rows, sentence, word_of
+from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, Row, read_rows, sentence, word_of
 from chaosblink.signoff import signature, snapshot, trend
 from chaosblink.signoff.comparison import WORSE, Comparison, compare
 from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
@@ -35,6 +37,9 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
     """Return the snapshot of a judged and measured run."""
     faults = {fault.experiment: fault for fault in summary.faults}
     sampled = {promise.id for promise in promises.of_run(run.folder) if promise.checker not in NOT_SAMPLED}
+    every = [*promises.of_run(run.folder), *promises.replaced(run.folder)]
+    on_data = {promise.id for promise in every if about_data(promise.checker)}
+    parts = [run.facts, *(run.facts.get("shards") or {}).values()]
     return Snapshot(
         name=run.folder.resolve().name,
         wall=text(run.facts.get("wall")),
@@ -47,13 +52,15 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         machine=dict(pairs(run.facts.get("machine"))),
         experiments={each.name: _experiment(each, faults[each.name]) for each in experiments},
         figures={
-            f"{row['experiment']}/{row['promise']}": _figure(row, row["promise"] in sampled)
+            f"{row['experiment']}/{row['promise']}": _figure(row, row["promise"] in sampled, row["promise"] in on_data)
             for row in verdicts
             if word_of(row) != NOT_RUN
         },
         verdict=summary.verdict,
         logins_through=summary.logins_through,
         rates=load(run),
+        subject=summary.subject,
+        capacity=_median(part["rates"].get("capacity") for part in parts if isinstance(part.get("rates"), dict)),
     )
 
 
@@ -71,9 +78,9 @@ def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[s
     return found
 
 
-def _figure(row: Row, sampled: bool) -> Figure:
+def _figure(row: Row, sampled: bool, on_data: bool) -> Figure:
     rounds = (row["measured"] or {}).get("rounds") or []
-    return Figure(row["experiment"], sentence(row), row["unit"], row["bound"], word_of(row), rounds, sampled)
+    return Figure(row["experiment"], sentence(row), row["unit"], row["bound"], word_of(row), rounds, sampled, on_data)
 
 
 def _experiment(experiment: ExperimentFigures, fault: Fault) -> Experiment:
@@ -156,7 +163,19 @@ class Earlier:
         compared, promised = compare(self.baseline, own), "Nothing is worse than in the baseline"
         if compared.of(WORSE):
             circumstances.fail(folder, Failure(NOT_WORSE, promised, comparison_view.sentence(compared), verdict="fail"))
-        elif compared.obstacle:
+            return
+        with circumstances.changed(folder) as stored:
+            stored.was_worse += [each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE, "fail")]
+        known = decide(folder).known  # a time that may be broken may also be not timed
+        compared = replace(
+            compared,
+            changes=[
+                each
+                for each in compared.changes
+                if each.key not in known or not each.new or each.new.verdict != NOT_TIMED
+            ],
+        )
+        if compared.obstacle:
             circumstances.fail(folder, Failure(NOT_WORSE, promised, _why_not(compared), 2))
         else:
             circumstances.clear(folder, NOT_WORSE)

@@ -20,8 +20,10 @@ from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.report import summary
 from chaosblink.report.canvas import Canvas, Figure, Look, Scale, chart, round_step
+from chaosblink.report.outcome import decide, key
 from chaosblink.report.publish import write_page
 from chaosblink.report.verdict_view import FAIL, NOT_TIMED, PASS, UNKNOWN, WORDS, read_rows
+from chaosblink.signoff.comparison import COLLAPSED
 
 FILE = "highest-load.json"
 KEPT = PASS
@@ -48,6 +50,8 @@ class Step:
     lost_data: bool = False
     unwell: str = ""
     """What was still wrong long after the load had ended."""
+    let_pass: list[str] = field(default_factory=list)
+    """Each `experiment/promise` that was not kept, but that `--known` or `--slow-machine` lets pass."""
 
     @property
     def told(self) -> str:
@@ -106,6 +110,8 @@ class Search:
             loads.setdefault(each.told, []).append(f"{each.load:g}")
         yield from (f"At {' and '.join(at)}, {told}." for told, at in loads.items())
         yield from (f"The platform is still unwell: {each.unwell}." for each in self.steps if each.unwell)
+        if let_pass := sorted({name for each in self.steps for name in each.let_pass}):
+            yield f"That leaves out the failures that --known or --slow-machine lets pass: {', '.join(let_pass)}."
         if not self.finished:
             yield "The search was cut short."
 
@@ -118,7 +124,9 @@ def folder_of(load: float) -> str:
 def step_of(folder: Path, load: float, unwell: str) -> Step:
     """Return what a judged run shows about its load."""
     run, rows = read_run(folder), read_rows(folder, [])
-    ranked = (row for word in (FAIL, UNKNOWN, NOT_TIMED, PASS) for row in rows if row["verdict"] == word)
+    outcome = decide(folder, rows)
+    counting = [row for row in outcome.rows if key(row) not in outcome.let_pass]
+    ranked = (row for word in (FAIL, UNKNOWN, NOT_TIMED, PASS) for row in counting if row["verdict"] == word)
     worst = next(ranked, {"verdict": UNKNOWN, "sentence": "No promise was judged", "why": "see the run's report"})
     judged = [pair for pairs in summary.with_promises(run, rows).values() for pair in pairs]
     bounds = [
@@ -135,8 +143,9 @@ def step_of(folder: Path, load: float, unwell: str) -> Step:
         max(bounds, default=None),
         "" if worst["verdict"] == PASS else f"{worst['sentence']}: {worst['why']}",
         bool(times),
-        any(row["verdict"] == FAIL and about_data(promise.checker) for row, promise in judged),
+        any(row["verdict"] == FAIL and about_data(promise.checker) for row, promise in judged if row in counting),
         unwell,
+        list(outcome.let_pass),
     )
 
 
@@ -171,16 +180,28 @@ def write(folder: Path, found: Search) -> Path:
 
 
 def compared(old: Search, new: Search) -> tuple[list[str], bool]:
-    """Return lines on two searches, and whether the new one failed at a load that the old one survived."""
+    """Return lines on two searches, and whether the new one is worse."""
     if (old.experiment, old.cores) != (new.experiment, new.cores):
         ran = " and ".join(f"{each.experiment} on {each.cores:g} cores" for each in (old, new))
         raise PlatformError(f"the searches ran {ran}: compare searches of one experiment on equal machines")
-    worse, verdict = new.breaks_at <= old.highest, "No difference is proven."
+    worse, verdict = list(_regressions(old, new)), "No difference is proven."
     if worse:
-        verdict = f"Worse: it fails at {new.breaks_at:g} requests a second, and survived {old.highest:g} before."
+        verdict = f"Worse: {'; '.join(worse)}."
     elif old.breaks_at <= new.highest:
         verdict = f"Better: it survives {new.highest:g} requests a second, and failed at {old.breaks_at:g} before."
-    return [f"Before: {' '.join(old.sentences())}", f"Now: {' '.join(new.sentences())}", verdict], worse
+    return [f"Before: {' '.join(old.sentences())}", f"Now: {' '.join(new.sentences())}", verdict], bool(worse)
+
+
+def _regressions(old: Search, new: Search) -> Iterator[str]:
+    before, now = (min((each.load for each in one.steps if each.lost_data), default=math.inf) for one in (old, new))
+    if now < before and (math.isinf(before) or any(each.injected and now <= each.load < before for each in old.steps)):
+        yield f"it broke a promise about its data at {now:g} requests a second, which is new"
+    if new.capacity <= COLLAPSED * old.capacity:
+        yield f"its capacity fell from {old.capacity:.0f} to {new.capacity:.0f} requests a second"
+    if new.breaks_at <= old.highest:
+        yield f"it fails at {new.breaks_at:g} requests a second, and survived {old.highest:g} before"
+    if any(each.unwell for each in new.steps) and not any(each.unwell for each in old.steps):
+        yield "it now stays unwell after the load has ended"
 
 
 def _chart(found: Search) -> Figure:

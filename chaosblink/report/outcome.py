@@ -4,19 +4,21 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, date, datetime
 from pathlib import Path
 
+from chaosblink import text_files
 from chaosblink.judgement import promises, reruns
 from chaosblink.judgement.checkers.durability import LOSSES
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import Run, read_run
-from chaosblink.judgement.verdicts import MACHINE_CARRIES
+from chaosblink.judgement.unbegun import EVERY_ROUND
+from chaosblink.judgement.verdicts import MACHINE_CARRIES, OVERRULED
 from chaosblink.report import circumstances
 from chaosblink.report.circumstances import ENDS, Failure
-from chaosblink.report.known import Known
+from chaosblink.report.known import Known, entry_for
 from chaosblink.report.verdict_view import (
     FAIL,
     NOT_RUN,
@@ -25,6 +27,7 @@ from chaosblink.report.verdict_view import (
     UNKNOWN,
     WORDS,
     Row,
+    amount,
     counted,
     read_rows,
     word_of,
@@ -53,7 +56,15 @@ class Outcome:
     known: dict[str, Waiver]
     """Those of them that the list of known failures covers."""
     notes: list[str]
-    """Sentences on what was let pass, and on the entries of that list that can go."""
+    """Sentences on what was let pass, and on the entries of that list that can go. They begin with `warnings`."""
+    warnings: list[str] = field(default_factory=list)
+    """Sentences on why the run may look better than it was."""
+    beyond: dict[str, str] = field(default_factory=dict)
+    """How each known failure exceeds its ceiling. No option lets these pass."""
+    overruled: list[Row] = field(default_factory=list)
+    """What the run's own promises found, if it is judged by others. A signature needs waivers for these too."""
+    entries: list[str] = field(default_factory=list)
+    """Lines for the list of known failures that would cover the broken promises."""
 
 
 def key(row: Row) -> str:
@@ -67,17 +78,24 @@ def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
     verdicts = read_rows(folder, missing) if verdicts is None else verdicts
     run, stored = read_run(folder), circumstances.read(folder)
     options, day = run.facts.get("options") or {}, _day(run)
-    checkers = {promise.id: promise.checker for promise in promises.of_run(folder)}
+    replaced, used = promises.replaced(folder), promises.of_run(folder)
+    checkers = {promise.id: promise.checker for promise in (*used, *replaced)}
+    overruled = text_files.read_json(folder / OVERRULED) if (folder / OVERRULED).exists() else []
 
-    known = _known(verdicts, [entry for entry in stored.known if entry.until >= day], checkers)
+    entries = [entry for entry in stored.known if entry.until >= day]
+    known, beyond = _known([*verdicts, *overruled], entries, checkers)
     late = [row for row in verdicts if reruns.is_late(row["verdict"], row["measured"], checkers.get(row["promise"]))]
     again = [row for row in verdicts if word_of(row) in (FAIL, UNKNOWN) and key(row) in stored.passed_again]
+    changed = {promise.id for promise in replaced if promise not in used}
+    again = [row for row in again if row["promise"] not in changed]  # the second run kept the run's own promises
     let_pass = {key(row): "--slow-machine ignores it" for row in late if options.get("slow_machine")}
     let_pass |= {key(row): "--confirm ran it again, and the second run passed" for row in again}
-    let_pass |= {name: f"Known until {waiver.until} ({waiver.reason})" for name, waiver in known.items()}
+    let_pass |= {name: _as_known(waiver) for name, waiver in known.items()}
+    let_pass = {name: why for name, why in let_pass.items() if name not in beyond}
 
     counts = _AMISS if options.get("strict") else (FAIL, UNKNOWN)
-    too_slow = [row for row in verdicts if _too_slow(row, checkers, bool(options.get("slow_machine")))]
+    lenient, unlisted = bool(options.get("slow_machine")), [row for row in verdicts if key(row) not in known]
+    too_slow = [row for row in unlisted if _too_slow(row, checkers, lenient and key(row) not in beyond)]
     failing = [row for row in verdicts if (word_of(row) in counts or row in too_slow) and key(row) not in let_pass]
     others = [*stored.failures, *_expired(stored.known, day), *([] if too_slow else _unjudged(verdicts, missing))]
     own = [_row(each) for each in others]
@@ -95,8 +113,20 @@ def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
         said += f"; {counted(len(known), 'known failure')}"
     if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in others if each.id != JUDGED]:
         said += f"; not met: {names(list(dict.fromkeys(unmet)))}"
-    notes = [*_about_let_pass(let_pass, failing), *_about_entries(stored.known, verdicts)]
-    return Outcome(code, word, said, [*verdicts, *own], [*map(key, failing + own)], let_pass, known, notes)
+    warnings = [*_about_second_thoughts(run, overruled, stored.was_worse), *_without_ceiling(entries, verdicts)]
+    notes = [*warnings, *(f"Worse than the known failure: {name} {how}." for name, how in beyond.items())]
+    notes += [*_about_let_pass(let_pass, failing), *_about_entries(stored.known, [*verdicts, *overruled])]
+    offered = [
+        entry_for(key(row), row, day) for row in failing if word_of(row) == FAIL and _may_be_known(row, checkers)
+    ]
+    rows, failed = [*verdicts, *own], [*map(key, failing + own)]
+    return Outcome(code, word, said, rows, failed, let_pass, known, notes, warnings, beyond, overruled, offered)
+
+
+def not_confirmed(first: Outcome, second: Outcome, repeated: Collection[str]) -> list[str]:
+    """Return the failures in the `repeated` experiments that the second run of `--confirm` has seen to be kept."""
+    kept = {key(row) for row in second.rows if word_of(row) == PASS} | {f"{name}/{EVERY_ROUND}" for name in repeated}
+    return [name for name in first.failing if not second.code and name in kept and name.split("/")[0] in repeated]
 
 
 def headline(rows: list[Row], too_slow: bool = False) -> str:
@@ -143,24 +173,64 @@ def _too_slow(row: Row, checkers: Mapping[str, str], late_may_pass: bool) -> boo
 
 
 def _day(run: Run) -> date:
-    """Return the day on which the run began, in UTC, so that its outcome does not change later."""
+    """Return the day on which the run or its last shard began, in UTC, so that its outcome does not change later."""
+    parts = [run.facts, *(run.facts.get("shards") or {}).values()]
     try:
-        return datetime.fromisoformat(str(run.facts.get("wall"))).astimezone(UTC).date()
+        return max(datetime.fromisoformat(str(part.get("wall"))).astimezone(UTC).date() for part in parts)
     except ValueError:
         return datetime.now(UTC).date()
 
 
-def _known(verdicts: list[Row], entries: list[Known], checkers: Mapping[str, str]) -> dict[str, Waiver]:
-    """Return the rows that an entry covers. None covers a fault that did not happen, or data that was not read."""
-    never = {FAIL: (_PROOF,), UNKNOWN: (None, _PROOF, *LOSSES)}
-    return {
-        key(row): replace(waiver, promise=key(row))
-        for entry in entries
-        for waiver in entry.waivers
-        for row in verdicts
-        if waiver.covers(key(row)) and word_of(row) == entry.verdict
-        if checkers.get(row["promise"]) not in never[entry.verdict]
-    }
+def _known(
+    verdicts: list[Row], entries: list[Known], checkers: Mapping[str, str]
+) -> tuple[dict[str, Waiver], dict[str, str]]:
+    """Return a waiver for each row that an entry covers, and how each other broken row exceeds its ceiling."""
+    known, beyond, uncovered = {}, {}, set()
+    for row in (row for row in verdicts if word_of(row) in _AMISS):
+        listed = _listing(row, entries) if _may_be_known(row, checkers) else []
+        if entry := max((each for each in listed if not each.excess(row)), key=lambda each: each.until, default=None):
+            ceiling = "" if entry.ceiling is None else amount(entry.limit(row), row["unit"])
+            known[key(row)] = replace(entry.waivers[0], promise=key(row), ceiling=ceiling)
+            continue
+        uncovered.add(key(row))
+        if listed and (word_of(row) == FAIL or row["measured"].get("too_small")):
+            beyond[key(row)] = listed[-1].excess(row)
+    return {name: waiver for name, waiver in known.items() if name not in uncovered}, beyond
+
+
+def _listing(row: Row, entries: list[Known]) -> list[Known]:
+    """Return the entries about a row. If one has a ceiling, those without do not count."""
+    word = UNKNOWN if word_of(row) == UNKNOWN else FAIL
+    found = [each for each in entries if each.verdict == word and any(one.covers(key(row)) for one in each.waivers)]
+    return [each for each in found if each.ceiling is not None] or found
+
+
+def _may_be_known(row: Row, checkers: Mapping[str, str]) -> bool:
+    """Return whether an entry may cover a row. None covers a fault that did not happen, or data that was not read."""
+    return checkers.get(row["promise"]) not in ((_PROOF,) if word_of(row) == FAIL else (None, _PROOF, *LOSSES))
+
+
+def _as_known(waiver: Waiver) -> str:
+    ceiling = f", up to {waiver.ceiling}" if waiver.ceiling else ""
+    return f"Known until {waiver.until}{ceiling} ({waiver.reason})"
+
+
+def _without_ceiling(entries: list[Known], verdicts: list[Row]) -> Iterator[str]:
+    measured = [row for row in verdicts if row["unit"] and word_of(row) not in (UNKNOWN, NOT_RUN)]
+    if found := [key(row) for row in measured if any(each.ceiling is None for each in _listing(row, entries))]:
+        yield f"Warning: without a ceiling, these known failures pass however bad they get: {names(found)}."
+
+
+def _about_second_thoughts(run: Run, overruled: list[Row], was_worse: list[str]) -> Iterator[str]:
+    """Say which other promises, other baseline or second try the outcome rests on."""
+    if source := promises.asked_from(run.folder):
+        yield f"Judged by other promises than the run's own: {source}."
+    if overruled:
+        found = names([f"{key(row)} ({WORDS[word_of(row)]})" for row in overruled])
+        yield f"The run's own promises were not all kept, and a signature needs waivers for these: {found}."
+    yield from (f"An earlier comparison with a baseline failed. {why}" for why in was_worse)
+    if first := (run.facts.get("options") or {}).get("second_try_after_failed_run"):
+        yield f"This is a second try, after the run {first} failed."
 
 
 def _expired(entries: list[Known], day: date) -> Iterator[Failure]:

@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import click
 import jinja2
 from markupsafe import Markup
 
@@ -37,6 +38,8 @@ from chaosblink.signoff.signature import Decision, check_unsigned, is_signed
 TEMPLATES = Path(__file__).with_name("templates")
 STYLES = "report.css"
 """Also a file beside the page: Jenkins serves pages with a policy that forbids inline styles."""
+_OFFERED = 8
+"""The most entries for `--known` that the terminal shows."""
 
 
 def publish(run: Path, earlier: Earlier | None = None) -> Path:
@@ -91,6 +94,13 @@ def print_table(run: Path) -> None:
     if not (run / FILE).exists():
         render(run)
     print_summary(read(run))
+    if entries := decide(run).entries:
+        more = [f"# The report has {len(entries) - _OFFERED} more."] if entries[_OFFERED:] else []
+        click.echo(
+            "\n".join(
+                ["\nTo accept a failure for now, add its line to a file for --known:", *entries[:_OFFERED], *more]
+            )
+        )
 
 
 def render(run: Path, earlier: Earlier | None = None, decision: Decision | None = None) -> Path:
@@ -126,6 +136,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     text_files.write_text(run.folder / "summary.md", "\n".join(markdown(summary)) + "\n")
     blames = [one.blame for experiment in experiments for one in experiment.rounds if one.blame]
     promised = with_promises(run, verdicts)
+    outcome = decide(run.folder, verdicts)
     return write_page(
         run.folder,
         "report.html.j2",
@@ -138,9 +149,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         stand_ins=conditions.stand_ins(run),
         service=served.rows((fault.title, fault.service) for fault in summary.faults),
         warnings=conditions.warnings(run),
-        folds=folds(
-            decide(run.folder, verdicts).rows, {experiment.name: experiment.title for experiment in experiments}
-        ),
+        folds=folds(outcome.rows, {experiment.name: experiment.title for experiment in experiments}),
         experiments=[experiment_view(experiment, verdicts) for experiment in experiments],
         bracket=max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),
         bounds=conditions.bounds(run),
@@ -153,6 +162,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         method=compared and comparison_view.method(compared),
         trend=comparison_view.trend_view(own, runs),
         decision=decision,
+        known_entries=outcome.entries,
         strips={each.name: strip(downtimes(promised.get(each.name, []), each.rounds)[0]) for each in experiments},
         first=first_page.view(summary, own, compared, decision),
     )

@@ -11,7 +11,7 @@ from pathlib import Path
 from chaosblink import schemas, text_files
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.judgement.recorded_run import check_folder
+from chaosblink.judgement.recorded_run import check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report.outcome import JUDGED, Outcome, decide
 from chaosblink.report.outcome import key as _key
@@ -46,8 +46,8 @@ def sign(run: Path, decision: Decision, key: Path) -> Decision:
             raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
         outcome = decide(draft, rows)
         decision = _with_known(decision, outcome)
-        _check_waivers(decision, outcome.rows)
-        decision = replace(decision, scope=_scope(rows))
+        _check_waivers(decision, [*outcome.rows, *outcome.overruled])
+        decision = replace(decision, scope=completed(replace(_scope(rows), warnings=outcome.warnings), draft))
         try:
             render(draft, decision=decision)
         except text_files.FileError as error:  # the user can only repair the original
@@ -77,6 +77,18 @@ def _scope(rows: list[Row]) -> Scope:
             reasons.setdefault(row["why"] or "no reason was given", []).append(_key(row))
     ran = {row["experiment"] for row in rows if row["experiment"] and word_of(row) not in (NOT_RUN, UNKNOWN)}
     return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED])
+
+
+def completed(scope: Scope, folder: Path) -> Scope:
+    """Return a scope with the subject, the rounds and the loads that a run's folder has recorded."""
+    run, rounds, loads = read_run(folder), {}, {}
+    for name in (each.name for each in run.experiments if each.name in scope.experiments):
+        every = [read_object(file, {}) for file in sorted((folder / name).glob("round-*/round.json"))]
+        ended = [each for each in every if each and not each.get("ended_early")]
+        rounds[name] = sum(not each.get("repeats") for each in ended)
+        loads[name] = ", then ".join(dict.fromkeys(str(each["load"]) for each in ended if each.get("load")))
+    tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))
+    return replace(scope, subject=str(run.facts.get("subject") or ""), tool=tool, rounds=rounds, loads=loads)
 
 
 def _install(draft: Path, run: Path, files: list[str]) -> None:

@@ -49,6 +49,7 @@ from chaosblink.report.verdict_view import (
     title,
     word_of,
 )
+from chaosblink.subject import shortened
 
 FILE = "summary.json"
 
@@ -154,6 +155,8 @@ class Summary:
     """What an option or the list of known failures lets pass."""
     skipped_tests: dict[str, list[str]] = field(default_factory=dict)
     """The names of the tests that were skipped or did not count, by reason."""
+    subject: str = ""
+    """The commit or version that was tested; `commit` is that of BlinkChaos."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -207,6 +210,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         duration=conditions.duration(run),
         target=conditions.text(run.facts.get("target")),
         commit=conditions.text(run.facts.get("commit"))[:40],
+        subject=str(run.facts.get("subject") or ""),
         when=conditions.moment(run.facts.get("wall")),
         faults=sorted(faults, key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
         broken=_broken(verdict for verdict in judged.rows if verdict.get("experiment") not in titles),
@@ -239,7 +243,8 @@ def with_promises(run: Run, verdicts: list[Row]) -> dict[str, list[Judged]]:
 def headline(summary: Summary) -> list[str]:
     """Return the facts beside the verdict, in the order in which they matter."""
     rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
-    return [f"{rounds}{summary.duration}", f"target {summary.target}", f"commit {summary.commit}"]
+    tested = [f"tested {shortened(summary.subject)}"] if summary.subject else []
+    return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos commit {summary.commit}"]
 
 
 def write(summary: Summary, run: Path) -> None:

@@ -16,11 +16,10 @@ from chaosblink.injection.driver import rollback
 from chaosblink.judgement import own_tests, promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.slowness import TOO_SMALL
-from chaosblink.judgement.unbegun import EVERY_ROUND
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.report import circumstances, highest_load, known, summary
 from chaosblink.report.earlier import Earlier
-from chaosblink.report.outcome import BROKEN, INTERRUPTED, decide, key
+from chaosblink.report.outcome import BROKEN, INTERRUPTED, decide, not_confirmed
 from chaosblink.report.publish import render
 from chaosblink.report.terminal import Terminal
 from chaosblink.runs import (
@@ -86,9 +85,9 @@ def on(
         return load_search.search(target, chosen, options, progress, partial(_once, target, chosen))
     folder = run_folder.place(target.kind)
     code = _once(target, chosen, options, folder, earlier)
-    if not options.confirm or code != BROKEN:
+    if not options.confirm or code != BROKEN or decide(folder).beyond:
         return code
-    if broken := reruns.to_repeat(folder, options.slow_machine, decide(folder).known):
+    if broken := reruns.to_repeat(folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)):
         progress(f"running again to confirm the failure: {', '.join(broken)}")
         again = [each for each in chosen if each.name in broken]
         if _once(target, again, options, reruns.second(folder), replace(earlier, baseline=None)) == 0:
@@ -98,12 +97,8 @@ def on(
 
 def _passed_again(first: Path, repeated: tuple[str, ...]) -> None:
     """Store which failures of the first run its second run has tried and not confirmed."""
-    tried = {key(row) for row in decide(reruns.second(first)).rows if row["verdict"] != "not run"}
-    tried |= {f"{name}/{EVERY_ROUND}" for name in repeated}
     with circumstances.changed(first) as stored:
-        stored.passed_again = [
-            name for name in decide(first).failing if name in tried and name.split("/")[0] in repeated
-        ]
+        stored.passed_again = not_confirmed(decide(first), decide(reruns.second(first)), repeated)
     click.echo(f"The first run failed, and its report stays so: {render(first)}")
     click.echo("\n".join(decide(first).notes))
 

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 import click
 import psutil
 
-from chaosblink import __version__, text_files
+from chaosblink import __version__, subject, text_files
 from chaosblink.history import CACHE_USE
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.locations import RUNS
@@ -124,6 +124,7 @@ def create(
         "platform": target.name,
         "wall": stamp.isoformat(timespec="seconds"),
         "monotonic_ns": time.monotonic_ns(),
+        "subject": subject.current(),
         "commit": commit(),
         "command": _command(sys.argv),
         "records": [name for name in ADDED if name != CACHE_USE],

@@ -15,6 +15,8 @@ ORDER = (WORSE, BROKEN, UNCLEAR, BETTER, TOO_FEW, NEW, NOT_RUN, SAME)
 
 LEAST_SHARE, LEAST_MS = 0.1, 250.0
 """A change counts from 10 % of the old median and, for times, from 250 ms: the interval of the stock clients."""
+COLLAPSED = 0.5
+"""A capacity is worse at this share of the old one. A run measures it once, so a smaller change may be chance."""
 SATURATED = 0.5
 """Times are not compared if other programs used more than this share of the machine in the median round."""
 QUEUEING = 2
@@ -72,6 +74,12 @@ class Comparison:
         return self.refused or next((f"{change.key}: {change.why}" for change in self.of(UNCLEAR)), "")
 
     @property
+    def left_out(self) -> list[str]:
+        """The experiments that only the old run has judged."""
+        old, new = ({figure.experiment for figure in run.figures.values()} for run in (self.old, self.new))
+        return sorted((old - new) & self.old.experiments.keys())
+
+    @property
     def other_rates(self) -> str:
         """Say so if the clients caused another load than in the earlier run."""
         return _rates(self.old, self.new)
@@ -84,8 +92,10 @@ class Comparison:
         old, new = self.old, self.new
         shared = old.live_settings.keys() & new.live_settings.keys()  # a run reads only those of its victims
         old_live, new_live = ({name: run.live_settings[name] for name in shared} for run in (old, new))
+        if old.subject != new.subject:
+            yield "subject", old.subject or _UNSET, new.subject or _UNSET
         if old.commit != new.commit:
-            yield "commit", old.commit, new.commit
+            yield "BlinkChaos commit", old.commit, new.commit
         for name in other_versions(old.versions, new.versions):
             yield f"version of {name}", old.versions.get(name, _UNSET), new.versions.get(name, _UNSET)
         if _other_logins(old, new):
@@ -129,7 +139,7 @@ def compare(old: Snapshot, new: Snapshot) -> Comparison:
     }
     greater = holm({key: test.p_greater for key, test in tests.items()})
     less = holm({key: test.p_less for key, test in tests.items()})
-    changes = []
+    changes = list(_capacity(old, new))
     for key, (was, now) in pairs.items():
         change = _by_verdicts(key, was, now)
         if was and now and (test := tests.get(key)):
@@ -148,6 +158,20 @@ def compare(old: Snapshot, new: Snapshot) -> Comparison:
             change = replace(change, ranked=test, p=p)
         changes.append(change)
     return Comparison(old, new, sorted(changes, key=lambda change: ORDER.index(change.word)))
+
+
+def _capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
+    """Yield a collapse of the capacity. It lowers a load such as `35%`, so no other figure would show it."""
+    if not old.capacity or not new.capacity or new.capacity > COLLAPSED * old.capacity:
+        return
+    sentence = "Requests a second without a fault"
+    was, now = (Figure("", sentence, "", None, "pass", [run.capacity], False) for run in (old, new))
+    before, after = ([each.pace for each in run.experiments.values() if each.pace] for run in (old, new))
+    slower = median(after) / median(before) if before and after else 1
+    if new.capacity * slower > COLLAPSED * old.capacity:
+        yield Change("capacity", UNCLEAR, was, now, f"it fell, but work took {slower:.2f} times as long in the new run")
+    else:
+        yield Change("capacity", WORSE, was, now, "the capacity has collapsed")
 
 
 def _refusal(old: Snapshot, new: Snapshot) -> str:
@@ -170,6 +194,8 @@ def _by_verdicts(key: str, old: Figure | None, new: Figure | None) -> Change:
     """Return what the verdicts alone say: one round breaks a promise, so that needs no statistics."""
     if not new:
         return Change(key, NOT_RUN, old, new)
+    if not old and new.about_data and new.verdict == "fail":
+        return Change(key, BROKEN, old, new, "a new promise about the data is broken")
     if not old:
         return Change(key, NEW, old, new, "the promise is broken" if new.verdict == "fail" else "")
     if new.verdict == "fail" and old.verdict != "fail":

@@ -28,6 +28,8 @@ class Waiver:
     promise: str
     until: date
     reason: str
+    ceiling: str = ""
+    """The ceiling of the known failure that it was made from, with its unit."""
 
     def covers(self, key: str) -> bool:
         """Return whether the waiver is about this `experiment/promise`."""
@@ -46,6 +48,13 @@ class Scope:
     experiments: list[str]
     not_run: dict[str, list[str]]
     not_timed: dict[str, list[str]]
+    subject: str = ""
+    """The commit or version that was tested. Earlier releases recorded neither this nor the following."""
+    tool: str = ""
+    rounds: dict[str, int] = field(default_factory=dict)
+    """How many planned rounds of each experiment came to their end."""
+    loads: dict[str, str] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,6 +32,7 @@ class Figure:
     verdict: str
     rounds: list[float | None]
     sampled: bool
+    about_data: bool = False
 
     @property
     def known(self) -> list[float]:
@@ -72,6 +73,10 @@ class Snapshot:
     rates: dict[str, str] = field(default_factory=dict)
     """The load that the clients caused; empty if it was not recorded."""
     logins_through: str = ""
+    subject: str = ""
+    """The commit or version that was tested; `commit` is that of BlinkChaos."""
+    capacity: float | None = None
+    """The requests a second that the platform served without a fault, if the run measured that."""
 
     @property
     def word(self) -> str:

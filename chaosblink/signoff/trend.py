@@ -42,6 +42,7 @@ class Entry:
     machine: dict[str, str] = field(default_factory=dict)
     verdict: str = ""
     rates: dict[str, str] = field(default_factory=dict)
+    subject: str = ""
 
     @property
     def word(self) -> str:
@@ -83,7 +84,7 @@ def entry(run: Snapshot) -> Entry:
     }
     machine = {name: _whole(run.machine[name]) for name in HARDWARE if name in run.machine}
     known = (run.name, run.wall, run.seed, run.target, run.commit, run.versions, values, figures)
-    return Entry(*known, machine=machine, verdict=run.word, rates=run.rates)
+    return Entry(*known, machine=machine, verdict=run.word, rates=run.rates, subject=run.subject)
 
 
 def _whole(amount: str) -> str:

@@ -227,6 +227,7 @@ def test_loss_beyond_the_bound_fails() -> None:
 
 def test_loss_on_the_wrong_side_of_the_fault_fails() -> None:
     assert bounded(redis_round([-500]), "after").verdict == "fail"
+    assert bounded(redis_round([-500, 3500]), "after").measured is None  # or a ceiling would cover it
     assert bounded(redis_round([500]), "before").verdict == "fail"
     assert bounded(redis_round([-50]), "after").verdict == "pass"
 

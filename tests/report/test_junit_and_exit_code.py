@@ -64,6 +64,7 @@ CASES = {
     "slow machine, unknown": Case(1, "UNKNOWN", "", {TIME: "unknown"}, SLOW),
     "slow machine, own test": Case(1, "BROKEN", "still fails because", LATE, SLOW, "test fails"),
     "passes again": Case(0, "BROKEN", "the second run passed", LATE, CONFIRM),
+    "not timed again": Case(1, "BROKEN", "", LATE, CONFIRM, second=UNTIMED),
     "fails again": Case(1, "BROKEN", "", LATE, CONFIRM, second=LATE),
     "passes again, own test": Case(1, "BROKEN", "not our criterion", LATE, CONFIRM, "test fails"),
     "own test": Case(1, "BROKEN", "not our criterion", then="test fails"),
@@ -74,7 +75,9 @@ CASES = {
     "too small": Case(2, "INCONCLUSIVE", "machine was too slow", UNTIMED | {"too_small": True}),
     "too small, slow machine": Case(0, "INCONCLUSIVE", "not timed", UNTIMED | {"too_small": True}, SLOW),
     "too slow and broken": Case(1, "BROKEN", "machine was too slow", LOST, then="stop"),
-    "known": Case(0, "BROKEN", "Known until 2999-01-01", LOST, listed(DATA), signs=True),
+    "known": Case(0, "BROKEN", "without a ceiling", LOST, listed(DATA), signs=True),
+    "at the ceiling": Case(0, "BROKEN", "up to 1,005 ms", LATE, listed(TIME, ceiling="1.005s"), signs=True),
+    "above it": Case(1, "BROKEN", "its ceiling is 1,004 ms", LATE, replace(listed(TIME, ceiling=1004), confirm=True)),
     "known and new": Case(1, "BROKEN", "still fails because", LOST | LATE, listed(DATA)),
     "known elsewhere": Case(1, "BROKEN", "not part of this run", LOST, listed(f"{OTHER}/{DATA}")),
     "known, but unread": Case(1, "UNKNOWN", "", {DATA: "unknown"}, listed(DATA, verdict="unknown")),
@@ -94,7 +97,7 @@ def key(tmp_path_factory):
 def judged(recorded, chosen, _promises):
     words, ms = json.loads((recorded.folder / chosen.name / "found.json").read_text())
     measured = {"rounds": [*range(ms, ms + 6)], "median": ms, "max": ms + 5, "n": 6, "too_small": "too_small" in words}
-    blank = verdicts.Verdict(chosen.name, "", "", "redis", 6000, None, "ms", measured, "pass", "as seen", [], "")
+    blank = verdicts.Verdict(chosen.name, "", "", "redis", 500, None, "ms", measured, "pass", "as seen", [], "")
     return [replace(blank, promise=each, verdict=words.get(each, "pass")) for each in (TIME, DATA, FAULT)]
 
 
@@ -229,3 +232,18 @@ def test_a_bad_list_is_refused_before_the_run(tmp_path, rest):
     (file := tmp_path / "known.yaml").write_text(f"- {{promise: a, {rest}}}")
     with pytest.raises(PlatformError, match=r"known\.yaml"):
         Options(known=str(file)).settled()
+
+
+@pytest.mark.parametrize("ceiling", ["soon", "-1", ".inf", ".nan", "true", "[1]", "7s, verdict: unknown"])
+def test_a_bad_ceiling_is_refused(tmp_path, ceiling):
+    (file := tmp_path / "known.yaml").write_text(f"- {{promise: a, until: 2030-01-01, reason: r, ceiling: {ceiling}}}")
+    with pytest.raises(PlatformError, match=r"known\.yaml"):
+        known.read(str(file))
+
+
+@pytest.mark.parametrize(
+    ("unit", "rounds", "said"), [("ms", [5000, None], "no figure"), ("ms", [0], "no figure"), ("writes", [1], "a time")]
+)
+def test_a_ceiling_covers_only_what_it_measures(unit, rounds, said):
+    [entry] = known.read(listed(TIME, ceiling="7s").known)
+    assert said in entry.excess({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})

@@ -12,12 +12,13 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import rounds
-from chaosblink.report import signing
+from chaosblink.report import circumstances, highest_load, known, signing
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend
@@ -290,3 +291,85 @@ def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
     publish(runs / "later")
     assert len(held) == 5, "verdicts and figures come from one reading"
     assert max(held) <= 1
+
+
+def test_a_pipeline_can_demand_the_subject_the_experiments_and_their_rounds(runs, keys):
+    run, commit = runs / "later", "0123abcd" * 5
+    edit(run / "run.json", lambda facts: facts.update(subject=commit))
+    edit(run / EXPERIMENT / "round-01/round.json", lambda facts: facts.update(load="22 requests a second"))
+    call(0, "sign", run, "--key", keys / "own")
+    assert f"tested {commit[:10]}" in read(run / "index.html").text
+    said = call(0, "verify", run, "--subject", commit[:7], "--expect", EXPERIMENT, "--rounds", 1)
+    assert f"{EXPERIMENT}: 1 round; load: 22 requests a second" in said
+    assert "OTHER SUBJECT" in call(1, "verify", run, "--subject", "0123456789abcdef")
+    assert "names none" in call(1, "verify", runs / "signed", "--subject", commit)
+    assert "NOT TESTED" in call(1, "verify", run, "--expect", "redis-master-kill")
+    assert "has 1 of 3" in call(1, "verify", run, "--rounds", 3)
+    assert "is empty" in call(2, "verify", run, "--subject", "")
+    assert "differ in subject" in call(2, "combine", run, runs / "signed", "--into", runs / "all")
+
+
+def test_a_part_of_the_experiments_is_compared_only_on_request(runs):
+    both = build(runs / "both", [EXPERIMENT, "redis-master-kill"], 1)
+    assert "lacks redis-master-kill" in call(2, "compare", both, runs / "signed")
+    call(0, "compare", both, runs / "signed", "--partial")
+
+
+def test_two_sound_runs_are_equal_and_need_no_waiver(runs, keys):
+    assert "the same verdicts" in call(0, "report", runs / "later", "--baseline", runs / "signed")
+    assert "waived" not in call(0, "sign", runs / "later", "--key", keys / "own")
+
+
+def test_a_replaced_comparison_stays_on_the_page(runs):
+    worse = circumstances.Failure(circumstances.NOT_WORSE, "Nothing is worse", "1 promise worse", verdict="fail")
+    circumstances.fail(runs / "later", worse)
+    assert "baseline failed. 1 promise worse" in call(0, "report", runs / "later", "--baseline", runs / "signed")
+
+
+def only(run, promise, **changes):
+    """Return a file with one of the run's promises."""
+    [entry] = [each for each in json.loads((run / promises.OWN).read_text())["promises"] if each["id"] == promise]
+    (file := run.with_name("other.yaml")).write_text(yaml.safe_dump({"promises": [entry | changes]}))
+    return file
+
+
+def test_other_promises_hide_no_wrong_data(runs):
+    said = call(1, "report", runs / "broken", "--promises", only(runs / "broken", "fault-bites"))
+    assert "nothing-acknowledged-is-lost" in said
+
+
+def test_other_promises_spare_no_waiver(runs, keys):
+    run = runs / "later"
+    looser = only(run, "vault-writes-back")
+    promises.store(run, [replace(each, bound=1) for each in promises.load(looser)])
+    assert "Judged by other promises" in call(0, "report", run, "--promises", looser)
+    assert "vault-writes-back (broken)" in call(0, "combine", run, "--into", runs / "all")
+    overruled = json.loads((run / "verdicts-overruled.json").read_text())
+    (run / "verdicts-overruled.json").unlink()
+    assert f"not kept: {EXPERIMENT}/vault-writes-back" in call(2, "sign", run, "--key", keys / "own")
+    waivers = [word for each in overruled for word in ("--waive", each["promise"], "2999-01-01", "x")]
+    call(0, "sign", run, "--key", keys / "own", *waivers)
+    assert "Judged by other promises" in call(0, "verify", run)
+
+
+def test_combining_keeps_tighter_promises(runs):
+    run = runs / "later"
+    call(1, "report", run, "--promises", only(run, "vault-writes-back", bound=1))
+    call(1, "combine", run, "--into", runs / "all")
+    assert "different promises" in call(2, "combine", run, runs / "signed", "--into", runs / "mixed")
+
+
+def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
+    run = runs / "broken"
+    edit(run / "run.json", lambda facts: facts.update(wall="2999-01-01T03:00:00+00:00"))
+    offered = [
+        line for line in CliRunner().invoke(main, ["report", str(run)]).output.splitlines() if "{promise" in line
+    ]
+    assert offered[0] in read(run / "index.html").text
+    assert highest_load.step_of(run, 10, "").verdict == "fail"
+    (runs / "known.yaml").write_text("\n".join(offered))
+    with circumstances.changed(run) as stored:
+        stored.known = known.read(str(runs / "known.yaml"))
+    assert highest_load.step_of(run, 10, "").verdict == "pass"
+    said = call(0, "sign", run, "--key", keys / "own")
+    assert f"waived until 2999-01-31: {EXPERIMENT}/vault-writes-back (Seen on 2999-01-01), up to 15," in said

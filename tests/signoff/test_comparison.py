@@ -8,6 +8,7 @@ from itertools import combinations
 
 import pytest
 
+from chaosblink.report import highest_load
 from chaosblink.report.comparison_view import lines, sentence, trend_view
 from chaosblink.signoff import rank_test, trend
 from chaosblink.signoff.comparison import compare
@@ -199,3 +200,29 @@ def test_a_chart_shows_bound_worst_rounds_failures_and_changes():
     [chart] = view["charts"]["A kill"]
     assert (chart["limit"], chart["line"], view["marks"]) == ("M0 5.0h240", "5.0,51.0 235.0,28.0", "M235.0 0v56")
     assert chart["crosses"].startswith("M120.0 5m")
+
+
+@pytest.mark.parametrize(
+    ("capacity", "pace", "word"), [(20, 1, "worse"), (120, 1, "no change found"), (70, 2, "not comparable")]
+)
+def test_a_collapsed_capacity_is_worse(capacity, pace, word):
+    compared = compare(replace(run(SOUND), capacity=160), replace(run(SOUND, pace=pace), capacity=capacity))
+    assert compared.changes[0].word == word
+    assert (f"160 -> {capacity}" in "".join(lines(compared))) == (capacity < 80)
+
+
+def test_lost_data_is_newly_broken_even_in_a_new_experiment():
+    old, lost = run(SOUND), Figure("freeze", "Nothing is lost", "writes", 0, "fail", [50], True, about_data=True)
+    assert "1 promise newly broken" in sentence(compare(old, replace(old, figures=old.figures | {"freeze/lost": lost})))
+
+
+@pytest.mark.parametrize(
+    ("capacity", "lost", "said"), [(150, False, "No difference"), (20, False, "160 to 20"), (160, True, "its data")]
+)
+def test_a_search_is_worse_with_a_collapsed_capacity_or_newly_lost_data(capacity, lost, said):
+    old = highest_load.Search("kill", "A kill", 160, 2, True, [highest_load.Step(80, "fail", 9)], True)
+    new = replace(old, capacity=capacity, steps=[highest_load.Step(capacity / 2, "fail", 9, lost_data=lost)])
+    told, worse = highest_load.compared(old, new)
+    assert said in told[-1]
+    assert worse == (said != "No difference")
+    assert not highest_load.compared(new, new)[1]

@@ -229,7 +229,8 @@ def bounded_loss(
     if strange or far > bound or wrong_side:
         other = "after" if side == "before" else "before"
         kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
-        return Finding("fail", far, f"{summary}, up to {far:g} ms {side} the fault (allowed: {bound:g} ms){kind}")
+        figure = None if strange or wrong_side else far  # the distance says nothing about these
+        return Finding("fail", figure, f"{summary}, up to {far:g} ms {side} the fault (allowed: {bound:g} ms){kind}")
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
     return Finding("pass", far, f"{summary}, up to {far:g} ms {side} the fault{_caveats(recorded, judged)}")

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from chaosblink import plugins
+from chaosblink import plugins, subject
 from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
@@ -169,7 +169,7 @@ class DescribedJob(Job):
             "tmp": {"emptyDir": {"medium": "Memory"}},
         }
         contents = secret(name, {str(number): content for number, content in enumerate(files.values())})
-        super().__init__(api, name, image, [contents, *render("job", name=name, **pod)])
+        super().__init__(api, name, image, [contents, *render("job", name=name, subject=subject.current(), **pod)])
 
 
 def agents_image(api: Api) -> str:

@@ -14,6 +14,7 @@ import yaml
 from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.release_listing import namespaces
 from blinkchamber.locations import SCRIPTS
+from chaosblink import subject
 from chaosblink.environment import WORKER_PODS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
@@ -163,4 +164,4 @@ class ReleaseJob(Job):
             pod["account"] = chart_names.CONFORMANCE_ACCOUNT
             granted = render("conformance", image=image, platform_namespaces=namespaces(api))
         Applier(api).apply([config_map(chart_names.VALUES, {"values.yaml": yaml.safe_dump(found)})])
-        super().__init__(api, name, image, [*granted, *render("job", name=name, **pod)])
+        super().__init__(api, name, image, [*granted, *render("job", name=name, subject=subject.current(), **pod)])
