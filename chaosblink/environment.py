@@ -20,6 +20,8 @@ DESCRIPTION = "CHAOSBLINK_DESCRIPTION"
 """Variable in a run's pod: the platform file. The user's other files are in the same folder."""
 WORKER_PODS = "CHAOSBLINK_WORKER_PODS"
 """Variable in a run's pod: the number of pods that wait to be workers of its Locust."""
+MAILBOX = "CHAOSBLINK_MAILBOX"
+"""Variable of a run that watches the user's maintenance: the folder through which the two talk."""
 SYSTEM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 LANGUAGE = {"LC_ALL": "C.UTF-8"}
 """Programs answer in English, and in UTF-8: scripts read some of these answers."""

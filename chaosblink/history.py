@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
@@ -70,6 +71,9 @@ MACHINE = "machine"
 """The kind of the events that record the machine's speed and load; earlier releases and clusters have none."""
 STILL_AWAY = "still-away"
 """The event at the end of a fault that took servers away, with the victims on which it still acted."""
+MAINTENANCE = "maintenance"
+"""The kind of the events about the user's own maintenance. Each has `before`, `begins`, `ends`, `unfinished` or
+`after`."""
 STATES = "states"
 """The kind of the event that records what every server said when service did not return."""
 LOST_WRITES, WALL_EVENTS = "lost-writes.csv", "events.log"
@@ -254,6 +258,8 @@ class WallClock:
 
 
 Record = TypeVar("Record", Operation, Event, FinalRead, EventRead, Transfer, Arrival)
+_LARGE = 4_000_000
+"""Bytes from which a file is read line by line. That is slower, but needs half of the memory."""
 _ENCODER = json.JSONEncoder(separators=(",", ":"), default=asdict)
 
 
@@ -303,8 +309,18 @@ def read_arrivals(path: Path) -> list[Arrival]:
 
 def read_requests(path: Path) -> list[dict[str, Any]]:
     """Every complete line of the load generator's log. OSError or ValueError if it cannot be read."""
-    lines = path.read_text(encoding="utf-8").splitlines(keepends=True)
-    return [json.loads(line) for line in lines if line.endswith("\n")]
+    with path.open(encoding="utf-8") as lines:
+        found = (json.loads(line) for line in lines if line.endswith("\n"))
+        return [*map(_interned, found)] if path.stat().st_size > _LARGE else [*found]
+
+
+def _interned(value: Any) -> Any:
+    """Return JSON data in which equal texts are one object."""
+    if isinstance(value, str):
+        return sys.intern(value)
+    if isinstance(value, dict):
+        return {sys.intern(key): _interned(each) for key, each in value.items()}
+    return [*map(_interned, value)] if isinstance(value, list) else value
 
 
 def _records(path: Path, shape: type[Record]) -> list[Record]:
@@ -313,6 +329,8 @@ def _records(path: Path, shape: type[Record]) -> list[Record]:
 
     if not path.exists():
         return []
+    if path.stat().st_size > _LARGE:
+        return list(_line_by_line(path, shape))
     complete = path.read_bytes().rpartition(b"\n")[0]
     # msgspec is ten times as fast, but it names no line, skips empty ones and ignores keys that it does not know.
     with suppress(msgspec.DecodeError, ValueError, TypeError):
@@ -329,6 +347,6 @@ def _line_by_line(path: Path, shape: type[Record]) -> Iterator[Record]:
             if not line.endswith("\n"):
                 return
             try:
-                yield shape(**json.loads(line))
+                yield shape(**_interned(json.loads(line)))
             except (ValueError, TypeError) as error:
                 raise HistoryError(f"{path.name}, line {number}: {error}") from None

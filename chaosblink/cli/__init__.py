@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from chaosblink import __version__, environment, terminal
-from chaosblink.cli import cluster_commands, completion, run_commands, showing, signoff_commands
+from chaosblink.cli import _watch, cluster_commands, completion, run_commands, showing, signoff_commands
 from chaosblink.cli.help_page import ByTask, Tasks
 from chaosblink.locations import ROOT, RUNS
 from chaosblink.ownership import give_back_at_exit
@@ -20,6 +20,7 @@ TASKS: Tasks = {
         cluster_commands.check: "Try a file for --platform without a fault.",
         showing.show: "Print an experiment's steps and promises.",
         run_commands.run: "Inject faults under load and write the report.",
+        _watch.watch: "Run your own upgrade under load and write the report.",
         run_commands.rollback: "Undo every fault that a run left behind.",
     },
     "Decide on a release": {

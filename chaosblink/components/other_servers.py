@@ -50,7 +50,7 @@ class EveryServer(Server):
 
     def examine(self) -> Findings:
         names = list(getattr(self._target, "parts", ()) or dict.fromkeys(each.component for each in self.instances()))
-        troubles = [line for name in names for line in self.neighbour(name).troubles()]
+        troubles = [found.why for name in names if not (found := self.neighbour(name).redundant()).ok]
         return Findings(troubles, f"{len(self.instances())} in service")
 
     def waits(self) -> list[Wait]:

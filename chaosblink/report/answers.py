@@ -116,7 +116,7 @@ def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
         answer = _but(answer, [f"{'service' if probed else 'a stock client'} {ONLY_AFTER_UNDO}"], FAIL)
     elif answer.figures.get("worst") and any(one.served.needs_victims for one in rounds):
         answer = replace(answer, measured=f"{answer.measured}, until they return")
-    for verdict, _ in [] if aided else _amiss(judged, "applications")[:1]:
+    for verdict, _ in [] if aided else _amiss(judged, "applications", "each_stock_outage")[:1]:
         ms = _figure(verdict, "max")
         told = f"a stock client: {seconds(ms)}" if ms else "a stock client was not back"
         answer = _but(answer, [told], word_of(verdict))

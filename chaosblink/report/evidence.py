@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from chaosblink.history import LOST_WRITES, STATES, WALL_EVENTS, WallClock, kind_of, store_of
+from chaosblink.judgement.checkers._maintenance import facts
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.losses import Loss, losses
@@ -43,7 +44,8 @@ def _times(recorded: Round, course: Course) -> Iterator[str]:
     if clock := WallClock.of(recorded.settings):
         later = {f"{course.leader} led": course.leader_ms, "we ended the fault": course.undone_ms}
         moments = sorted((recorded.hit_at + int(ms * 1e6), what) for what, ms in later.items() if ms is not None)
-        hit = f"The fault hit {names(victims_of(recorded))} at {clock.at(recorded.hit_at):%H:%M:%S} UTC"
+        what = "The maintenance began" if facts(recorded) else f"The fault hit {names(victims_of(recorded))}"
+        hit = f"{what} at {clock.at(recorded.hit_at):%H:%M:%S} UTC"
         yield "; ".join([hit, *(f"{what} at {clock.at(at):%H:%M:%S}" for at, what in moments)]) + "."
 
 

@@ -33,6 +33,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
         "anchor": anchor(experiment.name),
         "title": experiment.title,
         "done": _done(experiment),
+        "maintenance": longest and longest.maintenance,
         "counts": counts(mine),
         "problems": [f"{one.name}: {problem}" for one in rounds for problem in _problems(one)],
         "charts": [chart for chart in charts if chart],
@@ -63,6 +64,8 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
 
 def _done(experiment: ExperimentFigures) -> str:
     """Return the experiment's own description and its victims."""
+    if any(one.maintenance for one in experiment.rounds):
+        return experiment.description
     victims = [", ".join(hit) for one in experiment.rounds if (hit := victims_of(one.recorded))]
     times = "once" if len(victims) == 1 else f"{len(victims)} times"
     done = f"Done {times}, to {', then '.join(victims)}." if victims else "It hit nothing."

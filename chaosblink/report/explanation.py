@@ -45,7 +45,7 @@ class Spent:
 def explained(downtime: Downtime) -> tuple[str, list[Spent]]:
     """Return the sentence about the worst round, and its stages; nothing if writes never stopped."""
     away = downtime.worst
-    if away is None or not away.ms:
+    if away is None or not away.ms or away.round.maintenance:
         return "", []
     course = away.round.course
     if downtime.checker == EACH or course.faults > 1:

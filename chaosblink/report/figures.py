@@ -19,6 +19,7 @@ from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
+from chaosblink.report._maintenance import Watched, watched
 from chaosblink.report.evidence import Evidence, evidence
 from chaosblink.report.offered import people
 from chaosblink.report.recovery import Blame, Course, blame, course, has_leader
@@ -87,6 +88,7 @@ class RoundFigures:
     evidence: Evidence = field(default_factory=Evidence)
     people: Counter[str] = field(default_factory=Counter)
     """Locust's arriving people, by what became of them."""
+    maintenance: Watched | None = None
 
     @property
     def name(self) -> str:
@@ -186,7 +188,8 @@ def figures(recorded: Round) -> RoundFigures:
     up = next((one.outage.recovered_at for one in paths if one.path == "login" and one.outage), None)
     operations = [*shown.operations, *(load.operations if load else ())]
     errors = Counter((one.path, one.outcome, one.said or one.reason) for one in operations if one.outcome != "ok")
-    stages = blame(recorded, None if up is None or t0 is None else (up - t0) / 1e6)
+    maintenance = watched(recorded)  # which has no single failover to explain
+    stages = None if maintenance else blame(recorded, None if up is None or t0 is None else (up - t0) / 1e6)
     way_back = course(recorded, stages)
     return RoundFigures(
         shown,
@@ -209,6 +212,7 @@ def figures(recorded: Round) -> RoundFigures:
         way_back,
         evidence(recorded, way_back),
         Counter() if t0 is None else people(recorded),
+        maintenance=maintenance,
     )
 
 

@@ -287,7 +287,7 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         data=data(promised, experiment.rounds),
         broken=_with_one_cause(_broken(mine, about_data), promised),
         stages=staged.sentences([one.hits for one in hit]),
-        caveat=_restarts(hit, downtime),
+        caveat=next((one.maintenance.summary for one in hit if one.maintenance), "") or _restarts(hit, downtime),
         two_leaders=_overlaps(hit, "Two leaders at once", only_claimed=False),
         claimed=_overlaps(hit, "The old leader still claimed to lead", only_claimed=True),
         service=served.over_rounds([one.served for one in hit]),

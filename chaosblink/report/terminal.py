@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from collections.abc import Iterator, Mapping, Sequence
@@ -13,6 +14,7 @@ from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
 from rich.table import Column, Table
 from rich.text import Text
 
+from chaosblink.environment import MAILBOX
 from chaosblink.judgement.verdicts import Verdict
 from chaosblink.report.answers import NO_FAILURE, Answer, seconds
 from chaosblink.report.summary import Broken, Fault, Summary, _first_reasons, _questions, alike, all_reasons, headline
@@ -46,7 +48,7 @@ class Terminal:
         """`titles` by experiment: a user's own files are not among the shipped ones."""
         self._titles = titles or {}
         self._console = Console(highlight=False, width=None if sys.stdout.isatty() else UNCUT)
-        self._live = is_live(self._console)
+        self._live = is_live(self._console) and MAILBOX not in os.environ  # the user's command needs the terminal
         cut = Column(ratio=1, no_wrap=True, overflow="ellipsis")
         columns = SpinnerColumn(), TimeElapsedColumn(), TextColumn("{task.description}", markup=False, table_column=cut)
         # once a second: the measurement needs the machine

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -13,6 +13,7 @@ from typing import Any
 import click
 
 from chaosblink import __version__, text_files
+from chaosblink.components.other_servers import SERVERS
 from chaosblink.judgement import reruns
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
 from chaosblink.judgement.checkers.durability import LOSSES, durability, unread
@@ -113,8 +114,8 @@ class _Measurements:
     def stages(self) -> dict[str, float]:
         """Return the seconds of that outage by stage, in order."""
         sentence, stages = explained(self._timed())
-        if sentence and not stages:
-            raise _Missing(_NOT_MEASURED, sentence)
+        if not stages and (sentence or self.outage_s()):
+            raise _Missing(_NOT_MEASURED, sentence or "a maintenance is not divided into stages")
         seconds: dict[str, float] = defaultdict(float)
         for each in stages:
             seconds[each.stage] += each.ms / 1000
@@ -156,6 +157,8 @@ class _Measurements:
     def leaders(self) -> dict[str, str]:
         """Return the leaders of the first round, which is the one in which a `during` block ran."""
         first = self._rounds[0]
+        if first.led == SERVERS and len(stores := first.stores("all")) == 1:
+            first = replace(first, settings=first.settings | {"led": stores[0].partition("-")[0]})
         before, changes = peers(first).leader_at(first.hit_at), leadership(first, returns=True)
         if before and not changes.new_leader and self._reasons(PASS, "leader_stays"):
             return {"before": before.server, "after": before.server}

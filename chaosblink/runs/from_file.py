@@ -36,6 +36,7 @@ from chaosblink.runs import (
     run_folder,
     scratch,
 )
+from chaosblink.runs._maintenance.experiment import Maintenance
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.file_choice import usable
 from chaosblink.runs.options import Options
@@ -92,8 +93,10 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
     if (system := platform.system()) != "Linux":
         raise PlatformError(f"a run outside a cluster needs Linux, and this is {system}: run it on a Linux machine")
     run_folder.check_parent()
-    with _in_use(file, parts, progress) as target:
-        consent.obtain(target, yes, _longest_ttl(chosen))
+    injects = not isinstance(chosen[0], Maintenance)
+    with _in_use(file, parts, progress, injects) as target:
+        if injects:
+            consent.obtain(target, yes, _longest_ttl(chosen))
         resolver.insist(chosen, target, options)
         return _tried_and_run(target, chosen, options, progress, earlier)
 
@@ -165,13 +168,13 @@ def _of_this_pod(name: str) -> FileTarget:
 
 
 @contextmanager
-def _in_use(file: Path, parts: Parts, progress: Progress) -> Iterator[HostsTarget]:
+def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) -> Iterator[HostsTarget]:
     """Hold the servers of a file, undo what an earlier run has left, and find every server and account."""
     with HostsTarget.of(file, usable(parts, progress)).in_use(locustfiles.named_in(file, parts)) as target:
         for undone in undo_all(target):
             progress(f"a fault of an earlier run was undone: {undone}")
         Guardian(target.state, lambda: target).forget()
-        target.check_found()
+        target.check_found(injects)
         target.services()
         yield target
 

@@ -12,6 +12,7 @@ from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.execution import reader
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.runs import run_folder
+from chaosblink.runs._maintenance import mailbox
 
 Progress = Callable[[str], None]
 
@@ -20,7 +21,8 @@ def follow(api: Api, job: Job, folder: str, progress: Progress) -> tuple[int, li
     """Show a Job's output until it ends, download its run folders, and return its exit code and the folders."""
     progress(f"Job {job.name} in cluster {api.cluster}")
     try:
-        code = job.run(click.echo)
+        with mailbox.relayed(job.output_of, progress):
+            code = job.run(click.echo)
     except KeyboardInterrupt:
         with undisturbed():
             progress("stopping the Job; it undoes its faults first")

@@ -13,6 +13,7 @@ import click
 
 from chaosblink.judgement.verdicts import STOPPED
 from chaosblink.platforms.kubernetes.names import MOUNTED
+from chaosblink.runs._maintenance.experiment import Maintenance
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run_folder import SECRET
@@ -77,6 +78,10 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
     again = replace(again, variables=options.variables, var_files=tuple(map(_for_user, options.var_files)))
     if options.storm:
         again = replace(again, experiments=(), storm=options.storm)
+    command = f"chaosblink run {shlex.join([*again.arguments(), *_values()])} {platform}".rstrip()
+    if isinstance(experiment, Maintenance):
+        kept = shlex.join(Options(weakened=options.weakened, load=options.load).arguments())
+        command = " ".join(filter(None, ["chaosblink watch", kept, platform, "-- COMMAND"]))
     return PlannedRound(
         experiment=name,
         round=number,
@@ -84,7 +89,7 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
         seed=chance.randrange(2**31),
         set=experiment.set_number or (first_set + number - 1) % SETS + 1,
         delay_ms=chance.randrange(LONGEST_DELAY_MS),
-        command=f"chaosblink run {shlex.join([*again.arguments(), *_values()])} {platform}".rstrip(),
+        command=command,
     )
 
 

@@ -17,6 +17,7 @@ from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
 from chaosblink.platforms.place_keys import CLUSTER, FAILOVER
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.plugins import installed
+from chaosblink.runs._maintenance.experiment import Maintenance
 from chaosblink.runs.experiment import NEEDS_CLUSTER, STORM_IS_LOCAL, Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.without import Without
@@ -40,6 +41,8 @@ class UnopenedCluster(FileTarget):
 
 def on(chosen: Experiment, target: Target, options: Options | None = None) -> str:
     """Return why an experiment cannot be run on a platform, or why these options leave it out."""
+    if isinstance(chosen, Maintenance):  # it needs no fault
+        return chosen.file_lacks
     why = _with_file(chosen, target) if isinstance(target, FileTarget) else _without_file(chosen, target)
     spares_machine = options and options.everything and not options.slow_machine  # a named one runs on any machine
     return why or (target.too_small(chosen.kind_cores) if spares_machine else "")
@@ -119,7 +122,7 @@ def lacking(chosen: Experiment, parts: Parts) -> str:
         and all(is_other(each) or missing(each, parts) for each in parts)
     ):
         return "the platform file has no store and no path, so no client could notice the fault"
-    if parts.managed and chosen.faults != {FAILOVER}:
+    if parts.managed and chosen.faults != {FAILOVER} and not isinstance(chosen, Maintenance):
         return ONLY_FAILOVER
     part = parts.get(chosen.component)
     return _of_leader_change(chosen, bool(parts.managed), bool(part and part.hand_over))

@@ -24,6 +24,7 @@ from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion, what_went_wrong
+from chaosblink.components.other_servers import SERVERS
 from chaosblink.history import (
     OWN_LOAD,
     PATIENT,
@@ -130,7 +131,7 @@ class RoundUnderWay:
         spec = workload.clients(target, run_id, self._folder, [], streams.book, experiment.redis_wait)
         focus = self._extras.focus_paths(experiment.component, experiment.takes_a_node)
         focus = focus or workload.focus_paths(experiment.component, planned.set)
-        if isinstance(experiment, Without):
+        if experiment.component == SERVERS:
             focus = workload.every_stores_paths(spec) or workload.own_paths(spec)
         bystanders = workload.bystander_paths(focus, experiment.also_used, stores.written_to(spec))
         own = [path for path in workload.own_paths(spec) if path not in focus]

@@ -11,7 +11,7 @@ import os
 import sys
 import time
 from bisect import bisect_left
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from operator import itemgetter
@@ -24,7 +24,7 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
 from chaosblink.components import store_for
 from chaosblink.environment import DESCRIPTION
-from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, read_operations, read_requests
+from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, read_operations
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
@@ -274,17 +274,29 @@ def share_out(streams: Path, spans: dict[Path, Span], ended: int) -> None:
     for name, (begins, ends) in SOURCES.items():
         if not (streams / name).exists():
             continue
-        lines = sorted(_lines(streams / name), key=itemgetter(begins))
+        lines = sorted(((line[begins], line[ends], _text(line)) for line in _lines(streams / name)), key=itemgetter(0))
         for (folder, span), next_fault in zip(spans.items(), [*faults[1:], ended], strict=False):
-            first, last = (bisect_left(lines, at, key=itemgetter(begins)) for at in (span.recovered_before, next_fault))
-            chosen = [line for line in lines[first:last] if line[ends] < next_fault]
-            _merge(folder / ("history.jsonl" if name == OWN_REQUESTS else name), chosen, begins)
+            first, last = (bisect_left(lines, at, key=itemgetter(0)) for at in (span.recovered_before, next_fault))
+            chosen = ((start, text) for start, end, text in lines[first:last] if end < next_fault)
+            _merge_texts(folder / ("history.jsonl" if name == OWN_REQUESTS else name), chosen, begins)
 
 
 def _merge(path: Path, added: list[dict[str, Any]], field: str) -> None:
-    together = sorted([*_lines(path), *added], key=lambda line: line[field])
-    path.write_text("".join(json.dumps(line, separators=(",", ":")) + "\n" for line in together))
+    _merge_texts(path, ((line[field], _text(line)) for line in added), field)
 
 
-def _lines(path: Path) -> list[dict[str, Any]]:
-    return read_requests(path) if path.exists() else []
+def _merge_texts(path: Path, added: Iterable[tuple[int, str]], field: str) -> None:
+    """Sort lines into a file by their times. As texts, they take a fraction of the memory."""
+    together = sorted([*((line[field], _text(line)) for line in _lines(path)), *added], key=itemgetter(0))
+    with path.open("w") as file:
+        file.writelines(text for _, text in together)
+
+
+def _text(line: dict[str, Any]) -> str:
+    return json.dumps(line, separators=(",", ":")) + "\n"
+
+
+def _lines(path: Path) -> Iterator[dict[str, Any]]:
+    if path.exists():
+        with path.open("rb") as file:
+            yield from (json.loads(line) for line in file if line.endswith(b"\n"))

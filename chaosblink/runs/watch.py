@@ -6,7 +6,7 @@ import json
 import time
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from itertools import takewhile
+from itertools import chain, count, takewhile
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +22,7 @@ MARGIN = 0.5
 LAG_MS = 3000.0
 """A prober's newest operation reaches its file within this time plus two intervals, unless operations hang."""
 KEPT_NS = 18 * LONGEST_NS
-"""Operations after the fault are forgotten at this age, so that a long storm does not slow down the watch."""
+"""Operations after the fault are forgotten at this age, so that a long round needs little time and memory."""
 
 
 class Unwell(PlatformError):
@@ -55,6 +55,7 @@ class Watch:
         self._probes: list[Operation] = []
         self._stock: list[Operation] = []
         self._load: list[Operation] = []
+        self._numbers = count()
         self._begun, self._since = 0, time.monotonic_ns()
 
     def expect(self, paths: Mapping[str, Mapping[str, Any]], history: Path) -> None:
@@ -101,12 +102,17 @@ class Watch:
         return [why for client in clients if (why := _not_clean(_without(victims, client), since, now))]
 
     def _read(self) -> list[Client]:
-        self._probes += [Operation(**line) for file in self._probe_files for line in file.new_lines()]
-        self._stock += [Operation(**line) for line in self._stock_file.new_lines()]
-        self._load += [as_operation(*each) for each in enumerate(self._load_file.new_lines(), len(self._load))]
-        if self._begun:
-            old = time.monotonic_ns() - KEPT_NS
-            self._probes = [op for op in self._probes if op.request or not self._begun < op.end < old]
+        old = time.monotonic_ns() - KEPT_NS if self._begun else 0
+
+        def needed(op: Operation) -> bool:
+            return not self._begun < op.end < old
+
+        probes = (Operation(**line) for file in self._probe_files for line in file.new_lines())
+        stock = (Operation(**line) for line in self._stock_file.new_lines())
+        load = (as_operation(next(self._numbers), line) for line in self._load_file.new_lines())
+        self._probes = [op for op in chain(self._probes, probes) if op.request or needed(op)]
+        self._stock = [*filter(needed, chain(self._stock, stock))]
+        self._load = [*filter(needed, chain(self._load, load))]
         return list(gathered(self._paths, self._probes, self._stock, self._load).values())
 
 

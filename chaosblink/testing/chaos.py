@@ -1,4 +1,4 @@
-"""The two ways in which a test injects a fault."""
+"""The ways in which a test injects a fault, or has its own maintenance watched."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from typing import Any, NoReturn
 import pytest
 
 from . import _steps, command, conclusion
+from ._maintenance import EXPERIMENT, READY, Maintenance
 from .result import Result
 
 __tracebackhide__ = True
@@ -114,7 +115,7 @@ class Chaos:
             return self._noted(Result(folder, folder / "index.html", self._under_way.recording(name).verdicts))
         with ExitStack() as stack:
             arguments = ["--rounds=1", *self._options(), *([] if rounds is None else [f"--rounds={rounds}"])]
-            run = _steps.run(self._start(stack, "run", [*arguments, "--", name], block=False))
+            run = _steps.run(self._start(stack, [*arguments, "--", name], block=False))
             return _steps.run(self._finish(run))
 
     def during(self, experiment: str | os.PathLike[str]) -> _steps.Block[Fault, AsyncFault]:
@@ -125,7 +126,7 @@ class Chaos:
         if self._under_way:
             pytest.skip("chaos.during needs its own round, and those of `chaosblink run` are over: use pytest")
         with ExitStack() as stack:
-            run = yield from self._start(stack, "run", [*self._options(), "--rounds=1", "--", experiment], block=True)
+            run = yield from self._start(stack, [*self._options(), "--rounds=1", "--", experiment], block=True)
             fault = kind(run)
             if not (yield from run._await(lambda: fault._events("bitten"))):
                 yield from self._finish(run)
@@ -137,8 +138,29 @@ class Chaos:
             if expired and error is None:
                 raise AssertionError("the fault ended before the block did: shorten the block, or raise the `ttl`")
 
+    def watch(self) -> _steps.Block[Maintenance, Maintenance]:
+        """Run one round in which the block takes the place of the fault. It is entered once all clients are served."""
+        return _steps.Block(lambda _is_async: self._watch())
+
+    def _watch(self) -> _steps.Steps:
+        if self._under_way:
+            pytest.skip("chaos.watch needs its own round, and those of `chaosblink run` are over: use pytest")
+        with ExitStack() as stack:
+            arguments = [*self._options(), "--rounds=1", "--", EXPERIMENT]
+            run = yield from self._start(stack, arguments, block=False, watched=True)
+            if not (yield from run._await((run.folder / READY).exists)):
+                yield from self._finish(run)
+                raise AssertionError("the round did not begin, so the block was not run")
+            maintenance = Maintenance(run.folder)
+            maintenance._send(begins="the test's block")
+            error = yield maintenance
+            maintenance._send(ends="" if error is None else f"raised {type(error).__name__}")
+            maintenance._result = yield from self._finish(run)
+            if error is None:
+                maintenance._result.keeps("maintenance-succeeds")  # the block may have outlasted the watch
+
     def _start(
-        self, stack: ExitStack, verb: str, arguments: list[str], block: bool
+        self, stack: ExitStack, arguments: list[str], block: bool, watched: bool = False
     ) -> Generator[None, None, command.Command]:
         """Start a command of the engine in its turn. It ends with the stack at the latest."""
         if not command._program():
@@ -150,7 +172,7 @@ class Chaos:
         directory = self._config.invocation_params.dir
         try:
             return stack.enter_context(
-                command.started(self._shared, arguments, directory, self._show, block, verb=verb, held=lock)
+                command.started(self._shared, arguments, directory, self._show, block, watched=watched, held=lock)
             )
         except FileNotFoundError:  # an upgrade has removed the Python of pipx's environment
             self._refuse(f"{command._program()[0]} cannot be started: {command._INSTALL}")

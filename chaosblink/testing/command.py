@@ -129,20 +129,21 @@ def started(
     show: Callable[[str], None],
     block: bool,
     *,
-    verb: str = "run",
+    watched: bool = False,
     held: IO[str] | None = None,
 ) -> Iterator[Command]:
     """Start a run in its turn. If it has not ended afterwards, interrupt it and wait until it has undone its fault.
 
-    `held` is the lock of a caller that has already waited for its turn.
+    `held` is the lock of a caller that has already waited for its turn. With `watched`, the run watches a block.
     """
     with nullcontext(held) if held else turn(shared) as lock:
         folder = shared / f"command-{len(folders(shared)):05d}"
         folder.mkdir()
         ours = {"CHAOSBLINK_PYTEST": str(os.getpid())} | ({"CHAOSBLINK_BLOCK": str(folder)} if block else {})
+        ours |= {"CHAOSBLINK_MAILBOX": str(folder)} if watched else {}
         with (folder / OUTPUT).open("wb") as log:
             process = subprocess.Popen(
-                [*_program(), verb, f"--result={folder / _RESULT}", *arguments],
+                [*_program(), "run", f"--result={folder / _RESULT}", *arguments],
                 cwd=directory,
                 env=_environment() | ours,
                 stdin=subprocess.DEVNULL,

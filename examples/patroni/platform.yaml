@@ -8,3 +8,5 @@ postgresql:
 servers:  # no stores; only experiments such as each-server-kill touch them
   etcd: {containers: [patroni-etcd]}
   haproxy: {containers: [patroni-haproxy]}
+experiments:
+  watched-maintenance: {back_within: 20s}  # planned work should not wait for Patroni's timeout

@@ -2,6 +2,7 @@
 # From nothing to a report: builds the image, starts the servers, cuts off the primary, and removes the servers again.
 # Arguments replace the experiment, as in `./run.sh postgresql-primary-kill --rounds 3`.
 # `./run.sh pytest` runs the tests in this folder instead.
+# `./run.sh watch` measures rolling-restart.sh, and `./run.sh watch careless` its careless form.
 # ENGINE chooses docker or podman, and COMPOSE the command of Compose. BASE names another Debian 12 image.
 set -eu
 here=$(dirname "$0")
@@ -48,6 +49,8 @@ done
 [ $# -gt 0 ] || set -- postgresql-primary-isolate --rounds 1
 if [ "$1" = pytest ]; then
   "$@" --chaos-yes "$here"
+elif [ "$1" = watch ]; then
+  ENGINE=$ENGINE chaosblink watch --platform "$here/platform.yaml" -- "$here/rolling-restart.sh" ${2:+"$2"}
 else
   chaosblink run --platform "$here/platform.yaml" --yes "$@"
 fi

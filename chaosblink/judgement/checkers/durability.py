@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from itertools import pairwise
 from typing import Final, Literal
 
-from chaosblink.history import DIRECT, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
+from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 from chaosblink.judgement.checkers.stock_writes import is_stock
@@ -242,6 +243,8 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
     A write counts as acknowledged when its operation ends, because only then can the client rely on it.
     """
     acknowledged = [op for op in recorded.written if op.id in lost]
+    if any(event.kind == MAINTENANCE for event in recorded.events):
+        return _from_interruptions(recorded, acknowledged), 0
     hit_at = recorded.proof.get("last_answer", recorded.hit_at)  # a provider may act long after its command
     after = [milliseconds(op.end - hit_at) for op in acknowledged]
     if side == "around":
@@ -251,6 +254,21 @@ def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
         late = sum(op.end > died[op.server] for op in acknowledged)
         return max((-ms for ms in after if ms <= 0), default=0.0), late
     return max((ms for ms in after if ms > 0), default=0.0), sum(ms < -IN_FLIGHT_MS for ms in after)
+
+
+def _from_interruptions(recorded: Round, lost: list[Operation]) -> float:
+    """Return how far (ms) writes were lost from a change of leader, or from the start of an interruption.
+
+    A maintenance has no single moment of a fault. If the store had neither, the distance counts from the round's end.
+    """
+    stores, moments = {store_of(op.path) for op in lost}, []
+    for path in recorded.recorded_paths:
+        if store_of(path) in stores or any(store.startswith(OWN_PATH) for store in stores):
+            moments += [op.start for last, op in pairwise(recorded.on(path)) if last.outcome == "ok" != op.outcome]
+            served = (op for op in recorded.on(path) if op.writes and op.outcome == "ok")
+            moments += [op.start for last, op in pairwise(served) if last.server != op.server]
+    moments = moments or [recorded.events[-1].at]
+    return max((milliseconds(min(abs(op.end - at) for at in moments)) for op in lost), default=0.0)
 
 
 def _loss_summary(recorded: Round, found: list[Copy], lost: set[str]) -> str:

@@ -152,19 +152,22 @@ class HostsTarget(FileTarget):
         located = self._remembered("instances", lambda: self._of_each(self._located))
         return [Instance(**each) for each in located.values() if component in (None, each["component"])]
 
-    def check_found(self) -> None:
+    def check_found(self, for_faults: bool = True) -> None:
         """Raise PlatformError unless every server runs, and the file's ways to find it and to start it work."""
         lives = self._of_each(lambda name: self.servers[name][1].lifetime())
         if down := [self.servers[name][1].described().partition(";")[0] for name, life in lives.items() if not life]:
             hints = (self.servers[name][1].why_down() for name, life in lives.items() if not life)
             remedy = next(filter(None, hints), "start each, or correct the platform file")
             raise PlatformError(f"not running: {'; '.join(down)}; {remedy}")
-        self._of_each(lambda name: self.servers[name][1].check_undo())
+        if for_faults:
+            self._of_each(lambda name: self.servers[name][1].check_undo())
 
     def relocate(self, name: str) -> None:
         """Look again where an instance is, because a container may get another address when it starts."""
         if name in self.servers and (known := self._recalled("instances")):
-            self._remember("instances", known | {name: self._located(name)})
+            found = self._located(name)
+            if found["address"]:  # a stopped container has none, which clients would take for this machine
+                self._remember("instances", known | {name: found})
 
     def lifetime(self, instance: Instance) -> Lifetime | None:
         life = self.server(instance).lifetime()

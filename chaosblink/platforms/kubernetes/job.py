@@ -15,6 +15,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.api import APPS, Api, Away, Json, Missing
+from chaosblink.platforms.kubernetes.execution import output_of
 from chaosblink.platforms.kubernetes.listing import why_not_ready
 from chaosblink.platforms.kubernetes.manifests import Applier, render, secret
 from chaosblink.platforms.platform_file import Parts
@@ -70,6 +71,12 @@ class Job:
         """Wait until the pod runs and return its address; PlatformError if it cannot start."""
         self._until_started()
         return str((self._pod() or {}).get("status", {}).get("podIP", ""))
+
+    def output_of(self, command: list[str], typed: bytes = b"") -> str | None:
+        """Run a short command in the pod and return its output; None unless the pod runs."""
+        if "running" not in self._state() or not (pod := self._pod()):
+            return None
+        return output_of(self._api, (names.NAMESPACE, pod["metadata"]["name"], "suite"), command, typed, within=60)
 
     def stop(self) -> None:
         """Ask the command to clean up and end, and wait until its pod is gone."""

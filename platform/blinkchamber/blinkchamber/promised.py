@@ -6,6 +6,7 @@ from chaosblink.locations import PLATFORM
 
 PROMISES = PLATFORM / "promises.yaml"
 DESCRIPTION = PLATFORM / "description.yaml"
+MAINTENANCE = PLATFORM / "maintenance.yaml"
 FAILOVER_SCRIPTS = "Failover scripts"
 OUR_SCRIPTS = "The failover scripts are our own: the owner's charts do not have them."
 _SCRIPTS = "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"

@@ -14,7 +14,6 @@ TASKS: Tasks = {
     "Start and inspect BlinkChamber, the example platform": {
         platform.up: "Bring up a platform and wait until it is healthy.",
         platform.status: "Show address, role and health of every server.",
-        platform.watch_live: "Show roles and login success live.",
         platform.logs: "Print the last lines of a server's log.",
         platform.execute: "Run a command where a server runs.",
         platform.down: "Remove the platform with all its state.",

@@ -14,9 +14,10 @@ from typing import Any
 import click
 
 from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_options
+from blinkchamber.cli.platform_commands import watch_live
 from blinkchamber.local.target import standing
-from chaosblink.cli import cluster_commands, run_commands
-from chaosblink.cli.options import progress
+from chaosblink.cli import _watch, cluster_commands, run_commands
+from chaosblink.cli.options import Duration, progress
 from chaosblink.platforms import TARGET, PlatformError, open_target
 
 SUBJECTS = {
@@ -71,6 +72,21 @@ def run(keep: bool, overrides: tuple[str, ...], **choices: Any) -> None:
     if (options.variables or options.var_files) and _place() != "local":
         raise PlatformError(run_commands.NO_VARIABLES)
     sys.exit(run_chaos(choices["name"], options, keep, overrides, progress(), earlier))
+
+
+@_extends(_watch.watch, context_settings=_watch.watch.context_settings)
+@name_option
+@click.option("--seconds", type=Duration(0.001), help="Without a command: stop after this time (30, 90s, 2m).")
+def watch(seconds: float | None, **choices: Any) -> None:
+    """Without --platform, it uses the running BlinkChamber. If there is no command either, it shows roles and login
+    success live until Ctrl-C: a table on a terminal, a line per change in a pipe.
+    """
+    if not any(value for name, value in choices.items() if name != "name"):
+        click.get_current_context().invoke(watch_live, name=choices["name"], seconds=seconds)
+    elif seconds and choices["words"]:
+        raise PlatformError("your command is never ended: leave out --seconds")
+    else:
+        _engine(_watch.watch, **choices)
 
 
 @_extends(run_commands.rollback)
@@ -154,4 +170,4 @@ def fetch(name: str, image: str) -> None:
     _engine(cluster_commands.fetch, name=name, image=image)
 
 
-COMMANDS = (run, rollback, report, describe, check, allow, disallow, fetch)
+COMMANDS = (run, watch, rollback, report, describe, check, allow, disallow, fetch)

@@ -1,0 +1,71 @@
+"""Checks a round that watched the user's maintenance, which may interrupt any store any number of times."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from chaosblink.history import APPLICATIONS, MAINTENANCE, PATIENT, store_of
+from chaosblink.judgement.checkers import outage
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
+from chaosblink.judgement.checkers.leaders import peers
+from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+from chaosblink.judgement.checkers.single_leader import one_at_a_time
+
+OUTPUT = "output: "
+"""The beginning of a mark that holds a line of the user's command."""
+SAME_START_S = 2
+"""Seconds by which two readings of one process's start may differ."""
+
+Servers = Mapping[str, Mapping[str, Any]]
+"""For each `component/name`, its `version` and `image` and, while it runs, its `pid`, `started` and `id`."""
+
+
+def facts(recorded: Round) -> dict[str, Any]:
+    """Return the data of all MAINTENANCE events; nothing for any other round."""
+    return {key: value for event in recorded.events if event.kind == MAINTENANCE for key, value in event.data.items()}
+
+
+def changes(before: Servers, after: Servers) -> dict[str, str]:
+    """Return what has happened to each server that is not as it was."""
+    return {key: how for key in {**before, **after} if (how := _change(before.get(key), after.get(key)))}
+
+
+def _change(old: Mapping[str, Any] | None, new: Mapping[str, Any] | None) -> str:
+    if old is None or new is None:
+        return "added" if old is None else "removed"
+    if "pid" not in old or "pid" not in new:
+        return "started" if "pid" in new else "not found running" if "pid" in old else ""
+    if old["id"] != new["id"]:
+        return "replaced"
+    if old["pid"] != new["pid"] or abs(old["started"] - new["started"]) > SAME_START_S:
+        return "restarted"
+    return "new version" if old.get("version") and new.get("version") and old["version"] != new["version"] else ""
+
+
+@checks(TIMELINE)
+def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG001
+    """Check that the maintenance was watched to its end, and reported no failure."""
+    found = facts(recorded)
+    if "ends" not in found:
+        return unknown(found.get("unfinished", "the end of the maintenance was not recorded"))
+    if found["ends"]:
+        return Finding("fail", 1, f"{found['begins']} {found['ends']}")
+    return Finding("pass", 0, f"{found['begins']} succeeded")
+
+
+@checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="two leaders")
+def leaders_take_turns(recorded: Round, bound: float, stores: str) -> Finding:
+    """Check that the replaced leaders of these stores acknowledge at most `bound` writes. Each may lead again."""
+    found = [one_at_a_time(recorded, peers(recorded, each), bound, may_return=True) for each in recorded.stores(stores)]
+    return outage.worst(found) if found else unknown(f"no client wrote to {stores}")
+
+
+@checks(APPLICATIONS, TIMELINE, T0, kind=Kind.OUTAGE)
+def each_stock_outage(recorded: Round, bound: float, stores: str) -> Finding:
+    """Check that no stock client of these stores is without service for more than `bound` ms at a time."""
+    judged = recorded.stores(stores)
+    paths = [path for path in dict.fromkeys(op.path for op in recorded.applications) if store_of(path) in judged]
+    if used := [path for path in paths if path in recorded.clients]:
+        return outage.each_outage(recorded, bound, used)
+    return Finding("not run", None, "you use other libraries") if paths else unknown(f"no client wrote to {stores}")

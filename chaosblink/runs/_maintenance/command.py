@@ -1,0 +1,163 @@
+"""Runs the user's command once the round is ready, and sends its output and its end to the round.
+
+Nothing here signals the command. Its output passes through `tee`, which outlives us, so that even our death does not
+break its pipe.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import re
+import select
+import shlex
+import shutil
+import signal
+import subprocess
+import termios
+import threading
+import time
+import tty
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from math import inf
+from pathlib import Path
+from types import FrameType
+
+from chaosblink import environment
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.holding import HOLDER
+from chaosblink.runs._maintenance import mailbox
+from chaosblink.runs._maintenance.output import Lines, Transcript
+from chaosblink.waiting import until
+
+LAST_WORDS_S = 1.0
+"""Seconds for the last output to arrive. A server that the command has started may keep the pipe open for ever."""
+_TEE = "trap '' PIPE; exec tee /dev/fd/$1"
+
+
+def check(words: Sequence[str]) -> None:
+    """Raise PlatformError for a command that cannot start, before any server is touched."""
+    if not words:
+        raise PlatformError("name the command to watch, as in: chaosblink watch --platform FILE -- ./upgrade.sh")
+    if not shutil.which(words[0], path=environment.CALLERS.get("PATH", os.defpath)):
+        if re.search(r"[\s=]", words[0]):
+            raise PlatformError("the command is not run by a shell: give its words separately, or use sh -c '...'")
+        raise PlatformError(f"{words[0]!r} is not an executable program: check its path and its mode")
+
+
+def shown(words: Sequence[str]) -> list[str]:
+    """Return the program and the files that it is given. Any other argument may be a secret."""
+    kept = [words[0]]
+    for word in words[1:]:
+        if os.path.isfile(word):  # noqa: PTH113 - Path raises an error for a long word
+            kept.append(word)
+        elif kept[-1] != "...":
+            kept.append("...")
+    return [word.encode(errors="replace").decode() for word in kept]
+
+
+class Command:
+    """The user's command beside a run. `failure` is None until it has ended, and then empty if it succeeded."""
+
+    def __init__(self, words: Sequence[str], folder: Path) -> None:
+        self._words, self._folder = words, folder
+        self._run_is_over, self._done = threading.Event(), threading.Event()
+        self.started = False
+        self.failure: str | None = None
+
+    @contextmanager
+    def when_ready(self, say: Callable[[str], None]) -> Iterator[None]:
+        """Start the command when the run inside this block is ready. However the run ends, wait for the command."""
+        usual = signal.getsignal(signal.SIGINT)
+
+        def interrupt(number: int, frame: FrameType | None) -> None:
+            if callable(usual) and not self._runs:  # the terminal sends Ctrl-C to the command too, and it decides
+                usual(number, frame)
+
+        if callable(usual):
+            signal.signal(signal.SIGINT, interrupt)
+        threading.Thread(target=self._run_once, daemon=True).start()
+        try:
+            yield
+        finally:
+            self._run_is_over.set()
+            if self._runs:
+                say("the watch has ended, but your command goes on; waiting for it")
+            self._done.wait()
+            signal.signal(signal.SIGINT, usual)
+            if not self.started:
+                say("your command was not run")
+
+    @property
+    def _runs(self) -> bool:
+        return self.started and not self._done.is_set()
+
+    def _run_once(self) -> None:
+        try:
+            ready = self._folder / mailbox.READY
+            until(lambda: self._run_is_over.is_set() or ready.exists(), inf, "the round is ready", every=0.05)
+            if not self._run_is_over.is_set():
+                mailbox.send(self._folder, begins=shlex.join(shown(self._words)), wall=time.time_ns())
+                self.failure, ended = self._run()
+                mailbox.send(self._folder, ends=self.failure, at=ended)
+        finally:
+            self._done.set()
+
+    def _run(self) -> tuple[str, int]:
+        """Run the command, and return how it failed and when it ended."""
+        # With HOLDER, the command may use our own commands, such as `switchover`, on the platform that the run holds.
+        variables = environment.CALLERS | {name: os.environ[name] for name in (HOLDER,) if name in os.environ}
+        with ExitStack() as copies:
+            try:
+                with ExitStack() as handed_on:
+                    streams = [1] if os.path.sameopenfile(1, 2) else [1, 2]  # one pipe keeps the lines in order
+                    tapped = [_tap(stream, handed_on, copies) for stream in streams]
+                    process = subprocess.Popen(self._words, env=variables, stdout=tapped[0][0], stderr=tapped[-1][0])
+            except OSError as error:
+                return f"could not be started: {error.strerror}", time.monotonic_ns()
+            self.started, ended = True, 0
+            try:
+                with suppress(OSError):  # our disk may be full
+                    ended = self._follow(process, {copy: Lines() for _, copy in tapped})
+            finally:
+                copies.close()  # or `tee` would block
+                code = process.wait()
+        failure = f"was ended by signal {-code}" if code < 0 else f"ended with exit code {code}" if code else ""
+        return failure, ended or time.monotonic_ns()
+
+    def _follow(self, process: subprocess.Popen[bytes], copies: dict[int, Lines]) -> int:
+        """Send the command's lines to the round, and return when it ended (ns)."""
+        transcript, ended = Transcript(self._folder), 0
+        while not ended or (copies and time.monotonic_ns() < ended + LAST_WORDS_S * 1e9):
+            for copy in select.select(list(copies), [], [], 0.1)[0]:
+                data = os.read(copy, 65536)
+                transcript.add(copies[copy].feed(data) if data else copies.pop(copy).feed(b"\n"))
+            if not ended and process.poll() is not None:
+                ended = time.monotonic_ns()
+        transcript.add([line for rest in copies.values() for line in rest.feed(b"\n")])
+        transcript.close()
+        return ended
+
+
+def _tap(stream: int, handed_on: ExitStack, copies: ExitStack) -> tuple[int, int]:
+    """Return a descriptor that leads to one of our streams, and one from which a copy of its data can be read."""
+    source, inlet = os.openpty() if os.isatty(stream) else os.pipe()
+    copy, copy_inlet = os.pipe()
+    copies.callback(os.close, copy)
+    for descriptor in (source, inlet, copy_inlet):
+        handed_on.callback(os.close, descriptor)
+    if os.isatty(inlet):
+        tty.setraw(inlet)  # the user's terminal translates the line ends
+        fcntl.ioctl(inlet, termios.TIOCSWINSZ, fcntl.ioctl(stream, termios.TIOCGWINSZ, bytes(8)))
+    tee = subprocess.Popen(
+        ["sh", "-c", _TEE, "sh", str(copy_inlet)],
+        stdin=source,
+        stdout=stream,
+        stderr=subprocess.DEVNULL,
+        pass_fds=[copy_inlet],
+        env=environment.minimal(),
+        start_new_session=True,  # after Ctrl-C, the command may still have something to say
+    )
+    threading.Thread(target=tee.wait, daemon=True).start()
+    return inlet, copy

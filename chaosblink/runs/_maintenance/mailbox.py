@@ -1,0 +1,89 @@
+"""The folder through which a round and the user's maintenance talk, and its relay to a round in a cluster.
+
+The round creates READY, and renames it to CLOSED when it stops listening. The other side appends JSON lines to
+MESSAGES. Each has `at`, the sender's monotonic clock in ns, and one of these keys:
+
+    begins  what the maintenance is called; this first message also has `wall`, the Unix time in ns
+    line    a line of its output
+    ends    how it failed; empty if it succeeded
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from chaosblink.environment import MAILBOX
+from chaosblink.instances import PlatformError
+from chaosblink.platforms.kubernetes import names
+from chaosblink.waiting import repeated
+
+READY, CLOSED, MESSAGES = "ready", "closed", "messages.jsonl"
+IN_POD = Path("/tmp/chaosblink-mailbox")
+RELAY_EVERY_S = 2.0
+"""Seconds between two commands in the run's pod, each of which costs the cluster some CPU."""
+CHUNK = 100_000
+"""The most bytes that one such command carries."""
+_AWAIT = 'n=0; until [ -e "$1" ]; do [ $((n += 1)) -le 50 ] || exit 0; sleep 0.2; done; echo ready'
+
+Execute = Callable[[list[str], bytes], str | None]
+"""Runs a command with this input in the run's pod and returns its output; None unless the pod runs."""
+
+
+def of_run() -> Path | None:
+    """Return the mailbox of this run; None if it has none."""
+    if folder := os.environ.get(MAILBOX):
+        return Path(folder)
+    return IN_POD if names.in_pod() else None
+
+
+def send(folder: Path, **message: object) -> None:
+    """Append a message, by default with the present time."""
+    with (folder / MESSAGES).open("a", encoding="utf-8") as file:
+        file.write(json.dumps({"at": time.monotonic_ns(), **message}) + "\n")
+
+
+@contextmanager
+def relayed(execute: Execute, progress: Callable[[str], None]) -> Iterator[None]:
+    """Connect this machine's mailbox, if it has one, to that of the run's pod."""
+    if (folder := of_run()) is None:
+        yield
+        return
+    with repeated(_Relay(folder, execute, progress).turn, RELAY_EVERY_S):
+        yield
+
+
+class _Relay:
+    """Carries READY out of the pod, and the messages into it. The maintenance may interrupt the cluster's API."""
+
+    def __init__(self, folder: Path, execute: Execute, progress: Callable[[str], None]) -> None:
+        self._folder, self._execute, self._progress = folder, execute, progress
+        self._ready = self._warned = False
+        self._sent = 0
+
+    def turn(self) -> None:
+        """Carry what is due. After an error, the next turn tries it again."""
+        try:
+            if self._ready:
+                self._send()
+            elif self._execute(["sh", "-c", _AWAIT, "sh", str(IN_POD / READY)], b""):
+                self._ready = True
+                (self._folder / READY).touch()
+            self._warned = False
+        except (PlatformError, OSError) as error:
+            if not self._warned:
+                self._progress(f"warning: no contact with the run's pod, trying again: {error}")
+            self._warned = True
+
+    def _send(self) -> None:
+        """Write at a fixed position, so that a repeat after a lost answer changes nothing."""
+        with (self._folder / MESSAGES).open("a+b") as file:
+            file.seek(self._sent)
+            chunk = file.read(CHUNK)
+        words = ["dd", f"of={IN_POD / MESSAGES}", "bs=1", f"seek={self._sent}", f"count={len(chunk)}", "conv=notrunc"]
+        if chunk and self._execute(words, chunk) is not None:
+            self._sent += len(chunk)

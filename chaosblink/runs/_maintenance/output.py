@@ -1,0 +1,81 @@
+"""Turns a command's output into lines for the timeline: plain text, without secrets, and not too many."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections import deque
+from collections.abc import Collection
+from pathlib import Path
+
+from chaosblink import environment
+from chaosblink.platforms.redaction import LEFT_OUT, NAMED, SHORTEST, without_secrets
+from chaosblink.runs._maintenance import mailbox
+
+LONGEST = 2000
+"""Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""
+BURST, PER_SECOND, LAST = 500, 2, 20
+"""The lines that are recorded at once, then each second, and in any case at the end."""
+_ESCAPES = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*|[ -/]*[0-~])|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+_KEY_BORDER = re.compile(rb"-----(BEGIN|END) [A-Z ]*PRIVATE KEY")
+
+
+class Lines:
+    """Splits one stream into lines, and drops those of private keys."""
+
+    def __init__(self) -> None:
+        self._rest, self._in_key = b"", False
+
+    def feed(self, data: bytes) -> list[bytes]:
+        """Return the lines that this data completes."""
+        *lines, rest = (self._rest + data).split(b"\n")
+        self._rest = rest[-LONGEST - 2 :]
+        return [kept for line in lines if (kept := self._kept(line)).strip()]
+
+    def _kept(self, line: bytes) -> bytes:
+        if borders := _KEY_BORDER.findall(line):
+            self._in_key = borders[-1] == b"BEGIN"
+            return LEFT_OUT.encode() if b"BEGIN" in borders else b""
+        line = b"" if self._in_key else line.rstrip(b"\r").rpartition(b"\r")[2]  # a progress bar's last state
+        return line if len(line) <= LONGEST else b"[a long line is left out]"
+
+
+class Transcript:
+    """Sends a command's lines to the round. After a flood, it says how many it has left out."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._allowed, self._at = folder, float(BURST), time.monotonic_ns()
+        self._skipped, self._last = 0, deque[bytes](maxlen=LAST)
+        values = (value for name, value in environment.CALLERS.items() if re.search(f"(?i){NAMED}", name))
+        self._secrets = [line for value in values for line in value.splitlines() if len(line) >= SHORTEST]
+
+    def add(self, lines: list[bytes]) -> None:
+        """Send lines that have just been printed."""
+        before, self._at = self._at, time.monotonic_ns()
+        self._allowed = min(BURST, self._allowed + PER_SECOND * (self._at - before) / 1e9)
+        if count := min(len(lines), int(self._allowed)):
+            self._allowed -= count
+            self._send(lines[:count])
+        self._skipped += len(lines) - count
+        self._last += lines[count:]
+
+    def close(self) -> None:
+        """Send the last lines of a flood, which often say why a command failed."""
+        self._skipped -= len(self._last)
+        self._send([*self._last])
+
+    def _send(self, lines: list[bytes]) -> None:
+        gap = [f"[lines left out: {self._skipped:,}]"] if self._skipped else []
+        self._skipped = 0
+        self._last.clear()
+        for line in gap + cleaned([each.decode(errors="replace") for each in lines], self._secrets):
+            mailbox.send(self._folder, line=line, at=self._at)
+
+
+def cleaned(lines: list[str], secrets: Collection[str]) -> list[str]:
+    """Return the same number of lines, without secrets and without a terminal's control sequences."""
+    plain = [_ESCAPES.sub("", line) for line in lines]
+    if any("\n" in line for line in plain):  # a test's note
+        return [without_secrets(line, secrets).replace("\n", " ") for line in plain]
+    together = without_secrets("\n".join(plain), secrets).split("\n") if plain else []  # each call reads files
+    return together if len(together) == len(plain) else [without_secrets(line, secrets) for line in plain]

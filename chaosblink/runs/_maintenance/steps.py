@@ -1,0 +1,155 @@
+"""The Chaos Toolkit action that lets the user's maintenance begin, and records it and what it did to the servers."""
+
+from __future__ import annotations
+
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
+from math import inf
+from pathlib import Path
+from typing import Any
+
+from chaoslib.exceptions import ActivityFailed
+
+from chaosblink import components, probes
+from chaosblink.activities import failing
+from chaosblink.clients import stores, workload
+from chaosblink.components.other_servers import SERVERS, is_other
+from chaosblink.history import MAINTENANCE
+from chaosblink.injection.journal import TO_USER, mark
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.judgement.checkers._maintenance import OUTPUT, changes
+from chaosblink.platforms import Target, in_cluster, logs, open_target
+from chaosblink.platforms.file_target import FileTarget
+from chaosblink.platforms.hosts.engine import Container
+from chaosblink.platforms.hosts.target import HostsTarget
+from chaosblink.runs._maintenance import mailbox, output
+from chaosblink.runs.watch import Tail
+from chaosblink.waiting import repeated, until
+
+BEGINS_WITHIN_S = 300
+"""Seconds for the first message to arrive. The maintenance may begin by restarting a cluster's API."""
+RELOCATE_EVERY_S = 1.0
+"""Seconds between two looks at the containers, because a new one may have another address."""
+SHOWN = 300
+"""Characters of a line that the timeline keeps."""
+
+
+def watch(longest_s: float, redundant_within: float) -> None:
+    """Let the maintenance begin, record it for up to `longest_s`, and wait until every server is in service."""
+    with failing():
+        target, folder = open_target(), mailbox.of_run()
+        if folder is None or any((folder / name).exists() for name in (mailbox.READY, mailbox.CLOSED)):
+            raise PlatformError("no maintenance is waiting for this round: use `chaosblink watch`")
+        folder.mkdir(mode=0o700, exist_ok=True)
+        mark(MAINTENANCE, {"before": (before := _servers(target))})
+        listener = _Listener(folder, _secrets(target))
+    fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS}/*", "victims": []}
+    for event in ("injecting", "bitten"):
+        mark("fault", fault | {"event": event}, listener.since)
+    with repeated(partial(_relocate, target), RELOCATE_EVERY_S, PlatformError, ends_within=10):
+        listener.listen(longest_s)
+        mark("fault", fault | {"event": "reverted"})
+        with suppress(ActivityFailed):  # the timeline has the answer, and a promise judges it
+            probes.becomes_redundant(SERVERS, redundant_within)
+    with failing():
+        mark(MAINTENANCE, {"after": (after := _servers(target))})
+    victims = list(dict.fromkeys(key.partition("/")[2] for key in changes(before, after)))
+    mark("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
+
+
+class _Listener:
+    """Copies the mailbox's messages to the timeline."""
+
+    def __init__(self, folder: Path, secrets: list[str]) -> None:
+        self._folder, self._secrets, self._messages = folder, secrets, Tail(folder / mailbox.MESSAGES)
+        self._offset: int | None = None
+        """What turns the sender's clock into ours; None before its first message."""
+        self._ended = False
+        self.since = time.monotonic_ns()
+
+    def listen(self, longest_s: float) -> None:
+        """Say that the round is ready, and return when the maintenance has ended or is overdue."""
+
+        def over() -> bool:
+            if time.monotonic_ns() - self.since > 1e9 * (BEGINS_WITHIN_S if self._offset is None else longest_s):
+                return True
+            self._read()
+            return self._ended
+
+        (self._folder / mailbox.READY).touch()
+        try:
+            until(over, inf, "the maintenance ends", every=0.2)
+        finally:
+            with suppress(OSError):
+                (self._folder / mailbox.READY).rename(self._folder / mailbox.CLOSED)
+        text = "the maintenance has ended"
+        if not self._ended:
+            late = f"the maintenance was still running after {longest_s / 60:g} minutes, the limit of a watch"
+            text = "the maintenance did not report its start" if self._offset is None else late
+            mark(MAINTENANCE, {"unfinished": text})
+        mark("mark", {"text": f"{text}; checking the servers and the data", TO_USER: True})
+
+    def _read(self) -> None:
+        messages = list(self._messages.new_lines())
+        keys = [next(key for key in ("begins", "line", "ends") if key in each) for each in messages]
+        texts = output.cleaned([each[key] for each, key in zip(messages, keys, strict=True)], self._secrets)
+        for message, key, text in zip(messages, keys, texts, strict=True):
+            now = time.monotonic_ns()
+            if self._offset is None:  # two machines' clocks may differ, but it began between our signal and now
+                began = now - (time.time_ns() - message["wall"])
+                self._offset = min(max(self.since, began), now) - message["at"]
+            at = min(now, message["at"] + self._offset)
+            if key == "line":
+                mark("mark", {"text": OUTPUT + text[:SHOWN]}, at)
+            else:
+                mark(MAINTENANCE, {key: text[:SHOWN]}, at)
+            self._ended |= key == "ends"
+
+
+def _secrets(target: Target) -> list[str]:
+    """Return the secrets of a file's accounts and servers. Those of other platforms are always removed."""
+    if not isinstance(target, FileTarget):
+        return []
+    own = {secret for each in target.instances() for secret in target._own_secrets(each)}
+    return [*logs.secrets_of(target.services()), *own]
+
+
+def _relocate(target: Target) -> None:
+    if isinstance(target, HostsTarget):
+        for name, (kind, server) in target.servers.items():
+            if isinstance(server, Container) and not is_other(kind):
+                with suppress(PlatformError):  # it is being replaced
+                    target.relocate(name)
+
+
+def _servers(target: Target) -> dict[str, dict[str, Any]]:
+    """Return what each server runs, and since when. A pod may have two servers, so the keys include the component."""
+    instances = target.instances()
+    with ThreadPoolExecutor(2) as pool:  # more would disturb the clients
+        found = pool.map(partial(_server, target), instances)
+    return {f"{each.component}/{each.name}": facts for each, facts in zip(instances, found, strict=True)}
+
+
+def _server(target: Target, instance: Instance) -> dict[str, Any]:
+    found: dict[str, Any] = {}
+    with suppress(PlatformError):
+        server = target.server(instance) if isinstance(target, HostsTarget) else None
+        if life := server.lifetime() if server else target.lifetime(instance):
+            found |= {"pid": life.pid, "started": life.started, "id": life.id.partition("/")[0]}
+        if isinstance(server, Container):
+            found["image"] = server.inspected()["Config"].get("Image", "")
+        elif in_cluster(target):
+            found["image"] = (target.member(instance).container or {}).get("image", "")
+    with suppress(Exception):  # client libraries raise their own types
+        found["version"] = _version(target, instance)
+    return found
+
+
+def _version(target: Target, instance: Instance) -> str:
+    if isinstance(target, FileTarget) and stores.kind(instance.component):  # its account is no administrator
+        spec = workload.clients(target, MAINTENANCE, target.state, [])
+        [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == instance.component]
+        return stores.of(spec, name).version(instance)
+    return components.of(target, instance.component).version_of(instance).removesuffix("not told")

@@ -1,0 +1,79 @@
+"""`chaosblink watch` on real Redis servers."""
+
+import json
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
+from tests.hosts.support import chaosblink, holds, written
+from tests.hosts.test_pytest_plugin import session
+
+pytestmark = [pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server"), pytest.mark.long]
+CARELESS = """
+echo once >>starts
+echo "I know $(cat servers/password)"
+echo '<b>stop all</b>'
+kill -9 $(cat servers/*/redis.pid)
+rm -f servers/*/dump.rdb
+sleep 1
+for each in servers/*/redis.conf; do setsid -f redis-server "$PWD/$each" >/dev/null 2>&1; done
+exit 3
+"""
+SERVERS = """
+import pytest, subprocess, types
+
+@pytest.fixture
+def servers():
+    script = "kill -9 $(cat servers/r3/redis.pid); sleep 1; setsid -f redis-server $PWD/servers/r3/redis.conf"
+    return [types.SimpleNamespace(name="r3", restart=lambda: subprocess.run(["sh", "-c", script], check=True))]
+"""
+GUIDE = Path(__file__).parents[2] / "docs/guides/maintenance.md"
+
+
+@pytest.fixture
+def file(tmp_path, monkeypatch):
+    (tmp_path / "servers").mkdir()
+    monkeypatch.chdir(tmp_path)
+    with on_loopback(tmp_path / "servers") as (content, sentinels):
+        until_steady(sentinels)
+        content["redis"]["start"] = "no-such-program"  # a watch starts no server
+        yield written(tmp_path, content)
+
+
+def watch(file, *command):
+    done = chaosblink("watch", "--platform", file, "--", *command)
+    print(done.stdout, done.stderr)
+    run = Path(re.findall(r"(?m)^report: (.+)$", done.stdout)[-1]).parent
+    verdicts = {each["promise"]: each["verdict"] for each in json.loads((run / "verdicts.json").read_text())}
+    return done, run, verdicts
+
+
+def test_a_command_that_changes_nothing_passes_and_the_report_says_so(file):
+    done, run, verdicts = watch(file, "true", "-pHunter22")
+    assert (done.returncode, verdicts["redis-loses-nothing"]) == (0, "pass")
+    assert "No server changed" in done.stdout
+    assert "No server changed" in (run / "index.html").read_text()
+    assert not holds(run, "Hunter22")
+
+
+def test_a_failed_command_runs_once_and_its_lost_writes_are_found(file):
+    done, run, verdicts = watch(file, "sh", "-c", CARELESS)
+    assert (done.returncode, verdicts["maintenance-succeeds"], verdicts["redis-loses-nothing"]) == (1, "fail", "fail")
+    assert Path("starts").read_text() == "once\n"
+    page = (run / "index.html").read_text()
+    assert "<samp>&lt;b&gt;stop all" in page
+    assert "redis-1: interrupted for" in page
+    assert "Restarted: redis-r1, redis-r2, redis-r3." in page
+    assert not holds(run, PASSWORD)
+
+
+def test_the_guides_block_is_watched(file):
+    with session(file, SERVERS + re.findall(r"(?s)```python\n(.*?)```", GUIDE.read_text())[0]) as process:
+        said = process.communicate()[0]
+    assert process.returncode == 0, said
+    page = Path(re.findall(r"\S+/index.html", said)[-1]).read_text()
+    assert "<samp>restarting r3" in page
+    assert "Restarted: redis-r3." in page

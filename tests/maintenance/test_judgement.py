@@ -1,0 +1,76 @@
+"""The checkers of a maintenance object to broken recordings, and its timeline shows which step cost what."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.report._maintenance import watched
+
+TENTH = 100_000_000
+PATH = "postgresql/persistent"
+OLD = {"pid": 1, "started": 0, "id": "x", "version": "15.1"}
+
+
+def write(tenth, server, path=PATH):
+    at = tenth * TENTH
+    return Operation(path, "insert", f"{path}{tenth}", at, at, at + 1000, "ok" if server else "fail", server=server)
+
+
+def recording(end=None, lost=()):
+    """The maintenance begins at 10 s. Server a leads until 20 s, b from 25 to 40 s, and a again from 45 s."""
+    leaders = ["a"] * 200 + [""] * 50 + ["b"] * 150 + [""] * 50 + ["a"] * 150
+    writes = [write(*each) for each in enumerate(leaders)]
+    roles = [(at, name, "primary" if leaders[at] == name else "standby") for at in range(0, 600, 10) for name in "ab"]
+    events = [(at, "role", {"component": "postgresql", "instance": name, "role": role}) for at, name, role in roles]
+    events += [
+        (99, MAINTENANCE, {"before": {"postgresql/a": OLD}}),
+        (100, "fault", {"event": "bitten"}),
+        (100, MAINTENANCE, {"begins": "up.sh"}),
+        (199, "mark", {"text": "output: stop a"}),
+        (460, MAINTENANCE, {"ends": ""} if end is None else end),
+        (470, MAINTENANCE, {"after": {"postgresql/a": OLD | {"id": "y", "version": "15.2"}}}),
+    ]
+    held = [op.id for tenth, op in enumerate(writes) if op.server and tenth not in lost]
+    timeline = sorted((Event(at * TENTH, *rest) for at, *rest in events), key=lambda event: event.at)
+    settings = {"component": "servers", "paths": {PATH: {"interval_ms": 100}}}
+    made = Round("", 1, Path(), settings, writes, timeline, [FinalRead("postgresql", "a", "primary", 0, held)])
+    return replace(made, applications=[write(*each, "postgresql/sqlalchemy") for each in enumerate(leaders)])
+
+
+@pytest.mark.parametrize(("end", "verdict"), [(None, "pass"), ({"ends": "failed"}, "fail"), ({}, "unknown")])
+def test_only_a_recorded_success_passes(end, verdict):
+    assert checker("maintenance_succeeds")(recording(end), 0).verdict == verdict
+
+
+def test_leaders_may_take_turns_but_not_overlap():
+    check, sound = checker("leaders_take_turns"), recording()
+    assert check(sound, 0, stores="postgresql").verdict == "pass"
+    both = [replace(op, server="a") if tenth in range(301, 350, 2) else op for tenth, op in enumerate(sound.operations)]
+    assert check(replace(sound, operations=both), 0, stores="postgresql").verdict == "fail"
+
+
+@pytest.mark.parametrize(("bound", "verdict"), [(6000, "pass"), (4000, "fail")])
+def test_each_outage_of_a_stock_client_has_the_whole_bound(bound, verdict):
+    assert checker("each_stock_outage")(recording(), bound, stores="postgresql").verdict == verdict
+
+
+@pytest.mark.parametrize(("lost", "verdict"), [((198, 399), "pass"), ((101,), "fail"), ((320,), "fail")])
+def test_may_lose_counts_from_each_interruption(lost, verdict):
+    found = checker("bounded_loss")(recording(lost=lost), 1000, stores="postgresql", copies={}, side="around")
+    assert found.verdict == verdict
+
+
+def test_the_timeline_shows_what_followed_a_line():
+    found = watched(recording(lost=[199]))
+    assert [(round(each.seconds, 1), each.text) for each in found.timeline if " is " not in each.text][:4] == [
+        (9.9, "stop a"),
+        (9.9, "postgresql: lost 1 write, acknowledged from now until 9.9 s"),
+        (10.0, "postgresql: interrupted for 5.0 s; 50 requests failed"),
+        (15.0, "postgresql: b takes over from a"),
+    ]
+    assert found.servers == [["a", "replaced", "15.1", "15.2"]]
+    assert 'changed 2 times. The longest interruption began at 10.0 s, after the line "stop a"' in found.summary
