@@ -1,0 +1,104 @@
+"""A longer outage or more lost writes never turn a failed run into one that passes, whatever its options."""
+
+import json
+import random
+from dataclasses import replace
+from datetime import date
+from itertools import product
+
+import pytest
+
+from chaosblink.history import MACHINE, Event
+from chaosblink.judgement import promises, reruns
+from chaosblink.judgement.machine import REFERENCE_US
+from chaosblink.judgement.slowness import WATCHED
+from chaosblink.judgement.verdicts import write_verdicts
+from chaosblink.report import circumstances
+from chaosblink.report.earlier import Earlier, snapshot_of
+from chaosblink.report.known import Known
+from chaosblink.report.outcome import BROKEN, decide, not_confirmed
+from tests import synthetic_run
+from tests.synthetic_scenarios import SCENARIOS, SECOND
+
+KILL, DATA = "vault-leader-kill", "nothing-acknowledged-is-lost"
+TIMES = ("vault-writes-back", "vault-applications-back")
+OWN = [each for each in promises.load() if each.id in (*TIMES, DATA, "fault-bites", "recovers-by-itself")]
+LOOSER = [replace(each, bound=2 * each.bound) for each in OWN if each.id != DATA]
+KNOWN = {
+    "none": [],
+    "unlimited": [Known((*TIMES, DATA), date.max, "old")],
+    "ceilings": [Known(TIMES, date.max, "old", ceiling="20s"), Known(DATA, date.max, "old", ceiling=2)],
+}
+OUTAGES_MS = [(2000, 7000), (9000, 15_000), (17_000, 19_000), (33_000, 40_000)]
+"""Within the bound, within twice the bound, below the ceiling, and beyond all of them."""
+LOSSES = [(0, 0), (1, 2), (3, 500)]
+MACHINES = {"quick": (1, 0.5), "slow": (3, 0.5), "too small": (3, 0)}
+"""Slowness and idle share."""
+
+
+def recorded(folder, machine, seed, outage_ms, lost):
+    one = synthetic_run.record(replace(SCENARIOS[KILL], outage=(outage_ms, outage_ms)), 1, seed, 1_000_000 * SECOND)
+    acknowledged = [op.id for op in one.operations if op.path.startswith("vault") and op.outcome == "ok"]
+    gone, (slowness, idle) = set(acknowledged[:lost]), MACHINES[machine]
+    one.reads = [replace(read, ids=[each for each in read.ids if each not in gone]) for read in one.reads]
+    sample = {"work_us": slowness * REFERENCE_US, "waited_us": 0, "idle": idle}
+    moments = range(one.operations[0].start, one.operations[-1].end, SECOND // 2)
+    one.events += [Event(at, MACHINE, sample) for at in moments]
+    one.round[WATCHED] = True
+    synthetic_run.write(folder, one)
+    synthetic_run._write_run(folder, seed, 1)
+    synthetic_run._write_plan(folder, [one.scenario], seed, 1)
+    promises.store(folder, OWN)
+    write_verdicts(folder)
+    return folder
+
+
+def exit_codes(folder, sound, looser):
+    """Yield the options and the exit code. The `sound` run is the baseline, and the second run of `--confirm`."""
+    facts = json.loads((folder / "run.json").read_text())
+    second, baseline = decide(sound), Earlier(snapshot_of(sound))
+    for asked in (None, looser):
+        promises.ask(folder, asked)
+        write_verdicts(folder)
+        figures = snapshot_of(folder)
+        for mode, known, compared in product(("plain", "strict", "slow_machine"), KNOWN, (False, True)):
+            if compared and mode == "slow_machine":  # `run` refuses that
+                continue
+            (folder / "run.json").write_text(json.dumps(facts | {"options": {mode: True}}))
+            (folder / circumstances.FILE).unlink(missing_ok=True)
+            with circumstances.changed(folder) as stored:
+                stored.known = KNOWN[known]
+            if compared:
+                baseline.judge(folder, figures)
+            first = decide(folder)
+            yield (known, mode, compared, bool(asked), "once"), first.code
+            if first.code == BROKEN:
+                with circumstances.changed(folder) as stored:
+                    stored.passed_again = not_confirmed(
+                        first, second, reruns.to_repeat(folder, known=first.let_pass, compared=compared)
+                    )
+            yield (known, mode, compared, bool(asked), "confirm"), decide(folder).code
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("seed", "machine"), list(enumerate(MACHINES)))
+def test_a_worse_recording_never_turns_a_failure_into_a_pass(tmp_path, seed, machine):
+    chance = random.Random(seed)
+    outages, losses = ([chance.randint(*each) for each in ranges] for ranges in (OUTAGES_MS, LOSSES))
+    sound = recorded(tmp_path / "sound", machine, seed, outages[0], 0)
+    promises.store(tmp_path, LOOSER)
+    codes = {
+        harm: dict(exit_codes(recorded(tmp_path / str(harm), machine, seed, *harm), sound, tmp_path / promises.OWN))
+        for harm in product(outages, losses)
+    }
+    improved = [
+        (mild, worse, options)
+        for mild, worse in product(codes, codes)
+        if mild[0] <= worse[0] and mild[1] <= worse[1]
+        for options, code in codes[mild].items()
+        if code and not codes[worse][options]
+    ]
+    assert improved == []
+    assert not any(codes[outages[0], 0].values())
+    for harm, passes in (((outages[2], losses[1]), True), ((outages[3], 0), False), ((outages[0], losses[2]), False)):
+        assert {not code for options, code in codes[harm].items() if options[0] == "ceilings"} == {passes}, harm
