@@ -14,7 +14,7 @@
   "AGENT_INJECT_CPU_REQUEST" "10m"
   "AGENT_INJECT_MEM_REQUEST" "64Mi"
   "AGENT_INJECT_CPU_LIMIT" "1"
-  "AGENT_INJECT_MEM_LIMIT" "256Mi" -}}
+  "AGENT_INJECT_MEM_LIMIT" (ternary "512Mi" "256Mi" (eq (.Values.vault.product | default "") "vault")) -}}
 {{- $ca := "- {name: AGENT_INJECT_VAULT_CACERT_BYTES, valueFrom: {configMapKeyRef: {name: blinkchamber-ca, key: ca.crt}}}" -}}
 {{- $probes := include "blinkchamber.httpProbes" (dict "port" 8080 "scheme" "HTTPS" "every" 10 "ready" "/health/ready" "alive" "/health/ready") -}}
 {{ include "blinkchamber.account" $injector }}
