@@ -34,10 +34,21 @@ build() (
     refuse "the image could not be built; behind a mirror or a proxy, name a Debian image that knows it: BASE_IMAGE=NAME"
 )
 
+# Set the engine's options that mount ZITADEL's program, which is named by its path or found on the PATH.
+find_zitadel() {
+  zitadel=()
+  [[ -n ${ZITADEL:-} ]] || return 0
+  local program=${ZITADEL/#\~\//${HOME:-}/}
+  [[ $program == */* ]] || program=$(type -P "$program") || true
+  [[ $program == /* ]] || program=$PWD/$program
+  [[ -f $program && $program != *:* ]] || refuse "ZITADEL=$ZITADEL: name its program for Linux, by a path without a colon"
+  zitadel=(--volume "$program:/mnt/.zitadel/zitadel:ro" --env ZITADEL=/mnt/.zitadel/zitadel)
+}
+
 # The copy has the checkout's own path, so that the paths which a run prints are right outside too.
 run() {
   mkdir -p reports
-  exec "$engine" run --rm --init --privileged --env ROUNDS --env OPTIONS --env ZITADEL --env LANG=C.UTF-8 \
+  exec "$engine" run --rm --init --privileged --env ROUNDS --env OPTIONS ${zitadel[@]+"${zitadel[@]}"} --env LANG=C.UTF-8 \
     --volume "$PWD:/mnt/.checkout:ro" --volume "$PWD/reports:$PWD/reports" --workdir "$PWD" \
     $IMAGE bash /mnt/.checkout/scripts/chaos-in-container.sh --inside /mnt/.checkout
 }
@@ -78,6 +89,7 @@ case ${1:-} in
 esac
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 [[ $PWD != *:* ]] || refuse "a container cannot mount a path with a colon: move the checkout"
+find_zitadel
 choose_engine
 build
 [[ ${1:-} == --build-only ]] || run

@@ -115,6 +115,12 @@ export_tree() {
     return
   fi
   cd "$ROOT"
+  if [[ ! -e .git ]]; then # a downloaded archive: take only what the image needs
+    rm -rf "$1" && mkdir "$1"
+    tar --exclude={__pycache__,'.*'} -c LICENSE README.md conftest.py constraints.txt hatch_build.py pyproject.toml \
+      chaosblink docs experiments loadtests platform scripts suites | tar -C "$1" -x
+    return
+  fi
   while IFS= read -r -d '' file; do
     [[ ! -e $file ]] || files+=("$file")
   done < <(git ls-files -z --cached --others --exclude-standard)

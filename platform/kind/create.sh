@@ -68,13 +68,33 @@ check_needs() {
 }
 
 # Docker's nodes share the host's inotify limits, and kind's known issues recommend these for several nodes.
-name_low_limits() {
-  local wanted now low=()
-  for wanted in max_user_instances=512 max_user_watches=524288; do
-    now=$(PATH=$PATH:/usr/sbin:/sbin sysctl -n "fs.inotify.${wanted%=*}" 2>/dev/null) || continue
-    ((now >= ${wanted#*=})) || low+=("fs.inotify.$wanted")
+# delete.sh restores them. Too few instances are fatal, whereas the usual number of watches grows with the memory.
+raise_low_limits() {
+  local wanted now low=() PATH=$PATH:/usr/sbin:/sbin
+  for wanted in fs.inotify.max_user_{instances=512,watches=524288}; do
+    now=$(sysctl -n "${wanted%=*}" 2>/dev/null) && ((now < ${wanted#*=})) || continue
+    sysctl -qw "$wanted" 2>/dev/null || true # some versions exit with 0 although they were refused
+    if [[ $(sysctl -n "${wanted%=*}") == "$now" ]]; then
+      low+=("$wanted")
+    else
+      echo "${wanted%=*}=$now" >>"$CACHE/inotify.conf"
+      say "set $wanted until the cluster is deleted"
+    fi
   done
+  [[ ${low[*]} != *instances* || ${#NODES[@]} == 1 ]] ||
+    refuse "kind's nodes would fail with 'too many open files'; first run: sudo sysctl ${low[*]}"
   ((${#low[@]} == 0)) || say "pods may fail with 'too many open files' unless you run: sudo sysctl ${low[*]}" >&2
+}
+
+# Each of four nodes unpacks its own copy of every image, which takes an estimated 15 to 25 GB in all.
+check_disk() {
+  local folder free
+  ((${#NODES[@]} > 1)) || return 0
+  folder=$(docker info --format '{{.DockerRootDir}}' 2>/dev/null) &&
+    free=$(df --block-size=1000000000 --output=avail "$folder" 2>/dev/null | tail -n 1) || return 0 # it is in a VM
+  local text="the cluster's images take 15 to 25 GB in $folder, and $((free)) GB are free"
+  ((free >= 15)) || refuse "$text: make room there"
+  ((free >= 30)) || say "$text, so the disk may fill up" >&2
 }
 
 # mount_of FROM TO: one of a node's mounts; FROM is below the cache.
@@ -125,7 +145,8 @@ favour_suite() {
 }
 
 stock() {
-  name_low_limits
+  check_disk
+  raise_low_limits
   kind_and_helm
   refuse_existing
   write_definition

@@ -11,11 +11,19 @@ while (($#)); do
   esac
   shift
 done
-command -v kind >/dev/null || { say "kind is not installed, so there is no cluster $NAME" && exit; }
+
+# Restore the inotify limits that create.sh has raised, unless another cluster still needs them.
+restore_limits() {
+  [[ -e $CACHE/inotify.conf && -z $(kind get clusters 2>/dev/null) ]] || return 0
+  if PATH=$PATH:/usr/sbin:/sbin sysctl -q -p "$CACHE/inotify.conf"; then rm "$CACHE/inotify.conf"; fi
+}
+
+command -v kind >/dev/null || { restore_limits && say "kind is not installed, so there is no cluster $NAME" && exit; }
 
 if [[ ! -d $CACHE/nodes/$NAME ]]; then # not a registry-free one
   timed "delete cluster $NAME" kind delete cluster --name "$NAME"
   rm -f "$CACHE/$NAME.yaml"
+  restore_limits
   exit
 fi
 

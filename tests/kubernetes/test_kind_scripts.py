@@ -35,8 +35,8 @@ class Laptop:
     def has_go(self, version: str, toolchain: str) -> None:
         self.has("go", f'case "$2" in GOVERSION) echo go{version} ;; GOTOOLCHAIN) echo {toolchain} ;; esac')
 
-    def run(self, script: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-        variables = {"PATH": str(self.programs), "CHAOSBLINK_CACHE": str(self.folder / "cache")}
+    def run(self, script: str, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
+        variables |= {"PATH": str(self.programs), "CHAOSBLINK_CACHE": str(self.folder / "cache")}
         return subprocess.run([ROOT / script, *arguments], env=variables, capture_output=True, text=True, check=False)
 
     def calls(self, beginning: str) -> list[str]:
@@ -112,9 +112,54 @@ def test_an_old_go_must_be_able_to_download_a_newer_one(
     assert laptop.run("scripts/create-kind-cluster.sh").returncode == code
 
 
-def test_low_inotify_limits_are_named_with_their_command(laptop: Laptop) -> None:
+def test_inotify_limits_that_stay_low_are_refused_with_their_command(laptop: Laptop) -> None:
     laptop.has("sysctl", 'case "$2" in *instances) echo 128 ;; *) echo 524288 ;; esac')
-    assert laptop.run("scripts/create-kind-cluster.sh").stderr.endswith("sysctl fs.inotify.max_user_instances=512\n")
+    done = laptop.run("scripts/create-kind-cluster.sh")
+    assert (done.returncode, laptop.calls("kind")) == (2, [])
+    assert done.stderr.endswith("sysctl fs.inotify.max_user_instances=512\n")
+
+
+def test_low_inotify_limits_are_raised_until_the_cluster_is_deleted(laptop: Laptop) -> None:
+    (limit := laptop.folder / "limit").write_text("128\n")
+    cases = f'-qw*) echo "${{2#*=}}" >{limit} ;; "-q -p"*) cut -d= -f2 "$3" >{limit} ;; *instances) cat {limit}'
+    laptop.has("sysctl", f'case "$*" in {cases} ;; *) echo 524288 ;; esac')
+    assert (laptop.run("scripts/create-kind-cluster.sh").returncode, limit.read_text()) == (0, "512\n")
+    assert (laptop.run("platform/kind/delete.sh").returncode, limit.read_text()) == (0, "128\n")
+
+
+@pytest.mark.parametrize(("free", "code", "warns"), [(14, 2, True), (20, 0, True), (40, 0, False)])
+def test_a_small_disk_is_named_before_anything_is_built(laptop: Laptop, free: int, code: int, warns: bool) -> None:
+    laptop.has("df", f"echo Avail; echo '   {free}'")
+    done = laptop.run("scripts/create-kind-cluster.sh")
+    assert (done.returncode, f"and {free} GB are free" in done.stderr) == (code, warns)
+
+
+def test_the_suites_image_is_built_from_an_archive_without_git(laptop: Laptop) -> None:
+    for tool in ("install", "tar"):
+        laptop.has(tool, f'exec {shutil.which(tool)} "$@"')
+    laptop.has("go", "touch helm")
+    left_out = shutil.ignore_patterns(".*", "__pycache__", "reports", "tests")
+    checkout = shutil.copytree(ROOT, laptop.folder / "unzipped", ignore=left_out)
+    (checkout / "password").touch()
+    done = laptop.run(str(checkout / "platform/images/build.sh"), "--build-only", "suite")
+    assert done.returncode == 0, done.stderr
+    assert [(laptop.folder / "cache/suite" / name).exists() for name in ("suites", "password")] == [True, False]
+
+
+def test_vaults_images_keep_the_program_of_the_last_build(laptop: Laptop) -> None:
+    (program := laptop.folder / "cache/vault/vault").parent.mkdir(parents=True)
+    program.touch(mode=0o755)
+    done = laptop.run("platform/images/build.sh", "vault")
+    assert (done.returncode, program.read_bytes()) == (0, b""), done.stderr
+    assert "blinkchamber.test/vault:" in laptop.calls("kind load")[-1]
+
+
+def test_the_container_for_make_chaos_gets_zitadels_program(laptop: Laptop) -> None:
+    laptop.has("mktemp", f"echo {laptop.folder}/context")
+    laptop.has("zitadel")
+    codes = [laptop.run("scripts/chaos-in-container.sh", ZITADEL=name).returncode for name in ("absent", "", "zitadel")]
+    assert codes == [2, 0, 0]
+    assert [f"--volume {laptop.programs}/zitadel:" in call for call in laptop.calls("docker run")] == [False, True]
 
 
 def test_a_docker_without_cpu_weights_still_makes_a_cluster(laptop: Laptop) -> None:

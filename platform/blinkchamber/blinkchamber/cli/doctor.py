@@ -35,7 +35,7 @@ PURPOSES = {
     KIND: "chaosblink up --target kind, with or without an image registry",
 }
 MEMORY_GIB = {LOCAL: capacity.CORE["local"].memory_gib, KIND: capacity.CORE["kind"].memory_gib}
-DISK_GIB = {LOCAL: 1.0, KIND: 10.0}
+DISK_GIB = {LOCAL: 1.0, KIND: 15.0}
 FILES = 4096
 """supervisord's `minfds` (platform/local/supervisord.conf.j2)."""
 
@@ -142,9 +142,10 @@ def _user() -> list[Check]:
     bridge = refusal or "made one inside a namespace, with an nft table of family bridge"
     remedy = "packages iproute2 and nftables, kernel modules bridge and nf_tables; a container needs CAP_NET_ADMIN"
     hint = "a container needs CAP_SYS_ADMIN for them"
+    needs_namespaces = (PARTITIONS,) if _said("docker", "info") is not None else (PARTITIONS, KIND)
     return [
         Check("root", root, f"uid {os.geteuid()}", (PARTITIONS,), "run as root; without it a platform uses loopback"),
-        Check("network namespaces", possible, namespaces, (PARTITIONS, KIND), hint),
+        Check("network namespaces", possible, namespaces, needs_namespaces, hint),
         Check("a bridge that drops frames", not refusal, bridge, (PARTITIONS,), remedy),
         *(
             Check(name, not why, why or "fine", (LOCAL,))
@@ -211,13 +212,14 @@ def _kind() -> list[Check]:
     lacking = f"missing: {missing}" if missing else "not needed" if docker else "all installed"
     cgroups = "v2" if Path("/sys/fs/cgroup/cgroup.controllers").exists() else "v1"
     writable = os.access("/sys/fs/cgroup", os.W_OK)
+    access = "managed by Docker" if docker else "writable" if writable else "not writable"
     return [
         Check("container engine", docker or bool(podman), engine, (KIND,), "Docker, or podman and runc"),
         Check(without, not missing, lacking, (KIND,), f"as root: apt-get install {missing}"),
         Check(
             "Go 1.24 or later", new_enough, go[0] if go else "not installed", (KIND,), "kind is built from its module"
         ),
-        Check("cgroups", writable, f"{cgroups}, {'' if writable else 'not '}writable", (KIND,), "run as root"),
+        Check("cgroups", docker or writable, f"{cgroups}, {access}", (KIND,), "run as root"),
         Check("root, or a Docker daemon that answers", docker or root, f"uid {os.geteuid()}", (KIND,)),
     ]
 
