@@ -1,4 +1,4 @@
-# HashiCorp Vault in place of OpenBao. Its chart's HA default has no retry_join, so every peer is named here. Vault has
+# Vault's own chart in place of our servers. Its HA default has no retry_join, so every peer is named here. Vault has
 # no static seal: without one of its own (a cloud KMS, or transit to a second Vault, in `config` below) a restarted pod
 # stays sealed until an operator runs `vault operator unseal`, and the promise that it comes back by itself does not hold.
 global: {tlsDisable: false}
