@@ -33,7 +33,7 @@ check: $(TOX) ## Lint, types and the tests that start no other program; needs ne
 test: browser helm $(TOX) ## Lint, types, unit tests, then one round of the three leaders on a real platform
 	$(TOX) run -q -e tests
 
-test-long: packages $(TOX) ## The tests on a real platform that `make test` leaves out
+test-long: browser helm $(TOX) ## The long tests that `make test` leaves out, except those of `test-hosts`
 	$(TOX) run -q -e tests-long
 
 test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on machines and in containers; needs root, docker-compose and dockerd
@@ -46,7 +46,7 @@ kind: packages-kind-only $(TOX) ## `make chaos` on a kind cluster: built, deploy
 test-kind: packages-kind-only $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
 	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm $(KIND_OPTIONS) $(KIND_TESTS:%=--experiment %)
 
-test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs vault, mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
+test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
 	$(TOX) run -q -e your-platform
 
 bitnami: packages-kind $(TOX) ## Bitnami's charts with the owner's values on kind (VALUES=safest for ours); needs a registry

@@ -7,6 +7,7 @@
 # Needs what `make test` and `make packages-hosts` install. All that it makes is gone at the end, except uv's cache.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+unset PYTHONDONTWRITEBYTECODE # uv compiles nothing, so every process would compile its libraries again
 LARGEST_MB=400
 
 fail() {
@@ -45,5 +46,5 @@ mapfile -t files < <(python tests/engine_tests.py)
 ((${#files[@]})) || fail "tests/engine_tests.py names no tests"
 # The markers are registered by the whole product's suites/plugin.py.
 python -m pytest "${files[@]}" --import-mode=importlib -q -rfE -W ignore::pytest.PytestUnknownMarkWarning \
-  -m "not measures_time and not changes_checkout and not kind and not long" -n 3 --dist loadfile --timeout 600 "$@"
+  -m "not measures_time and not changes_checkout and not kind and not long" -n 3 --dist loadfile --timeout 600 --durations 15 "$@"
 echo "engine-alone.sh: the engine takes $size MB and passes its tests, $SECONDS s"

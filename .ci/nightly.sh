@@ -2,7 +2,6 @@
 # The commands of the nightly's jobs (.github/workflows/nightly.yml).
 #
 #   nightly.sh install [TARGET...]         install the suite, and make these targets of the Makefile, such as packages
-#   nightly.sh vault FOLDER                install HashiCorp Vault there, and link it into /usr/local/bin
 #   nightly.sh shard REPORT NUMBER COUNT   run one shard of a report of shards.py; ROUNDS overrides the files' rounds
 #   nightly.sh combine REPORT FOLDER       combine the runs below FOLDER, and compare them with the last signed run
 #   nightly.sh hunt STORE                  hunt for ten minutes
@@ -15,12 +14,6 @@ PATH=$PWD/.tox/chaos/bin:$PATH
 install() {
   make "$@" .venv/bin/tox
   .venv/bin/tox run -q -e chaos --notest
-}
-
-vault() {
-  .ci/install-vault.sh "$1"
-  local link=(ln -sf "$1/bin/vault" /usr/local/bin/vault)
-  if ((UID == 0)); then "${link[@]}"; else sudo "${link[@]}"; fi
 }
 
 shard() {
@@ -51,9 +44,10 @@ combine() {
   return "$status"
 }
 
-hunt() { chaosblink hunt "$1" --budget 10m; }
+hunt() { chaosblink hunt "$1" --budget 10m --set vault.product=vault; }
 
 cluster() {
+  export KIND_VALUES="--set vault.product=vault"
   if (($(nproc) >= 4)); then
     make test-kind
   else
@@ -68,6 +62,6 @@ charts() {
 }
 
 case "${1:-} $#" in
-"install "* | "vault 2" | "shard 4" | "combine 3" | "hunt 2" | "cluster 1" | "charts 2") "$@" ;;
+"install "* | "shard 4" | "combine 3" | "hunt 2" | "cluster 1" | "charts 2") "$@" ;;
 *) sed -n 's/^#   /usage: /p' .ci/nightly.sh >&2 && exit 2 ;;
 esac

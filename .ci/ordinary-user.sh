@@ -38,8 +38,7 @@ git clone --quiet . "$checkout"
 chown -R "$person:" "$checkout"
 
 (($#)) || set -- --experiment dovecot-kill --experiment videoapp-kill
-# `make test` judges times; here they would only measure the machine, which may be busy for a moment.
-runuser --login "$person" --command "cd '$checkout' && sudo make chaos ROUNDS=1 OPTIONS='--slow-machine --confirm $*'"
+runuser --login "$person" --command "cd '$checkout' && sudo make chaos ROUNDS=1 OPTIONS='--confirm --set vault.product=vault $*'"
 
 foreign=$(find "$checkout" ! -user "$person" -print)
 [[ -z $foreign ]] || fail "not the user's, $(wc -l <<<"$foreign") files: $(head -n 3 <<<"$foreign" | tr '\n' ' ')"

@@ -42,9 +42,9 @@ class Report:
 REPORTS = {
     "openbao": Report(lambda each: DEFAULT in each.tags, "--strict --load 35% --set vault.product=openbao"),
     "vault": Report(lambda each: DEFAULT in each.tags, "--strict --load 35% --set vault.product=vault"),
-    STAGED: Report(lambda each: STAGED in each.tags, "--strict"),
-    "all-local": Report(lambda each: not each.needs_cluster, "--strict"),
-    "all-kind": Report(lambda each: not each.needs_local, "--strict --target kind"),
+    STAGED: Report(lambda each: STAGED in each.tags, "--strict --set vault.product=vault"),
+    "all-local": Report(lambda each: not each.needs_cluster, "--strict --set vault.product=vault"),
+    "all-kind": Report(lambda each: not each.needs_local, "--strict --target kind --set vault.product=vault"),
 }
 
 

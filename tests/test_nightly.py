@@ -8,6 +8,7 @@ import re
 import runpy
 import subprocess
 import sys
+from configparser import ConfigParser
 from dataclasses import replace
 from pathlib import Path
 
@@ -138,3 +139,21 @@ def test_the_tests_of_cloudnativepg_fail_without_it_where_they_are_required(
     assert (done.returncode == 0) == (outcome == "skipped")
     assert outcome in done.stdout.splitlines()[-1]
     assert "set CHAOSBLINK_CNPG_MANIFEST" in done.stdout
+
+
+def test_the_nightly_runs_the_long_tests_of_every_file() -> None:
+    assert "test-long" in JOBS["nightly/tests"]["strategy"]["matrix"]["target"]
+    assert commands(JOBS["nightly/hosts"])[-1].endswith("make test-hosts")
+    tox = ConfigParser()
+    tox.read(ROOT / "tox.ini")
+    left = set(ROOT.glob("tests/**/test_*.py"))
+    for name in ("tests-long", "tests-hosts"):
+        for words in re.findall(r"pytest (.+) -m long ", tox[f"testenv:{name}"]["commands"]):
+            chosen, *ignored = (set((ROOT / folder).rglob("test_*.py")) for folder in words.split(" --ignore="))
+            left -= chosen.difference(*ignored)
+    assert left == set()
+
+
+def test_every_report_names_its_vault_so_that_none_falls_back() -> None:
+    named = {report.options.partition("vault.product=")[2] for report in SHARDS["REPORTS"].values()}
+    assert named == {"vault", "openbao"}

@@ -20,7 +20,7 @@ import chaosblink
 PLATFORM = Path(__file__).resolve().parents[1] / "platform"
 
 
-@pytest.mark.parametrize("package", ["identity", "eventrelay", "videoapp"])
+@pytest.mark.parametrize("package", ["identity", pytest.param("eventrelay", marks=pytest.mark.long), "videoapp"])
 def test_every_test_of_the_package_passes(package: str) -> None:
     folder = PLATFORM / package
     command = [sys.executable, "-m", "pytest", "-q", f"--rootdir={folder}", str(folder / "tests")]

@@ -77,7 +77,7 @@ jobs:
           retention-days: 90
   tests:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     strategy:
       fail-fast: false
       matrix:
@@ -94,6 +94,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # it downloads Helm
       - run: make ${{ matrix.target }}
       - run: .ci/newer-debian.sh
+        if: ${{ !cancelled() && matrix.target == 'test' }}
+      - run: .ci/installed-wheel.sh
         if: ${{ !cancelled() && matrix.target == 'test' }}
   newest-libraries: # without the lock, as `pipx install` gets them
     if: inputs.everything || github.event.schedule == '17 2 * * 0'
@@ -115,7 +117,7 @@ jobs:
     timeout-minutes: 40
     steps:
       - uses: actions/checkout@v4
-      - run: make chaos-container ROUNDS=1
+      - run: make chaos-container ROUNDS=1 OPTIONS="--set vault.product=vault"
       - run: test -z "$(find reports ! -user "$USER")"
   hosts:
     runs-on: ubuntu-24.04
@@ -181,7 +183,7 @@ jobs:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates curl git make procps python3-venv
       - uses: actions/checkout@v4
       - run: .ci/install-zitadel.sh /opt/zitadel
-      - run: make chaos ZITADEL=/opt/zitadel/zitadel
+      - run: make chaos ZITADEL=/opt/zitadel/zitadel OPTIONS="--set vault.product=vault"
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -203,10 +205,11 @@ jobs:
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
-      - run: sudo --preserve-env=CI make kind
-      - name: Once more, with the cache that the first run left
+      - run: .ci/free-disk.sh
+      - run: sudo --preserve-env=CI KIND_VALUES="--set vault.product=vault" make kind
+      - name: Once more, with OpenBao and the cache that the first run left
         if: ${{ !cancelled() }}
-        run: sudo --preserve-env=CI make kind
+        run: sudo --preserve-env=CI KIND_VALUES="--set vault.product=openbao" make kind
       - uses: actions/upload-artifact@v4
         if: always()
         with:
@@ -218,6 +221,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+      - run: .ci/free-disk.sh
       - run: sudo --preserve-env=CI .ci/nightly.sh cluster
   bitnami:
     runs-on: ubuntu-24.04
@@ -243,13 +247,10 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/nightly.sh vault "$RUNNER_TEMP/vault"
+      - run: .ci/free-disk.sh
       - run: .ci/nightly.sh charts "$RUNNER_TEMP/charts"
       - run: sudo ln -s "$(command -v micromamba)" /usr/local/bin/micromamba # sudo has its own PATH
       - name: Every product must be there, so a skipped test fails
         run: >-
           sudo --preserve-env=CI,CHAOSBLINK_CNPG_MANIFEST
           CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" CHAOSBLINK_NO_SKIPS=tests/described make test-your-platform
-      - name: The platform's own chart with HashiCorp Vault
-        if: ${{ !cancelled() }}
-        run: sudo --preserve-env=CI make packages-kind chaos ROUNDS=2 OPTIONS="--target kind --set vault.product=vault vault-leader-kill"

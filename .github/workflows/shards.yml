@@ -26,13 +26,9 @@ jobs:
       image: debian:12
       options: --init --privileged
     steps:
-      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git make procps python3-venv
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
       - uses: actions/checkout@v4
       - run: .ci/nightly.sh install packages
-      - if: inputs.report == 'vault'
-        uses: mamba-org/setup-micromamba@v2
-      - if: inputs.report == 'vault'
-        run: .ci/nightly.sh vault /opt/vault
       - run: .ci/nightly.sh shard "$REPORT" ${{ matrix.shard }} ${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         if: always()
@@ -51,6 +47,7 @@ jobs:
         shard: ${{ fromJSON(inputs.shards) }}
     steps:
       - uses: actions/checkout@v4
+      - run: .ci/free-disk.sh
       - run: sudo --preserve-env=CI .ci/nightly.sh install packages-kind
       - run: sudo --preserve-env=CI,ROUNDS .ci/nightly.sh shard "$REPORT" ${{ matrix.shard }} ${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4

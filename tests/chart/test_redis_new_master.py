@@ -34,6 +34,8 @@ from tests.chart.redis_set import (
     with_sentinels,
 )
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture
 def servers(tmp_path: Path) -> Iterator[Set]:

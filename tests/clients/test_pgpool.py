@@ -196,6 +196,7 @@ def test_it_reports_which_backends_are_up(pgpool: Server) -> None:
     assert (checked["status"], checked["role"]) == ("up", "primary")
 
 
+@pytest.mark.long
 def test_killed_writers_leave_no_waiting_session_behind_pgpool(pgpool, postgresql, password_file, tmp_path):
     server = Instance("postgresql-0", "postgresql", 0, HERE, postgresql.port, "")
     paths = [PathSpec("postgresql/persistent", 100, 500, connections=2)]

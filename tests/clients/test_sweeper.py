@@ -24,6 +24,8 @@ from chaosblink.waiting import until
 from tests.clients.conftest import HERE, PASSWORD
 from tests.clients.test_pgpool import no_standby
 
+pytestmark = pytest.mark.long
+
 WITHIN = 60
 PATHS = [
     PathSpec("postgresql/persistent", 100, 500, connections=2),

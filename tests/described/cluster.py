@@ -6,11 +6,11 @@ import base64
 import json
 import os
 import secrets
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Any
 
+from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import merged
 from blinkchamber.cluster import chart_names
 from blinkchamber.helm import Helm
@@ -102,8 +102,7 @@ def vault(command: str, stdin: str = "") -> str:
 
 
 def install_vault(folder: Path) -> None:
-    program = shutil.which("vault")
-    assert program, "HashiCorp's `vault` must be on the PATH: .ci/install-vault.sh"
+    program = str(vault_program.chosen({"vault": {"product": "vault"}}))
     assert (CHARTS / "vault").is_dir(), "CHAOSBLINK_CHARTS must name a folder with the chart `vault`"
     build("vault", HASHICORP_VAULT=program)
     kubectl(VAULT, "create", "namespace", VAULT)

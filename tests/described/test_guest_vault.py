@@ -24,6 +24,8 @@ from tests.described.test_check import start
 from tests.described.test_guest_redis import target_of
 from tests.hosts.claims import free_port
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def bao(tmp_path_factory):

@@ -30,6 +30,7 @@ def pair(tmp_path):
         yield running
 
 
+@pytest.mark.long
 def test_a_command_that_kills_the_primary_is_measured_through_the_endpoint(tmp_path, caller):
     caller("PGPROVIDER_TOKEN", "only for the command")  # the suite's own libraries never see PG*
     with managed_services.postgresql() as (entry, script):

@@ -115,6 +115,7 @@ def test_a_round_breaks_the_master_and_reports(machines, file, tmp_path, fault):
     assert not any("chaosblink" in machines.rules(name) for name in machines.addresses)
 
 
+@pytest.mark.long
 def test_a_run_that_is_killed_in_a_partition_leaves_nothing(machines, file):
     victim = support.killed_in_a_partition(
         file, "redis/master", lambda victim: "chaosblink" in machines.rules(victim.place["server"])

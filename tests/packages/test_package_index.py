@@ -21,7 +21,7 @@ from chaosblink import pip_settings
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = next((p.parent for p in (ROOT / ".venv/bin/uv", Path(sys.executable).parent / "uv") if p.exists()), None)
-pytestmark = pytest.mark.skipif(not BIN, reason="tox is not installed here: make .venv/bin/tox")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(not BIN, reason="tox is not installed here: make .venv/bin/tox")]
 SHOWN = "import json, os, runpy; runpy.run_path('toxfile.py'); print(json.dumps(dict(os.environ)))"
 STORE = "/etc/ssl/certs/ca-certificates.crt"
 WITH_STORE = ["unshare", "--map-root-user", "--mount", "sh", "-c", f'mount --bind "$0" {STORE} && exec "$@"']

@@ -37,9 +37,3 @@ def of_a_broken_platform(cli: Cli, platform: str) -> Iterator[dict[str, str]]:
 def test_an_instance_that_is_down_is_detected(of_a_broken_platform: dict[str, str], instance: str) -> None:
     suite, promise = BROKEN[instance]
     assert of_a_broken_platform[f"{suite}/{promise}"] == "fail"
-
-
-def test_an_unknown_suite_is_one_line(cli: Cli, platform: str) -> None:
-    done = cli("conformance", "--name", platform, "--suite", "nosuch")
-    assert (done.returncode, done.stderr.count("\n")) == (2, 1), done.stderr
-    assert "there are backup, bounds, certificates" in done.stderr

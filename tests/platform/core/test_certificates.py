@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.platforms import open_target
+
+pytestmark = pytest.mark.long
 
 
 def test_another_ca_replaces_the_old_one_and_no_server_restarts(platform: str) -> None:

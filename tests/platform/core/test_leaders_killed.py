@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 
 import pytest
@@ -13,8 +12,6 @@ from chaosblink.locations import RUNS
 from tests.platform.conftest import CHAOSBLINK
 
 LEADERS = ("vault-leader-kill", "postgresql-primary-kill", "redis-master-kill")
-JUDGED = ("--slow-machine",) if "CI" in os.environ else ()
-"""A shared machine causes late times, so only lost data and paths that never recover fail there."""
 WITHIN_S = 900
 """Three rounds with two repeats each on a busy machine, and a second run of the same length."""
 
@@ -27,7 +24,7 @@ def test_every_promise_is_kept_while_each_leader_is_killed_once(
     with capfd.disabled():  # show progress and verdicts to the waiting user
         print(flush=True)
         done = subprocess.run(
-            [CHAOSBLINK, "run", "--name", platform, "--rounds=1", "--confirm", *JUDGED, *chosen],
+            [CHAOSBLINK, "run", "--name", platform, "--rounds=1", "--confirm", *chosen],
             timeout=WITHIN_S,
             check=False,
         )

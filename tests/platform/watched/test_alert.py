@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import time
 
+import pytest
+
 from blinkchamber.components.monitoring import Receiver
 from blinkchamber.components.vault import Vault
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
+
+pytestmark = pytest.mark.long
 
 FIRES_S = 100
 """The owner's minute, and what scraping and grouping add."""

@@ -10,6 +10,8 @@ from chaosblink.platforms import open_target
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
 
+pytestmark = pytest.mark.long
+
 
 def truncate(repository: Path) -> None:
     for file in repository.glob("backup/*/2*/bundle/*"):
@@ -17,7 +19,6 @@ def truncate(repository: Path) -> None:
             bundle.truncate(file.stat().st_size // 2)
 
 
-@pytest.mark.long
 def test_a_damaged_repository_fails_the_drill(cli: Cli, platform: str) -> None:
     data = open_target(platform).state / "instances" / "backup-0" / "data"
     whole = cli("restore-drill", "--name", platform)

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from collections import Counter
 
+import pytest
+
 from tests.platform.conftest import Cli, verdicts
+
+pytestmark = pytest.mark.long
 
 SUITES = (
     "backup",
