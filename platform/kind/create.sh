@@ -72,7 +72,8 @@ check_needs() {
 raise_low_limits() {
   local wanted now low=() PATH=$PATH:/usr/sbin:/sbin
   for wanted in fs.inotify.max_user_{instances=512,watches=524288}; do
-    now=$(sysctl -n "${wanted%=*}" 2>/dev/null) && ((now < ${wanted#*=})) || continue
+    now=$(sysctl -n "${wanted%=*}" 2>/dev/null) || continue
+    ((now < ${wanted#*=})) || continue
     sysctl -qw "$wanted" 2>/dev/null || true # some versions exit with 0 although they were refused
     if [[ $(sysctl -n "${wanted%=*}") == "$now" ]]; then
       low+=("$wanted")
