@@ -10,6 +10,7 @@ from typing import Any
 
 from chaosblink.activities import breaking, failing, inject_fault, release
 from chaosblink.arguments import add_activities, convert_calls
+from chaosblink.injection import timed
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.staged import Staging, carry_through
@@ -90,6 +91,21 @@ def pause(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
     return inject_fault("pause", victim, ttl)
 
 
+def pause_briefly(victim: str, ttl: float = TTL_S, seconds: float = 2.0) -> dict[str, Any]:
+    """Freeze every process of the instance `victim` names, and let it resume after `seconds` (0.1 to 60)."""
+    with breaking() as target:
+        return timed.pause_briefly(target, victim, ttl, seconds).report()
+
+
+def lag_then_kill(victim: str, ttl: float = TTL_S, seconds: float = 1.0) -> dict[str, Any]:
+    """Hold back what the leader `victim` sends to its followers, and kill it after `seconds` (0.1 to 60).
+
+    It stays down until `revert`. Returns the kill's effect; fails without a kill if the lag cannot be proven.
+    """
+    with breaking() as target:
+        return timed.lag_then_kill(target, victim, ttl, seconds).report()
+
+
 def isolate(
     victim: str,
     ttl: float = TTL_S,
@@ -113,6 +129,16 @@ def isolate(
 def slow_disk(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
     """Make every flush of `victim` take `ms` (1 to 5000) longer until `revert`."""
     return inject_fault("slow-disk", victim, ttl, ms=ms)
+
+
+def packet_loss(victim: str, ttl: float = TTL_S, percent: int = 10) -> dict[str, Any]:
+    """Drop `percent` (1 to 99) of the packets to and from `victim` until `revert`."""
+    return inject_fault("packet-loss", victim, ttl, percent=percent)
+
+
+def full_disk(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+    """Fail every write of `victim` to its data files with ENOSPC until `revert`."""
+    return inject_fault("full-disk", victim, ttl)
 
 
 def pod_delete(victim: str, ttl: float = TTL_S, force: bool = False) -> dict[str, Any]:

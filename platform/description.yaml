@@ -26,6 +26,11 @@ experiments:
   "*-freeze": *stays_away
   "*-isolate": *stays_away
   "*-one-way": *stays_away
+  "*-lag-kill": *stays_away
+  "*-packet-loss": {hold_for: 15s}
+  # These stalls are shorter than the stores' timeouts, which are set for a quick failover.
+  "*-blip": {configuration: {seconds: 1}}
+  vault-leader-blip: {configuration: {seconds: 0.3}}
   postgresql-primary-isolate: {configuration: {clients: true}}
   vault-leader-isolate: {configuration: {clients: true}}
   vault-standby-kill: {restarts_at_once: false, hold_for: 10s}
@@ -41,6 +46,7 @@ experiments:
 
   # Redis answers before its replica has a write. Where a master stops and may lose nothing, some writers send WAIT.
   redis-master-restart: {redis_wait: true}
+  redis-master-lag-kill: {redis_wait: true}
   redis-master-freeze: {redis_wait: true}
   redis-leader-thaws: {redis_wait: true}
   redis-partition-heals: {redis_wait: true}

@@ -378,11 +378,40 @@ promises:
     bound: 60000
     reason: The whole store is copied, which takes seconds at this size. The rest are the servers' own timeouts.
 
+  # The leader dies while replication lags
+  - id: vault-writes-back-after-lag
+    like: writes-back
+    sentence: Vault accepts writes again within {bound} if its leader is killed while replication lags
+    applies_to: {methods: [lag-kill], components: [vault]}
+    bound: 9000
+    in_cluster: 11000
+    reason: The bound of a kill, plus the second of lag, from whose start the time counts.
+
+  - id: postgresql-writes-back-after-lag
+    like: vault-writes-back-after-lag
+    sentence: Writes to PostgreSQL and logins succeed again within {bound} if its primary is killed while replication lags
+    applies_to: {methods: [lag-kill], components: [postgresql]}
+    arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
+    bound: 13000
+    in_cluster: 16000
+
+  - id: redis-writes-back-after-lag
+    like: vault-writes-back-after-lag
+    sentence: A Redis set accepts writes again within {bound} if its master is killed while replication lags
+    applies_to: {methods: [lag-kill], components: [redis]}
+    bound: 7000
+    in_cluster: 11000
+
+  - id: redis-plain-loss-after-lag
+    like: redis-plain-loss-is-bounded
+    sentence: When a Redis master is killed after lag, only writes without WAIT within {bound} of the lag or the kill are lost
+    applies_to: {methods: [lag-kill], components: [redis]}
+
   # A server keeps running with a bad link, disk or clock
   - id: writes-back-after-a-bad-link-or-disk
     like: writes-back-after-its-end
     sentence: Writes and logins succeed within {bound} after the leader's link or disk works again
-    applies_to: {tags: [leader-impaired], except: [vault-leader-full-disk, vault-leader-clock-jump]}
+    applies_to: {tags: [leader-impaired], except: [freeze, held-until-served, vault-leader-clock-jump]}
     arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
     bound: 10000
     reason: >-
@@ -397,6 +426,30 @@ promises:
     bound: 8000
     reason: A Raft leader that cannot append to its log steps down. The rest is as in vault-writes-back.
 
+  - id: postgresql-writes-back-with-a-full-disk
+    like: postgresql-writes-back
+    sentence: Writes to PostgreSQL and logins succeed again within {bound} after its primary's disk is full
+    applies_to: {methods: [full-disk], components: [postgresql]}
+    arguments: {paths: ["{store}/persistent", "{store}/fresh", login]}
+    reason: A primary that cannot write its log ends. The rest is as in postgresql-writes-back.
+
+  - id: redis-writes-back-with-a-full-disk
+    like: redis-writes-back
+    sentence: A Redis set accepts writes again within {bound} after its master's disk is full
+    applies_to: {methods: [full-disk], components: [redis]}
+    reason: Such a master answers the Sentinels' pings with an error. The rest is as in redis-writes-back.
+
+  - id: leader-does-not-flap
+
+  - id: no-needless-failover
+
+  - id: writes-back-after-a-blip
+    like: writes-back
+    sentence: Writes succeed again within {bound} after the leader stalls for a moment
+    applies_to: {methods: [blip]}
+    bound: 3000
+    reason: The stall lasts up to 1 s, and queued writes end within their deadline of 2 s.
+
   - id: writes-go-on-through-a-clock-jump
     sentence: No write fails when the clock of Vault's leader jumps
     applies_to: {tags: [clock], components: [vault]}
@@ -409,7 +462,7 @@ promises:
   - id: a-working-leader-stays
     like: no-leader-changes
     sentence: A leader that is slow or has the wrong time is not replaced
-    applies_to: {tags: [leader-impaired], except: [postgresql-primary-packet-loss, vault-leader-full-disk]}
+    applies_to: {tags: [leader-impaired], except: [freeze, held-until-served, postgresql-primary-packet-loss, vault-leader-packet-loss]}
     reason: The leader still answers well within every timeout, and a failover would interrupt writes for seconds.
 
   # A storm

@@ -127,6 +127,8 @@ class Server:
     """If it has no data of its own, the store that it serves. Faults in it are judged by writes to that store."""
     elected_by: str = ""
     """The component that decides about its failovers; empty if its own servers do."""
+    leader_runs_ahead: bool = True
+    """Whether the leader's `position` moves on while its followers receive nothing. With Raft, it does not."""
     takes_clock_jumps: bool = False
     """Whether a storm may set its clock ahead. Not if its clock orders events or ends leases."""
     deadline_ms: int = 2000

@@ -12,7 +12,7 @@ from typing import Any
 from chaosblink import plugins
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
 
-OF_AGENTS = ("isolate", "kill", "pause", "slow-disk", "switchover")
+OF_AGENTS = ("full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk", "switchover")
 """Faults that a node's agent injects. `stop` is missing because a kubelet restarts stopped servers."""
 
 
@@ -30,7 +30,13 @@ class Driver:
 
     def refusal(self, name: str) -> str:
         """Return why the target or this machine does not allow a fault; empty if it does."""
+        if needs(name) is Needs.HOSTS:
+            return f"{name} needs a platform file with containers, machines or processes"
         return str(self.target.cannot(name))
+
+    def refusal_for(self, name: str, component: str) -> str:  # noqa: ARG002
+        """Return the same for the servers of one component, which may lack more."""
+        return self.refusal(name)
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:  # noqa: ARG002
         """Return a fault to inject or to undo; FaultError for an unknown name or argument.

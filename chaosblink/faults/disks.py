@@ -5,13 +5,22 @@ strace injects them into the server's system calls, so the machine's own file sy
 
 from __future__ import annotations
 
+import stat
 import time
+from contextlib import suppress
+from itertools import islice
+from pathlib import Path
 
-from chaosblink.faults.effect import Effect, Needs, Victim, instances_of, pairs, whole_number
+from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.platforms import Instance
 from chaosblink.platforms.interface import Breakable
+
+WRITES, FLUSHES = "write,writev,pwrite64,pwritev,pwritev2,fallocate", "fsync,fdatasync"
+NO_FILES = "keeps no file open for writing, so a full disk would not affect it"
+_NEIGHBOURS = 200
+"""The most files of a folder that fail besides the open ones. Each one makes strace slower."""
 
 
 class DiskFault:
@@ -58,4 +67,37 @@ class SlowDisk(DiskFault):
         self._ms = whole_number("slow-disk: ms", ms, 1, 5000)
 
     def _injection(self, _instance: Instance) -> list[str]:
-        return ["fsync,fdatasync", f"delay_enter={self._ms}ms"]
+        return [FLUSHES, f"delay_enter={self._ms}ms"]
+
+
+class NoSpace(DiskFault):
+    """Writes fail with ENOSPC in the files that the server has open, and in those beside them."""
+
+    name = "full-disk"
+
+    def _injection(self, instance: Instance) -> list[str]:
+        opened = {file: pid for pid in self._target.processes(instance) for file in _open_for_writing(pid)}
+        if not opened:
+            raise FaultError(f"{instance.name} {NO_FILES}")
+        files = set(opened)
+        for folder, pid in {file.parent: pid for file, pid in opened.items()}.items():
+            with suppress(OSError):
+                beside = (each for each in Path(f"/proc/{pid}/root{folder}").iterdir() if each.is_file())
+                files.update(folder / each.name for each in islice(beside, _NEIGHBOURS))
+        return [WRITES, "error=ENOSPC", "", *map(str, sorted(files))]
+
+
+def _open_for_writing(pid: int) -> list[Path]:
+    """Return a process's files under the paths that it sees, without its standard streams and shared memory."""
+    found = []
+    with suppress(OSError):  # it may end, or close a file, at any moment
+        for link in Path(f"/proc/{pid}/fd").iterdir():
+            with suppress(OSError):
+                if (
+                    int(link.name) > 2
+                    and link.lstat().st_mode & stat.S_IWUSR
+                    and link.is_file()
+                    and link.stat().st_nlink
+                ):
+                    found.append(link.readlink())
+    return [file for file in found if file.is_absolute() and file.parts[1] not in ("dev", "proc", "sys")]

@@ -67,6 +67,8 @@ class Needs(Enum):
     CLUSTER = auto()
     WHOLE_NODE = auto()
     """A node of a cluster, with everything that runs on it."""
+    HOSTS = auto()
+    """The containers, machines or processes of a platform file."""
 
 
 class Fault(Protocol):

@@ -10,15 +10,17 @@ import os
 import secrets
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
 from chaosblink import faults
-from chaosblink.faults.effect import Effect, Fault, FaultError, Victim, bracket
+from chaosblink.faults import disks
+from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, whole_number
 from chaosblink.faults.isolate import first_drop
+from chaosblink.faults.links import NOT_CONNECTED
 from chaosblink.faults.switchover import ByCommand
 from chaosblink.injection import after_start, journal
 from chaosblink.injection.at_endpoint import Failover
@@ -27,6 +29,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.holding import HOLDER
 from chaosblink.platforms.hosts import lifelines, other_servers, reach, rules
 from chaosblink.platforms.hosts.client_side import ClientSide
+from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.process import own_network_id
 from chaosblink.platforms.hosts.server import HostedServer
 from chaosblink.platforms.hosts.shell import Failed, Shell, assigned, script
@@ -36,7 +39,9 @@ from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import Timeout, until
 
 EFFECT_S = 15.0
-"""Seconds for a signal to act, and for a partition to drop its first packet."""
+"""Seconds for a signal to act."""
+_PROOF_S = 30.0
+"""Seconds for an effect that needs traffic, such as a lost packet or a failed write."""
 SHUTDOWN_S = 120.0
 """More than systemd's default of 90 s for an orderly shutdown."""
 UNDOING_S = 150.0
@@ -56,12 +61,41 @@ class Hit(NamedTuple):
 
 
 class HostedFault:
-    """What all these faults share. A victim's `place` holds everything that undoing needs, even without the file."""
+    """A fault of containers, machines and processes. A plug-in's subclass needs only a `name` and a `script`.
 
+    A victim's `place` holds everything that undoing needs, even without the file.
+    """
+
+    needs = Needs.HOSTS
     name: str
+    script = ""
+    """Shell text for the victim's host. It defines functions whose names end in the fault's, with `_` for `-`.
+
+    `inject_NAME` starts the fault, and `undo_NAME` ends it. `proof_NAME` prints evidence once there is an effect, and
+    `left_NAME` prints a line for each trace. `lacks_NAME` is optional, and prints what the host lacks for the fault.
+    """
+    builds_on = ""
+    """`kill`, `stop`, `pause` or `isolate`, if the servers must allow that for this fault."""
+    _suffix = ""
+    """Another ending of the functions' names, for faults that share a script."""
 
     def __init__(self, target: HostsTarget) -> None:
         self._target, self.ttl = target, 1.0
+
+    @classmethod
+    def refusal(cls, server: HostedServer) -> str:
+        """Return what a server or its host lacks for this fault; empty if nothing."""
+        lacks = f"lacks_{cls._ending()}"
+        what = cls.script and server.shell.run(f"{cls.script}\nif has {lacks}; then {lacks} || :; fi")
+        return what and f"{cls.name} of {server.name} needs {what}"
+
+    @classmethod
+    def _ending(cls) -> str:
+        return cls._suffix or cls.name.replace("-", "_")
+
+    def variables(self) -> dict[str, object]:
+        """Return the variables that the script needs, such as the fault's arguments."""
+        return {}
 
     def victims(self, selector: str, seed: int | None = None) -> list[Victim]:
         """Return the selected instances' current lives, in order of name; PlatformError if one is down."""
@@ -72,7 +106,9 @@ class HostedFault:
         server = self._target.server(instance)
         if (life := server.lifetime()) is None:
             raise FaultError(f"{instance.name} is already down, or the file does not find it: {server.described()}")
-        if why := other_servers.refusal(self._target, instance.name, self.name):
+        if why := other_servers.refusal(self._target, instance.name, self.builds_on or self.name) or self.refusal(
+            server
+        ):
             raise FaultError(why)
         place = {"component": instance.component, "server": server.name, "entry": server.entry}
         return Victim(instance.name, life.pid, life.started, {}, place | {"token": secrets.token_hex(4)})
@@ -109,7 +145,10 @@ class HostedFault:
         shell.run("aim")
 
     def _hit(self, victim: Victim, shell: Shell) -> Hit:
-        raise NotImplementedError
+        sent, _ = _timed(shell, f"inject_{self._ending()}")
+        shown = f"it has an effect on {victim.instance}"
+        evidence = until(lambda: shell.run(f"proof_{self._ending()} || :"), _PROOF_S, shown, every=0.1)
+        return Hit(sent, time.monotonic_ns(), {"evidence": after_start.discreet(evidence, self._target)})
 
     def _armed(self, victim: Victim, connections: ExitStack) -> Shell:
         server, own = _server(victim), self._definitions(victim)
@@ -131,13 +170,14 @@ class HostedFault:
         return "\n".join(lines)
 
     def _definitions(self, victim: Victim) -> str:
-        return assigned(token=victim.place["token"], fault=self.name)
+        own = {"token": victim.place["token"], "fault": self._ending()}
+        return f"{assigned(**self.variables() | own)}{self.script}\n"
 
 
 class Kill(HostedFault):
     """SIGKILL for every process of the server."""
 
-    name = "kill"
+    name = builds_on = "kill"
 
     def __init__(self, target: HostsTarget, stays_down: bool = False) -> None:
         """Without `stays_down`, the server is started again as soon as its death is proven."""
@@ -188,7 +228,7 @@ class Kill(HostedFault):
 class Stop(Kill):
     """An orderly shutdown. It takes effect at some moment between the request and the server's end."""
 
-    name = "stop"
+    name = builds_on = "stop"
 
     def __init__(self, target: HostsTarget) -> None:
         super().__init__(target, stays_down=True)
@@ -202,7 +242,7 @@ class Stop(Kill):
 class Pause(HostedFault):
     """A container is paused, and other servers' processes get SIGSTOP."""
 
-    name = "pause"
+    name = builds_on = "pause"
 
     def _hit(self, victim: Victim, shell: Shell) -> Hit:
         earliest, latest = _timed(shell, "freeze")
@@ -210,10 +250,30 @@ class Pause(HostedFault):
         return Hit(earliest, latest, {"frozen_at": earliest})
 
 
-class Isolate(HostedFault):
+class _FirewallFault(HostedFault):
+    """A fault made of firewall rules. Its victim's `place` has the way into the `network`."""
+
+    def _definitions(self, victim: Victim) -> str:
+        variables = super()._definitions(victim) + assigned(**victim.place["network"])
+        return variables + assigned(firewall=variables + script("firewall")) + script("partition")
+
+    def _load(self, victim: Victim, shell: Shell, variables: dict[str, str]) -> None:
+        """Bring the shell into the victim's network, where `cut_off` then applies the rules."""
+        if isinstance(_server(victim), Container):
+            shell.enter("in_network")
+        shell.run(f'{self._definitions(victim)}{assigned(**variables)}eval "$firewall"')
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        is_machine = victim.place["network"].get("cuts") == "machine"
+        sent = _cut_on_trial(shell) if is_machine else _timed(shell, "cut_off")[0]
+        proof = first_drop(victim.instance, lambda: int(shell.run("dropped")), sent, _PROOF_S, every=0.01)
+        return Hit(proof["first_drop_after"], proof["first_drop_before"], proof)
+
+
+class Isolate(_FirewallFault):
     """A partition, proven by the connections that it ends. It lasts only while the run still reaches the machine."""
 
-    name = "isolate"
+    name = builds_on = "isolate"
 
     def __init__(self, target: HostsTarget, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
         """`clients=False`: the run's clients, and the file's proxies and applications, still reach the victim."""
@@ -232,10 +292,6 @@ class Isolate(HostedFault):
         effect = super().inject(victims)
         return replace(effect, proof=effect.proof | self._cut | {"cut": effect.t0})
 
-    def _definitions(self, victim: Victim) -> str:
-        variables = super()._definitions(victim) + assigned(**victim.place["network"])
-        return variables + assigned(firewall=variables + script("firewall")) + script("partition")
-
     def _prepare(self, victim: Victim, shell: Shell) -> None:
         cuts = victim.place["network"].get("cuts")
         has_clients = not self._cut["clients"] and any(
@@ -247,16 +303,11 @@ class Isolate(HostedFault):
         group = f"{cut.server.mount}/{cut.server.path}" if isinstance(cut, rules.ProcessCut) else ""
         proof = PartitionProof(self._target, victim.instance, self._cut["clients"], spared, group, side)
         self._proofs[victim.instance] = proof
-        if not cuts:
-            shell.enter("in_network")
-        shell.run(f'{self._definitions(victim)}{assigned(**cut.variables())}eval "$firewall"')
+        self._load(victim, shell, cut.variables())
 
     def _hit(self, victim: Victim, shell: Shell) -> Hit:
-        is_machine = victim.place["network"].get("cuts") == "machine"
-        sent = _cut_on_trial(shell) if is_machine else _timed(shell, "cut_off")[0]
-        proof = first_drop(victim.instance, lambda: int(shell.run("dropped")), sent, EFFECT_S, every=0.01)
-        shown = self._proofs[victim.instance].shown()
-        return Hit(proof["first_drop_after"], proof["first_drop_before"], proof | shown)
+        hit = super()._hit(victim, shell)
+        return hit._replace(proof=hit.proof | self._proofs[victim.instance].shown())
 
     def _network_cut(self, victim: Victim, shell: Shell, side: ClientSide | None) -> rules.NetworkCut:
         instance, network = self._instance(victim), victim.place["network"]
@@ -318,27 +369,148 @@ class Isolate(HostedFault):
         return next(each for each in self._target.instances() if each.name == victim.instance)
 
 
+class _PacketLoss(Isolate):
+    """The rules of a partition, for a random share of the packets."""
+
+    name = "packet-loss"
+
+    def __init__(self, target: HostsTarget, percent: int = 10) -> None:
+        super().__init__(target)
+        self._percent = whole_number("packet-loss: percent", percent, 1, 99)
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        cut: rules.ProcessCut | rules.NetworkCut
+        if victim.place["network"].get("cuts") == "processes":
+            cut = replace(self._process_cut(victim, shell, None), percent=self._percent)
+        else:  # the server keeps its floating address
+            cut = replace(self._network_cut(victim, shell, None), percent=self._percent, outer=())
+        self._load(victim, shell, cut.variables())
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        return _FirewallFault._hit(self, victim, shell)
+
+
+class _Lag(_FirewallFault):
+    """Nothing that a leader sends on its open connections to its followers arrives. All other traffic goes on."""
+
+    name = "lag"
+
+    def __init__(self, target: HostsTarget, followers: Collection[str]) -> None:
+        super().__init__(target)
+        self._followers = followers
+
+    @classmethod
+    def refusal(cls, server: HostedServer) -> str:
+        try:
+            if not (why := server.cannot("isolate")) and server.lifetime():
+                server.network()
+        except PlatformError as error:
+            why = str(error)
+        if not why and not isinstance(server, Container) and not server.shell.succeeds("has ss"):
+            why = f"lag needs ss on {server.host}"
+        return _reworded(why, "isolate", cls.name)
+
+    def victim(self, instance: Instance) -> Victim:
+        found = super().victim(instance)
+        return replace(found, place=found.place | {"network": self._target.server(instance).network()})
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        followers = [self._target.servers[name][1] for name in self._followers]
+        if not (held := reach.connections_between(_server(victim), victim.place["network"], followers)):
+            raise FaultError(f"{victim.instance} {NOT_CONNECTED}")
+        self._load(victim, shell, rules.ConnectionCut(victim.place["token"], held).variables())
+
+
+class _DiskFault(HostedFault):
+    """strace changes the server's system calls. The undo starts a server that has ended because of that."""
+
+    builds_on, script, _suffix = "kill", script("disk"), "disk"
+    _files = ":"
+    """The command that prints the files whose calls are hit; without any, all are."""
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:  # noqa: ARG002
+        shell.run(f'aim && note_dependants && {self._files} >"$(folder)/files"')
+
+    def _undo(self, victim: Victim) -> None:
+        life = _server(victim).lifetime()
+        with nullcontext() if life and life.pid == victim.pid else after_start.helped(self._target, victim):
+            super()._undo(victim)
+            self._target.relocate(victim.instance)
+
+
+class _FullDisk(_DiskFault):
+    name, _files = "full-disk", "data_files"
+
+    def variables(self) -> dict[str, object]:
+        return {"calls": disks.WRITES, "injection": "error=ENOSPC"}
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        super()._prepare(victim, shell)
+        if not shell.succeeds('[ -s "$(folder)/files" ]'):  # its sockets would fail too
+            raise FaultError(f"{victim.instance} {disks.NO_FILES}")
+
+
+class _SlowDisk(_DiskFault):
+    name = "slow-disk"
+
+    def __init__(self, target: HostsTarget, ms: int = 100) -> None:
+        super().__init__(target)
+        self._ms = whole_number("slow-disk: ms", ms, 1, 5000)
+
+    def variables(self) -> dict[str, object]:
+        return {"calls": disks.FLUSHES, "injection": f"delay_enter={1000 * self._ms}"}
+
+
 class Switchover(ByCommand, HostedFault):
     """The entry's `hand_over` command. It needs no timer, because nothing needs undoing."""
 
     name = "switchover"
 
 
-FAULTS: dict[str, type[HostedFault]] = {each.name: each for each in (Kill, Stop, Pause, Isolate, Switchover)}
+FAULTS: dict[str, type[HostedFault]] = {
+    each.name: each for each in (Kill, Stop, Pause, Isolate, _PacketLoss, _Lag, _FullDisk, _SlowDisk, Switchover)
+}
+"""The engine's own. A plug-in names its subclass in the entry point `chaosblink.faults`."""
 
 
 class HostsDriver(faults.Driver):
     """Makes the faults of servers outside a cluster."""
 
+    def refusal(self, name: str) -> str:
+        if self.target.parts.managed or (kind := _class_of(name)) is None:
+            return str(self.target.cannot(name))
+        return kind.builds_on and _reworded(self.target.cannot(kind.builds_on), kind.builds_on, name)
+
+    def refusal_for(self, name: str, component: str) -> str:
+        if (why := self.refusal(name)) or (kind := _class_of(name)) is None:
+            return why
+        servers = [server for of, server in self.target.servers.values() if of == component]
+        return next(filter(None, map(kind.refusal, servers)), "")
+
+    def warnings(self) -> list[str]:
+        """Return why any fault of this place is impossible for the stores."""
+        stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
+        names = filter(_class_of, dict.fromkeys([*FAULTS, *faults.names()]))
+        return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
+
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
         if name == FAILOVER and self.target.parts.managed:
             return faults.made(name, Failover, self.target, arguments)
-        if name not in FAULTS:
+        if (kind := _class_of(name)) is None:
             raise FaultError(self.target.cannot(name))
-        fault = faults.made(name, FAULTS[name], self.target, arguments)
+        fault = faults.made(name, kind, self.target, arguments)
         assert isinstance(fault, HostedFault)
         fault.ttl = ttl
         return fault
+
+
+def _class_of(name: str) -> type[HostedFault] | None:
+    return FAULTS.get(name) or (faults.class_of(name) if faults.needs(name) is Needs.HOSTS else None)
+
+
+def _reworded(why: str, basic: str, name: str) -> str:
+    """Return the refusal of a basic fault as that of a fault that builds on it."""
+    return name + why.removeprefix(basic) if why.startswith(basic) else why
 
 
 def _server(victim: Victim) -> HostedServer:

@@ -50,7 +50,7 @@ promises:
     sentence: Once a new leader has accepted a write, the old leader accepts no more
     case_name: Nothing is acknowledged by an old leader after the new leader's first acknowledgement
     component: "{component}"
-    applies_to: {tags: [leader-goes-once, leader-returns, leader-untouched, ended-at-a-stage]}
+    applies_to: {tags: [leader-goes-once, leader-returns, leader-impaired, leader-untouched, ended-at-a-stage]}
     needs: {names_servers: true}
     checker: single_leader
     bound: 0
@@ -103,6 +103,19 @@ promises:
     bound: 0
     unit: leader changes
     reason: A failover interrupts writes for seconds. One without a cause is a defect of the failover itself.
+
+  - id: no-needless-failover
+    like: no-leader-changes
+    sentence: A leader that stalls for a moment is not replaced
+    applies_to: {methods: [blip]}
+    reason: A short timeout ends a real outage sooner, but must not turn every brief stall into a failover.
+
+  - id: leader-does-not-flap
+    like: no-leader-changes
+    sentence: A bad link or a full disk causes at most one leader change
+    applies_to: {methods: [packet-loss, full-disk]}
+    bound: 1
+    reason: It may be right to replace such a leader. If the lead keeps moving, each change interrupts writes again.
 
   - id: one-leader-at-a-time-after-two
     like: one-leader-acknowledges

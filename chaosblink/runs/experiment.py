@@ -37,7 +37,7 @@ STORM_IS_LOCAL = "a storm needs a local platform"
 ANY_STATE = {"title": "The platform may be in any state", "probes": []}
 """The steady state of an experiment that has none and does not use our control."""
 _OF_BLINKCHAMBER = re.compile(
-    "clock_jump|delay|disk_loss|full_disk|injector_down|kill_mid_batch|node_(isolate|kill|pause)|packet_loss|"
+    "clock_jump|delay|disk_loss|injector_down|kill_mid_batch|node_(isolate|kill|pause)|"
     "replace_ca|scale|token_revoke|upgrade"
 )
 """The actions that its plug-in adds. The manual lists them, so users of the engine alone try them too."""
@@ -55,7 +55,7 @@ class Experiment:
     component: str = ""
     """The component under fault: the first tag that names one, or else the first action's victim."""
     faults: frozenset[str] = frozenset()
-    """The action `pod_delete` injects `pod-delete`, `kill_mid_batch` injects `kill`."""
+    """The action `pod_delete` injects `pod-delete`, `kill_mid_batch` injects `kill`, and `lag_then_kill` both."""
     set_number: int = 0
     """The set that the first action hits, 0 if the plan chooses it."""
     seconds: int = 0
@@ -191,7 +191,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         for each in our_actions
         if each["func"] == "staged"
     ]
-    injected = {each["func"].replace("_", "-") for each in our_actions if each["func"] != "staged"}
+    injected = {name for each in our_actions for name in each["func"].replace("_", "-").split("-then-")} - {"staged"}
     injected |= {fault for each in stagings for fault in (each.fault, each.then) if fault != REVERT}
     extensions = kinds.extension(content)
     also_used = tuple(map(str, extensions.get("also_used", ())))

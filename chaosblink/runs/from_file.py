@@ -14,15 +14,17 @@ from pathlib import Path
 import click
 
 from chaosblink import components
+from chaosblink.components.other_servers import SERVERS
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import TTL_S
+from chaosblink.injection.on_hosts import HostsDriver
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.judgement.recorded_run import WORDS
 from chaosblink.platforms import in_cluster, open_target, platform_file
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts import consent
-from chaosblink.platforms.hosts.target import POSSIBLE, HostsTarget
+from chaosblink.platforms.hosts.target import HostsTarget
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.platform_file import Parts, seconds
 from chaosblink.report.earlier import Earlier
@@ -49,7 +51,7 @@ AROUND_FAULT_S = 60
 def table(file: Path, everything: bool = True) -> str:
     """Return each experiment with what happens in it and the right that it needs, or with why it cannot be run.
 
-    Without `everything`, one line stands for all that cannot be run.
+    Without `everything`, one line stands for all that cannot be run. With it, one stands for absent components.
     """
     parts = platform_file.read(file)
     target = None if parts.in_cluster else HostsTarget.of(file, usable(parts))
@@ -58,10 +60,14 @@ def table(file: Path, everything: bool = True) -> str:
         {each.name: " ".join([each.title, *_notes(each, parts)]) for each in offered.possible},
         offered.refusals,
     )
-    rows |= rest if everything else {}
+    absent = {each.name: each.component for each in offered.experiments if each.component not in (*parts, SERVERS)}
+    rows |= {name: why for name, why in rest.items() if everything and name not in absent}
     lines = [f"{name:{max(map(len, rows))}}  {text}" for name, text in rows.items()]
     if rest and not everything:
         lines.append(f"{len(rest)} more cannot be run with this file; add --all to see why")
+    elif left_out := [absent[name] for name in rest if name in absent]:
+        kinds = ", ".join(sorted(set(filter(None, left_out))))
+        lines.append(f"{len(left_out)} more are for components that the platform file lacks: {kinds}")
     return "\n".join(lines)
 
 
@@ -115,7 +121,7 @@ def check(name: str, file: Path, progress: Progress) -> int:
         with scratch.renewed(target), target.hold():
             preflight.tried(target, progress, _length_s(default, target.parts, rounds=1))
         if not parts.in_cluster:
-            for why in dict.fromkeys(filter(None, map(target.cannot, POSSIBLE))):
+            for why in HostsDriver(target).warnings():
                 progress(f"warning: {why}")
     return 0
 

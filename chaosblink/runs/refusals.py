@@ -90,7 +90,8 @@ def of_place(chosen: Experiment, target: Target) -> str:
 
 def of_faults(chosen: Experiment, target: Target) -> str:
     """Return why the platform does not allow the experiment's faults."""
-    return "; ".join(dict.fromkeys(filter(None, (faults.refusal(fault, target) for fault in sorted(chosen.faults)))))
+    reasons = (faults.driver_of(target).refusal_for(fault, chosen.component) for fault in sorted(chosen.faults))
+    return "; ".join(dict.fromkeys(filter(None, reasons)))
 
 
 def _of_restart(chosen: Experiment, target: Target) -> str:

@@ -90,7 +90,10 @@ def patient_paths(spec: Spec) -> list[PathSpec]:
 
 def left_out(target: Target) -> dict[str, str]:
     """Return the faults that this platform does not allow, and why."""
-    return {name: why for name, _ in KINDS if (why := faults.refusal(name, target))}
+    # A disk fault fails on a store that keeps its data in memory, and a seed must give the same waves in every release.
+    spared = {"hosts": ("packet-loss", "slow-disk", "full-disk"), "kubernetes": ("packet-loss", "full-disk")}
+    own = dict.fromkeys(spared.get(target.kind, ()), "on your servers, it runs only as an experiment of its own")
+    return {name: why for name, _ in KINDS if (why := own.get(name) or faults.refusal(name, target))}
 
 
 def draw(seed: int, seconds: int, without: dict[str, str], victims: Victims | None = None) -> list[Wave]:

@@ -42,9 +42,8 @@ def test_it_has_what_a_round_needs(one: Experiment) -> None:
     assert one.faults <= {*faults.names()}
     assert one.faults or one.storm_s
     local_servers = {*one.tags} & {"backup", "volume"}
-    assert one.needs_local == bool(
-        one.storm_s or one.staging or one.faults & {"disk-loss", *IN_NAMESPACES} or local_servers
-    )
+    local_faults = {"disk-loss", *IN_NAMESPACES} - {"full-disk", "lag", "packet-loss"}
+    assert one.needs_local == bool(one.storm_s or one.staging or one.faults & local_faults or local_servers)
 
 
 @each
@@ -70,6 +69,7 @@ def test_exactly_the_experiments_in_the_kubernetes_folder_need_a_cluster(one: Ex
 def test_writers_wait_for_the_replica_only_where_a_master_stops_and_may_lose_nothing() -> None:
     staged = {one.name for one in EVERY if one.staging and one.component == "redis"}
     stops = {"redis-master-kill", "redis-master-restart", "redis-master-freeze", "redis-lone-master-dies"}
+    stops.add("redis-master-lag-kill")
     assert {one.name for one in EVERY if one.redis_wait} == stops | staged | {"redis-old-master-returns"}
 
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import psutil
 import yaml
 
+from chaosblink import faults
 from chaosblink.injection import driver, journal
 from chaosblink.injection.injection import carry_out
 from chaosblink.judgement import promises, verdicts
@@ -22,6 +23,13 @@ from chaosblink.waiting import until
 CHAOSBLINK = Path(sys.executable).with_name("chaosblink")
 TTL_S = 25
 """Seconds in which a run on a busy machine must start its guardian, prove a partition and be killed."""
+IMPAIRMENTS = {
+    "lag": ("lag_then_kill", {"seconds": 60}),
+    "packet-loss": ("packet_loss", {"percent": 2}),
+    "slow-disk": ("slow_disk", {}),
+    "full-disk": ("full_disk", {}),
+}
+"""For each fault, an action that keeps it up, and its arguments."""
 
 
 def call(*words, **options):
@@ -46,7 +54,7 @@ def in_use(file):
 
 def inject(target, fault, selector, ttl=120, **arguments):
     """Inject a fault without a guardian, so that only its timer or the test can undo it."""
-    assert not target.cannot(fault)
+    assert not faults.refusal(fault, target)
     victims = driver.of(target, fault, arguments, ttl).victims(selector)
     return carry_out(target, journal.plan(target, fault, arguments, selector, victims, ttl), arm=lambda _: None)
 
@@ -91,12 +99,16 @@ def holds(folder, secret):
 
 
 def killed_in_a_partition(file, selector, is_cut_off):
-    """Send SIGKILL to a run, its guardian and all their children during a partition; return the fault's victim."""
-    arguments = {"victim": selector, "ttl": TTL_S}
-    provider = {"type": "python", "module": "chaosblink.actions", "func": "isolate", "arguments": arguments}
-    method = [{"type": "action", "name": "cut off", "provider": provider, "pauses": {"after": 300}}]
+    return killed_in_a_fault(file, selector, is_cut_off, "isolate", {})
+
+
+def killed_in_a_fault(file, selector, is_active, action, more):
+    """Send SIGKILL to a run, its guardian and all their children during a fault; return its victim."""
+    arguments = {"victim": selector, "ttl": TTL_S, **more}
+    provider = {"type": "python", "module": "chaosblink.actions", "func": action, "arguments": arguments}
+    method = [{"type": "action", "name": action, "provider": provider, "pauses": {"after": 300}}]
     own = file.with_name("cut.json")
-    own.write_text(json.dumps({"title": "Cut off", "description": "For long.", "method": method}))
+    own.write_text(json.dumps({"title": action, "description": "For long.", "method": method}))
     state, log = HostsTarget.of(file, platform_file.read(file)), file.with_name("killed.log")
     with log.open("w") as output:
         words = [CHAOSBLINK, "run", "--platform", file, "--yes", own, "--rounds", "1"]
@@ -107,8 +119,9 @@ def killed_in_a_partition(file, selector, is_cut_off):
         return [place for place in journal.open_faults(state) if journal.load(place).status == "injected"]
 
     try:
-        [place] = until(proven, 180, "the partition is proven", every=0.2)
-        guardians = [each for each in psutil.process_iter(["cmdline"]) if str(place) in (each.info["cmdline"] or ())]
+        [place] = until(proven, 180, "the fault is proven", every=0.2)
+        entries = set(map(str, journal.open_faults(state)))
+        guardians = [each for each in psutil.process_iter(["cmdline"]) if entries & {*(each.info["cmdline"] or ())}]
         assert guardians
         for process in [*guardians, run, *run.children(recursive=True)]:
             with suppress(ProcessLookupError):
@@ -117,9 +130,9 @@ def killed_in_a_partition(file, selector, is_cut_off):
         run.terminate()
         run.wait()
     [victim] = journal.load(place).victims
-    assert is_cut_off(victim)
-    until(lambda: not timer_of(victim).exists(), TTL_S + 30, "the timer has undone the partition", every=0.5)
-    assert not is_cut_off(victim)
+    assert is_active(victim)
+    until(lambda: not timer_of(victim).exists(), TTL_S + 30, "the timer has undone the fault", every=0.5)
+    assert not is_active(victim)
     assert journal.load(place).open, "nothing on the run's side has undone it"
     back = chaosblink("rollback", "--platform", file)
     assert back.returncode == 0, back.stderr

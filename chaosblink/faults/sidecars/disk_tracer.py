@@ -1,6 +1,7 @@
-"""`disk_tracer.py NAMESPACE CALLS INJECTION [FOLDER]` keeps strace attached to the processes of a network namespace.
+"""`disk_tracer.py NAMESPACE CALLS INJECTION [FOLDER [FILE...]]` keeps strace attached to a network namespace.
 
 strace delays or fails the system calls; with FOLDER, only those on the files that are in it when strace attaches.
+Each FILE is a further path, as the processes see it.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ def report(lines: Iterable[str], reported: threading.Event) -> None:
             print("ok", hit[1], flush=True)
 
 
-def main(namespace: str, calls: str, injection: str, folder: str = "") -> None:
+def main(namespace: str, calls: str, injection: str, folder: str = "", *named: str) -> None:
     """Attach until SIGTERM arrives, and again whenever a process is not traced."""
     inode, reported = int(namespace), threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
@@ -55,7 +56,7 @@ def main(namespace: str, calls: str, injection: str, folder: str = "") -> None:
     command += [f"--trace={calls}", f"--inject={calls}:{injection}"]
     while True:
         files = [folder, *(file for file in Path(folder).rglob("*") if not file.is_symlink())] if folder else []
-        chosen = [*(f"-P{file}" for file in files), *(f"-p{pid}" for pid in members(inode))]
+        chosen = [*(f"-P{file}" for file in (*files, *named)), *(f"-p{pid}" for pid in members(inode))]
         strace = subprocess.Popen([*command, *chosen], stderr=subprocess.PIPE, text=True, errors="replace")
         try:
             threading.Thread(target=report, args=(strace.stderr, reported), daemon=True).start()

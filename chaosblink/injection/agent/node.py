@@ -233,6 +233,11 @@ class Node(Subjects[Pod]):
         network = self._network(instance)
         return None if network is None else self._partition.dropped(network)
 
+    def nft(self, instance: Instance, script: str) -> str:
+        """Run nft in the pod's network and return its output; do nothing if the pod is gone."""
+        network = self._network(instance)
+        return "" if network is None else self._partition.nft(network, script)
+
     def reached_by(self, instance: Instance) -> list[str]:
         """Return the peers that answer the pod, and the API if it does."""
         return self._partition.reached(self._entered(instance), self.peers | self._api)

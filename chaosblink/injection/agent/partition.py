@@ -76,6 +76,12 @@ class Partition:
         if not _is_own(network):
             _remove_tables(network, TABLE, KNOCKS)
 
+    def nft(self, network: Network, script: str) -> str:
+        """Run nft in the pod's network and return its output. The node's own network is only read."""
+        if _is_own(network) and not script.startswith("list "):
+            raise PlatformError("the victim uses its node's network, so the whole node would lose packets")
+        return _nft(network, ["-f", "-"], script)
+
     def dropped(self, network: Network) -> int | None:
         try:
             said = json.loads(_nft(network, ["-j", "list", "table", *TABLE.split()]))["nftables"]

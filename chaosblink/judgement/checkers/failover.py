@@ -160,10 +160,13 @@ def leader_stays(recorded: Round, bound: float) -> Finding:
         changes += [f"{before} to {after}" for before, after in pairwise(led) if after != before]
         gaps += filter(None, [_open_end(recorded, group)])
     if len(changes) > bound:
-        return Finding("fail", len(changes), f"the leader changed, but the fault hit another server: {names(changes)}")
+        was_hit = changes[0].partition(" to ")[0] in recorded.settings.get("victims", [])
+        what = "the leader changed" if was_hit else "the leader changed, but the fault hit another server"
+        return Finding("fail", len(changes), f"{what}: {names(changes)}")
     if gaps or not stores:
         return unknown("; ".join(gaps) or f"no role of {recorded.led} was recorded")
-    return Finding("pass", len(changes), f"no leader changed ({len(stores)} checked)")
+    said = f"the leader changed: {names(changes)}" if changes else f"no leader changed ({len(stores)} checked)"
+    return Finding("pass", len(changes), said)
 
 
 @checks(TIMELINE, T0, timing=True)

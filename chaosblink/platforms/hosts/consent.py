@@ -40,6 +40,8 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0) -> None:
     )
     click.echo(f"Runs with this file {faults}, which can lose data:")
     click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
+    if not target.parts.managed:
+        click.echo("Some experiments drop a server's packets, or fail or delay its disk writes with the host's strace.")
     if CONTAINERS in places or any("unit" in part.written for part in target.parts.values()):
         click.echo(DEPENDANTS)
     if ttl_s and not target.parts.managed:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.hosts import lifelines
 from chaosblink.platforms.hosts.engine import ADDRESSES, Container, of_networks
-from chaosblink.platforms.hosts.rules import End
+from chaosblink.platforms.hosts.rules import End, sockets
 from chaosblink.platforms.hosts.server import HostedServer
 
 LISTENS = "0A"
@@ -124,6 +124,32 @@ def published_ways(source: Station, to: Station, connected: set[End], others: li
     if isinstance(source.server, Container):  # its loopback is its own
         ends = [end for end in ends if _leads_out(end.address)]
     return [Way(source.instance.name, to.instance.name, end) for end in sorted(ends)]
+
+
+def connections_between(
+    server: HostedServer, network: dict[str, str], peers: list[HostedServer]
+) -> list[tuple[End, End]]:
+    """Return the near and the far end of each open connection between a server and its peers.
+
+    A container is known by its addresses. A process shares them with other programs, and is known by its sockets.
+    """
+    if isinstance(server, Container):
+        inspected = [each.inspected() for each in peers if isinstance(each, Container)]
+        addresses = {address for each in inspected for address in of_networks(each, *ADDRESSES)}
+        found = established(server.in_network(network, "cat /proc/net/tcp*"))
+        return [(near, far) for near, far in found if far.address in addresses]
+    return sorted(_connections_of(server) & {(far, near) for each in peers for near, far in _connections_of(each)})
+
+
+def _connections_of(server: HostedServer) -> set[tuple[End, End]]:
+    pids = {*map(int, server.shell.run("all_pids").split())}
+    return {(each.local, each.peer) for each in sockets(server.shell.run("ss -Htnp 2>/dev/null")) if each.pids & pids}
+
+
+def established(table: str) -> list[tuple[End, End]]:
+    """Return the near and the far end of each open connection in the text of /proc/net/tcp and tcp6."""
+    rows = (line.split() for line in table.splitlines())
+    return [(_end(row[1]), _end(row[2])) for row in rows if row[3:4] == ["01"]]
 
 
 def _usual(source: Station, to: Station) -> Iterator[End]:

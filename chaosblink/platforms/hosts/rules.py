@@ -76,6 +76,8 @@ class NetworkCut:
     announced: Sequence[str] = ()
     for_proxies: Sequence[Opening] = ()
     """The ways in of the file's proxies and applications, which include their health checks."""
+    percent: int = 100
+    """The share of the other packets that is dropped."""
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
@@ -107,6 +109,7 @@ class NetworkCut:
             yield from ("ip daddr 127.0.0.0/8 accept", "ip6 daddr ::1 accept")
         yield f"icmpv6 type {_set(UPKEEP)} accept"
         yield from (f"{each.for_nft(way)} accept" for each in self._openings())
+        yield from _passing(self.percent)
         yield "counter drop"
 
     def _silenced(self) -> Iterator[str]:
@@ -127,7 +130,8 @@ class NetworkCut:
             chain = f"chaosblink-{self.token}-{way.hook.upper()}"
             yield f":{chain} - [0:0]"
             yield from (f"-A {chain} {spared} -j RETURN" for spared in self._spared(way, version))
-            yield f"-A {chain} -j DROP"
+            chance = f" -m statistic --mode random --probability {self.percent / 100}" if self.percent < 100 else ""
+            yield f"-A {chain}{chance} -j DROP"
             yield f"-I {self._hook(way).upper()} 1 -j {chain}"
         yield "COMMIT"
 
@@ -220,6 +224,8 @@ class ProcessCut:
     clients: list[str]
     datagrams: Sequence[Socket] = ()
     """The server's UDP sockets."""
+    percent: int = 100
+    """The share of its packets that is dropped."""
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
@@ -233,6 +239,7 @@ class ProcessCut:
         for way in self.directions:
             ends = [end.matched(way.near) for end in (*listeners, *sorted(outgoing))]
             ends += [each.local.matched(way.near, "udp") for each in self.datagrams if each.local != each.peer]
+            chains[way.hook] += _passing(self.percent)
             chains[way.hook] += [f"{each} counter drop" for each in (*ends, self.server.matched())]
         return {"nft_rules": _table(self.token, chains, priority=-150)}  # after connection tracking
 
@@ -246,6 +253,37 @@ class ProcessCut:
                 if ports := {each.local.port for each in group.sockets if listener.takes(each.peer)}:
                     yield f"{listener.matched('d')} tcp sport {_set(ports)} accept"
                     yield f"{listener.matched('s')} tcp dport {_set(ports)} accept"
+
+
+@dataclass(frozen=True, slots=True)
+class ConnectionCut:
+    """Drops what is sent on some open TCP connections, each given by its near and its far end."""
+
+    token: str
+    connections: list[tuple[End, End]]
+
+    def variables(self) -> dict[str, str]:
+        """Return the variables of `cut_off` in scripts/firewall.sh."""
+        drops = [f"{near.matched('s')} {far.matched('d')} counter drop" for near, far in self.connections]
+        return {
+            "nft_rules": _table(self.token, {"output": drops}, priority=-300),
+            "iptables_rules": "\n".join(self._for_iptables("ip")),
+            "ip6tables_rules": "\n".join(self._for_iptables("ip6")),
+        }
+
+    def _for_iptables(self, family: str) -> Iterator[str]:
+        chain = f"chaosblink-{self.token}-OUTPUT"
+        yield from ("*filter", f":{chain} - [0:0]")
+        for near, far in self.connections:
+            if _family(far.address) == family:
+                ports = f"--sport {near.port} --dport {far.port}"
+                yield f"-A {chain} -s {near.address} -d {far.address} -p tcp {ports} -j DROP"
+        yield from (f"-I OUTPUT 1 -j {chain}", "COMMIT")
+
+
+def _passing(percent: int) -> list[str]:
+    """Return the rule that leaves only this share of the packets to the rules after it."""
+    return [f"numgen random mod 100 >= {percent:d} accept"] if percent < 100 else []
 
 
 def _table(token: str, chains: dict[str, list[str]], priority: int) -> str:

@@ -39,6 +39,7 @@ SERVERS: dict[str, type[HostedServer]] = {
     ENDPOINT: Endpoint,
 }
 POSSIBLE = ("kill", "stop", "pause", "isolate")
+"""The basic faults, about which each server is asked. The driver knows those that build on them."""
 T = TypeVar("T")
 _servers: dict[tuple[str, str], HostedServer] = {}
 

@@ -28,7 +28,7 @@ from chaosblink.platforms.kubernetes.target import KubernetesTarget, opened
 from chaosblink.platforms.platform_file import Part, Parts
 from chaosblink.state import write_private
 
-BY_AGENTS = ("isolate", "kill", "pause", "slow-disk")
+BY_AGENTS = ("full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk")
 RIGHTS = {"pod-delete": "pod-delete", "rolling-restart": "pod-delete", "drain": "drain", "switchover": "hand-over"}
 """The other possible faults, and the value of `allow --also` that each one needs."""
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"

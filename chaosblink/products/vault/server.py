@@ -37,6 +37,7 @@ class Vault(Server):
         FIRST_WRITE: ("enabling active operation", "post-unseal setup complete"),
         REJOINING: (r"pipelining replication: .*Voter {old} ",),
     }
+    leader_runs_ahead = False
     takes_clock_jumps = True
     _token = ""
 

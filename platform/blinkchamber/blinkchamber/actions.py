@@ -16,13 +16,11 @@ __all__ = [
     "clock_jump",
     "delay",
     "disk_loss",
-    "full_disk",
     "injector_down",
     "kill_mid_batch",
     "node_isolate",
     "node_kill",
     "node_pause",
-    "packet_loss",
     "replace_ca",
     "scale",
     "token_revoke",
@@ -56,16 +54,6 @@ def replace_ca(victim: str = "certificates/any", ttl: float = 600.0) -> dict[str
 def delay(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
     """Delay every packet that `victim` sends by `ms` (1 to 2000) until `revert`; local platforms only."""
     return inject_fault("delay", victim, ttl, ms=ms)
-
-
-def packet_loss(victim: str, ttl: float = TTL_S, percent: int = 10) -> dict[str, Any]:
-    """Drop `percent` (1 to 99) of the packets to and from `victim` until `revert`; local platforms only."""
-    return inject_fault("packet-loss", victim, ttl, percent=percent)
-
-
-def full_disk(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
-    """Fail every write of `victim` to its data files with ENOSPC until `revert`; local platforms only."""
-    return inject_fault("full-disk", victim, ttl)
 
 
 def clock_jump(victim: str, ttl: float = TTL_S, seconds: int = 300) -> dict[str, Any]:

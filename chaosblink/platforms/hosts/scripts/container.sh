@@ -75,6 +75,8 @@ pid_here() {
     grep -qs "${told#* }" "/proc/${told% *}/cgroup" "/proc/${told% *}/mountinfo" && echo "${told% *}"
 }
 
+all_pids() { with_descendants "$(pid_here)"; }
+
 beside() {
   "$engine" run --rm -i --pull never --no-healthcheck --label chaosblink=partition --network "container:$container" \
     --user 0 --cap-add NET_ADMIN --cap-add NET_RAW "$@"

@@ -11,3 +11,8 @@ undo_isolate() {
 left_isolate() {
   if has_network; then in_firewall traces 2>/dev/null || echo "its network cannot be entered"; fi
 }
+
+undo_lag() { undo_isolate; }
+left_lag() { left_isolate; }
+undo_packet_loss() { undo_isolate; }
+left_packet_loss() { left_isolate; }

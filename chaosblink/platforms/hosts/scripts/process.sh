@@ -12,20 +12,6 @@ look_at() {
 # Print the time at which the process of the last look_at started, in seconds since 1970.
 started_at() { echo $(($(awk '$1 == "btime" { print $2 }' /proc/stat) + tick / 100)); }
 
-# Print these pids and those of all their descendants.
-with_descendants() {
-  cat /proc/[0-9]*/stat 2>/dev/null | awk -v roots="$*" '
-    { pid = $1; sub(/.*\) /, ""); if ($1 != "Z") parent[pid] = $2 }
-    END {
-      count = split(roots, found, " ")
-      for (i = 1; i <= count; i++) seen[found[i]] = 1
-      for (i = 1; i <= count; i++) {
-        if (found[i] in parent) print found[i]
-        for (pid in parent) if (parent[pid] == found[i] && !(pid in seen)) { seen[pid] = 1; found[++count] = pid }
-      }
-    }'
-}
-
 all_pids() { with_descendants "$(roots | tr '\n' ' ')"; }
 life() { main=$(main_pid) && look_at "$main" && echo "$main $(started_at)"; }
 is_up() { life >/dev/null; }

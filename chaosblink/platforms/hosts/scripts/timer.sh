@@ -53,6 +53,20 @@ within() (
   done
 )
 
+# Print these pids and those of all their descendants.
+with_descendants() {
+  cat /proc/[0-9]*/stat 2>/dev/null | awk -v roots="$*" '
+    { pid = $1; sub(/.*\) /, ""); if ($1 != "Z") parent[pid] = $2 }
+    END {
+      count = split(roots, found, " ")
+      for (i = 1; i <= count; i++) seen[found[i]] = 1
+      for (i = 1; i <= count; i++) {
+        if (found[i] in parent) print found[i]
+        for (pid in parent) if (parent[pid] == found[i] && !(pid in seen)) { seen[pid] = 1; found[++count] = pid }
+      }
+    }'
+}
+
 # arm SECONDS FUNCTIONS: start the timer, which gets this text to define everything again.
 arm() {
   mkdir -m 700 "$(folder)" || return

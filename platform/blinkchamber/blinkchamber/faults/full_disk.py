@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from chaosblink.faults.disks import DiskFault
+from chaosblink.faults.disks import WRITES, DiskFault
 from chaosblink.platforms import Instance
 
 
@@ -13,4 +13,4 @@ class FullDisk(DiskFault):
 
     def _injection(self, instance: Instance) -> list[str]:
         data = self._target.state.resolve() / "instances" / instance.name / "data"
-        return ["write,writev,pwrite64,pwritev,pwritev2,fallocate", "error=ENOSPC", str(data)]
+        return [WRITES, "error=ENOSPC", str(data)]

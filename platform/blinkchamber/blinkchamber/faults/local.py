@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from pkgutil import resolve_name
+from typing import TYPE_CHECKING, Any
 
 from blinkchamber.local import network
 from chaosblink import faults
-from chaosblink.faults.effect import Effect, Needs
+from chaosblink.faults.effect import Effect, Fault, Needs
 from chaosblink.instances import Instance
 
 if TYPE_CHECKING:
     from chaosblink.injection.staged import Staging
+
+_OWN = {
+    "full-disk": "blinkchamber.faults.full_disk:FullDisk",
+    "packet-loss": "blinkchamber.faults.packet_loss:PacketLoss",
+}
+"""These replace the engine's faults, because a local platform knows each data folder and owns the bridge."""
 
 
 class LocalDriver(faults.Driver):
@@ -27,6 +34,11 @@ class LocalDriver(faults.Driver):
             )
         return f"{name} needs {missing}" if (missing := _lacks(name)) else ""
 
+    def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
+        if name in _OWN:
+            return faults.made(name, resolve_name(_OWN[name]), self.target, arguments)
+        return super().fault(name, arguments, ttl)
+
     def staged(self, staging: Staging, old: Instance, ttl: float) -> Effect:
         """Follow the failover in the servers' logs."""
         from blinkchamber.faults.staged import by_logs  # imports the components, which a guardian does not need
@@ -38,7 +50,7 @@ def _lacks(name: str) -> str:
     """Return what this machine lacks for a fault, which its class may tell with `lacks`."""
     from chaosblink.faults.disks import DiskFault
 
-    kind = faults.class_of(name)
+    kind = resolve_name(_OWN[name]) if name in _OWN else faults.class_of(name)
     if issubclass(kind, DiskFault):
         why = network.trial("strace -qq --trace=none true")
         return why and f"strace, which `make packages` installs, and the right to trace ({why})"

@@ -197,6 +197,11 @@ def lose(layout: Layout, instance: Instance, percent: int) -> None:
     _nft(fabric_name(layout), "\n".join(f"add rule {TABLE} cut ip {way} {rule}" for way in ("saddr", "daddr")))
 
 
+def nft(instance: Instance, script: str) -> str:
+    """Run nft in an instance's own namespace, and return its output."""
+    return _run([*entering(instance.node), "nft", "-f", "-"], script)
+
+
 def routes(instance: Instance) -> str:
     """Return the routing table of an instance."""
     return _ip("-netns", instance.node, "route")

@@ -227,6 +227,10 @@ class LocalTarget(ChartTarget):
         """Prepare `rejoin`, and return the function that finishes it within milliseconds."""
         return network.mending(self.layout, instance)
 
+    def nft(self, instance: Instance, script: str) -> str:
+        """Run nft in an instance's own namespace, and return its output."""
+        return network.nft(instance, script)
+
     def dropped(self, instance: Instance) -> int | None:
         return network.dropped(self.layout, instance) if self.layout.namespaces else None
 

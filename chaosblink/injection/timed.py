@@ -1,0 +1,88 @@
+"""Faults whose second step must follow after a set time: a brief freeze, and a kill after replication has lagged."""
+
+from __future__ import annotations
+
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from chaosblink import components, faults
+from chaosblink.faults.effect import Effect, FaultError
+from chaosblink.injection import driver, guardian, journal
+from chaosblink.injection.injection import carry_out, inject, victims_of
+from chaosblink.injection.stages import peers_of
+from chaosblink.instances import Instance, one_line
+from chaosblink.platforms import Target
+from chaosblink.platforms.selectors import name_of, resolve
+
+_SHORTEST_S, _LONGEST_S = 0.1, 60.0
+
+
+def pause_briefly(target: Target, selector: str, ttl: float, seconds: float) -> Effect:
+    """Freeze a server, and thaw it `seconds` after the freeze took effect."""
+    _check_length(seconds)
+    effect = inject(target, "pause", selector, ttl)
+    _wait(effect, seconds)
+    driver.undo(target, journal.path(target, effect.id))
+    return effect
+
+
+def lag_then_kill(target: Target, selector: str, ttl: float, seconds: float) -> Effect:
+    """Let a leader's followers lag, prove that, and kill it. The lag stays, or its kernel would deliver the rest."""
+    _check_length(seconds)
+    if why := faults.refusal("kill", target):
+        raise FaultError(why)
+    leader, *more = resolve(target, selector)
+    servers, followers = components.of(target, leader.component), peers_of(target, leader)
+    if more or not followers or servers.role(leader) != servers.leading:
+        raise FaultError(f"lag needs one leader that has followers, and {selector} is none")
+    # A guardian takes seconds to start, which would add to the lag.
+    held = {"stays_down": True}
+    victims = victims_of(driver.of(target, "kill", held, ttl), target, name_of(leader))
+    kill = journal.plan(target, "kill", held, selector, victims, ttl)
+    guardian.arm(journal.path(target, kill.id))
+    try:
+        lag = inject(target, "lag", selector, ttl, followers={each.name: each.address for each in followers})
+        proof = _proven(servers, leader, followers, lag, seconds)
+    except Exception as error:  # client libraries raise their own types
+        why = f"{leader.name} was not killed, because the lag is not proven: {one_line(error)}"
+        journal.mark("mark", {"text": why, journal.TO_USER: True})
+        driver.undo_all(target, selector)
+        raise FaultError(why) from None
+    journal.mark("mark", {"text": proof, journal.TO_USER: True})
+    return carry_out(target, kill, arm=lambda _: None)
+
+
+def _proven(
+    servers: components.Component, leader: Instance, followers: list[Instance], lag: Effect, seconds: float
+) -> str:
+    """Wait out the lag, and return the evidence: each follower lacks what the leader had written halfway through."""
+
+    def offset(instance: Instance) -> int | None:
+        position = servers.position(partial(servers.ask, instance), servers.known)
+        return None if position is None else position.offset
+
+    goal = None
+    if servers.leader_runs_ahead:
+        servers.advance(partial(servers.ask, leader))
+        _wait(lag, seconds / 2)
+        goal = offset(leader)
+    _wait(lag, seconds)
+    if goal is None:
+        return f"the lag is proven: packets from {leader.name} to its followers were dropped"
+    with ThreadPoolExecutor() as pool:
+        reached = dict(zip(followers, pool.map(offset, followers), strict=True))
+    behind = {each.name: 0 if at is None else goal - at for each, at in reached.items()}
+    if level := [name for name, gap in behind.items() if gap <= 0]:
+        raise FaultError(f"{', '.join(level)} did not fall behind")
+    return f"the lag is proven: {', '.join(behind)} fell behind {leader.name}"
+
+
+def _check_length(seconds: float) -> None:
+    if not _SHORTEST_S <= seconds <= _LONGEST_S:
+        raise FaultError(f"seconds takes {_SHORTEST_S:g} to {_LONGEST_S:g}, not {seconds:g}")
+
+
+def _wait(effect: Effect, seconds: float) -> None:
+    threading.Event().wait(seconds - (time.monotonic_ns() - effect.t0) / 1e9)  # a planned time, not a wait for an event

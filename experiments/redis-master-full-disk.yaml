@@ -1,0 +1,9 @@
+title: The disk of the master of a Redis set is full
+description: >-
+  Every write of the master to its data files fails. Its replica must take over, and the old master must rejoin when
+  there is space again.
+tags: [redis, sentinel, disk, one-component, leader-impaired, held-then-undone, held-until-served]
+extensions: [{name: chaosblink, method: full-disk, round_takes_s: 60}]
+controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
+configuration: {set: {type: env, key: CHAOSBLINK_SET, default: "1"}}
+method: []

@@ -1,0 +1,8 @@
+title: The Vault leader stalls for a moment
+description: >-
+  The leader stands still for 0.3 s, and must keep leading. Its lease lasts only 0.5 s, so a longer stall can cause an
+  election. That is the price of its quick failover.
+tags: [vault, raft, freeze, one-component, leader-impaired, held-then-undone]
+extensions: [{name: chaosblink, method: blip, round_takes_s: 35}]
+controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]
+method: []
