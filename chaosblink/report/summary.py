@@ -17,7 +17,7 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import _clues, _stated_load, conditions, served, staged
+from chaosblink.report import _clues, _stated_load, _untried, conditions, served, staged
 from chaosblink.report.answers import (
     NOT_MEASURED,
     Answer,
@@ -294,7 +294,15 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         explanation=explanation,
         spent=spent,
         evidence=evidence_of(promised, hit),
-        likely_settings=advice_for(run.facts.get("settings"), promised, hit),
+        likely_settings=[
+            *advice_for(run.facts.get("settings"), promised, hit),
+            *_untried.about_lag(
+                run.facts.get("settings"),
+                hit,
+                {str(row.get("experiment")) for row in verdicts if word_of(row) != NOT_RUN},
+            ),
+            *_untried.about_blip(hit),
+        ],
         applications=applications(promised, experiment.rounds),
         clues=clues + _about_missing_server(promised, hit),
         load=_stated_load.of_store([one.recorded for one in hit]),

@@ -113,6 +113,17 @@ def test_a_partition_cuts_off_the_peers_and_the_api(target: DescribedTarget) -> 
     assert effect.proof["victims"][0]["unreachable"] == ["cache-0", "cache-1", "the API"]
 
 
+@pytest.mark.parametrize("name", ["lag", "packet-loss", "slow-disk", "full-disk"])
+def test_the_agent_undoes_a_bad_link_or_disk_by_itself(target: DescribedTarget, name: str) -> None:
+    """The victim is a replica, so what lags here is its acknowledgements."""
+    peers = {each.name: each.address for each in target.instances("redis") if each.name != VICTIM}
+    fault = AgentFault(target, name, 15, {"followers": peers} if name == "lag" else {})
+    effect = fault.inject(fault.victims(f"redis/={VICTIM}"))
+    assert fault.residue(effect.victims)
+    until(lambda: not fault.residue(effect.victims), 60, "the agent has undone it", every=1)
+    until(lambda: status("ready") == "true", 120, "the server is ready")
+
+
 def test_a_server_comes_back_if_its_agent_is_killed(target: DescribedTarget) -> None:
     restarts = int(status("restartCount"))
     broken(target, "kill", stays_down=True)

@@ -26,6 +26,9 @@ from chaosblink.components.tls import TRUSTED_CA
 from chaosblink.faults import FaultError, sidecar
 from chaosblink.faults.effect import snapshot
 from chaosblink.injection import driver, journal
+from chaosblink.injection.agent.node import Node, Pod
+from chaosblink.injection.agent.partition import Partition
+from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import carry_out, inject
 from chaosblink.platforms import Instance
 from chaosblink.products.redis.server import connection
@@ -39,6 +42,7 @@ class TwoServers(ProcessTarget):
     """Two Redis servers on a platform's network."""
 
     isolate, rejoin, dropped, cannot = LocalTarget.isolate, LocalTarget.rejoin, LocalTarget.dropped, LocalTarget.cannot
+    nft = LocalTarget.nft
 
     def processes(self, instance):
         return sorted(processes_of(self.layout, self.state, [instance]))
@@ -90,7 +94,7 @@ def active(pair, fault, **arguments):
         pytest.skip(why)
     entry = journal.plan(pair, fault, arguments, "", [snapshot(pair, pair.victim)], 60)
     (proof,) = carry_out(pair, entry, lambda _: None).proof["victims"]
-    assert faults.of(fault, pair).residue(entry.victims)
+    assert driver.of(pair, fault, arguments).residue(entry.victims)
     yield proof
     driver.undo_all(pair)
     assert driver.residue(pair) == []
@@ -104,6 +108,45 @@ def test_a_delay_slows_one_link_and_damages_nothing(pair):
         text = os.urandom(10_000).hex()
         assert ask(pair.victim, "ECHO", text) == text
     assert round_trip_ms(pair.victim) < 100
+
+
+@contextmanager
+def in_a_pod(pair, fault, **arguments):
+    """Let an agent's code inject a fault, and its guardian undo it because the run is silent."""
+    pid = pair.lifetime(pair.victim).pid
+    cgroups = SimpleNamespace(of=lambda _: {pid: "box"}, anyone=lambda _: pid, is_main=lambda _: True)
+    node = Node("worker", pair.state, cgroups, Partition(), pins=pair.state / "no-pins")
+    pod = node.know(Pod(name=f"pod-{pid}", uid="uid", component="redis", namespace="shop"))
+    entry = journal.plan(node, fault, arguments, "", [snapshot(node, pod)], 60)
+    try:
+        carry_out(node, entry, lambda _: None)
+        assert driver.traces(node, entry)
+        yield
+    finally:
+        Guardian(node.state, lambda: node).undo_due()
+    assert driver.residue(node) == []
+
+
+@pytest.mark.usefixtures("load")
+@pytest.mark.parametrize("injected", [active, in_a_pod])
+def test_lag_holds_writes_back_until_it_is_undone(pair, injected):
+    ask(pair.victim, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    ask(pair.neighbour, "CONFIG", "SET", "masterauth", PASSWORD)
+    ask(pair.neighbour, "REPLICAOF", pair.victim.address, pair.victim.port)
+    until(lambda: ask(pair.neighbour, "GET", "load"), 30, "the replica follows")
+    followers = {pair.neighbour.name: pair.neighbour.address}
+    with injected(pair, "lag", followers=followers), connection(pair.victim.address, 6379, PASSWORD) as master:
+        master.set("late", 1)
+        assert master.wait(1, 500) == 0
+    until(lambda: ask(pair.neighbour, "GET", "late"), 30, "the replica catches up")
+
+
+@pytest.mark.usefixtures("load")
+def test_a_pod_loses_packets_and_its_disk_fills(pair):
+    with in_a_pod(pair, "packet-loss", percent=30):
+        until(lambda: 300 < arrived(pair, pair.victim, 500) < 400, 30, "about 70 % arrive")
+    with in_a_pod(pair, "full-disk"), pytest.raises(redis.ResponseError, match="No space left"):
+        ask(pair.victim, "SET", "key", 1)
 
 
 def arrived(pair, instance, count):
@@ -207,7 +250,8 @@ def test_a_target_without_the_capability_refuses_before_anything_is_journaled(ta
     with pytest.raises(FaultError, match="needs namespaces"):
         inject(target, fault, "identity/any")
     assert not journal.folder(target).exists()
-    assert faults.refusal(fault, object.__new__(ReleaseTarget)) == f"{fault} needs a local platform"
+    in_cluster = "" if fault in ("full-disk", "packet-loss") else f"{fault} needs a local platform"
+    assert faults.refusal(fault, object.__new__(ReleaseTarget)) == in_cluster
 
 
 def test_a_machine_without_strace_says_so(monkeypatch):

@@ -18,7 +18,7 @@ from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
 from tests.hosts import support, test_machines
-from tests.hosts.redis_servers import PASSWORD
+from tests.hosts.redis_servers import PASSWORD, until_steady
 from tests.hosts.support import chaosblink, in_use, inject, injected, one_round, timer_of
 
 machines, file = test_machines.machines, test_machines.file
@@ -39,8 +39,9 @@ def use(tool, monkeypatch):
 
 
 @pytest.fixture
-def writing(machines, file):
+def writing(machines):
     """Let every server keep a log on its disk, and write to the master all the time."""
+    until_steady(machines.sentinels)
     links = {address: client(address) for address in machines.addresses.values()}
     for link in links.values():
         link.config_set("appendonly", "yes")
@@ -91,6 +92,7 @@ def test_packet_loss_drops_some_packets_and_not_all(file, tool, monkeypatch):
         assert 15 < connected < 47
 
 
+@pytest.mark.long
 def test_check_names_what_a_disk_fault_lacks(file):
     done = chaosblink("check", "--platform", file)
     assert "warning: full-disk of r1 needs a server that keeps a file open for writing" in done.stdout, done.stderr

@@ -1,6 +1,7 @@
 """Redis with Sentinel on three machines behind a real sshd, as a user who needs sudo."""
 
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -93,6 +94,9 @@ def test_without_sudo_the_list_says_what_is_impossible(machines, tmp_path):
     )
     assert rows["redis-master-isolate"] == "isolate needs root on r1: add `sudo: true`"
     assert rows["redis-master-pod-delete"] == "pod-delete is not possible outside a cluster"
+    assert rows["redis-master-lag-kill"] == "lag needs root on r1: add `sudo: true`"
+    assert "vault-leader-kill" not in rows
+    assert re.match("more are for components that the platform file lacks: .*vault", [*rows.values()][-1])
 
 
 def test_an_unknown_host_key_is_not_accepted(machines, tmp_path):

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.locations import ROOT
 from chaosblink.waiting import until
 from tests.hosts import support
@@ -170,6 +171,21 @@ class TestRunningServers:
 
     def test_a_run_that_is_killed_in_a_partition_leaves_nothing(self, file):
         support.killed_in_a_partition(file, "postgresql/primary", is_cut_off)
+
+    @pytest.mark.parametrize("fault", support.IMPAIRMENTS)
+    def test_the_timer_undoes_the_fault_of_a_killed_run(self, file, fault):
+        def is_active(victim):
+            return is_cut_off(victim) or bool(tracer_of(victim.pid))
+
+        support.killed_in_a_fault(file, "postgresql/primary", is_active, *support.IMPAIRMENTS[fault])
+
+    @pytest.mark.parametrize(("synchronous", "verdict"), [(False, "fail"), (True, "pass")])
+    def test_lag_loses_writes_unless_commits_wait_for_a_standby(self, file, synchronous, verdict):
+        patronictl(os.environ, "edit-config", "--force", f"-ssynchronous_mode={synchronous}")
+        until(lambda: ("Sync Standby" in patronictl(os.environ, "list")) == synchronous, 60, "it applies", every=2)
+        done, _, verdicts = one_round(file, "postgresql-primary-lag-kill")
+        assert support.is_proven(verdicts), done.stdout
+        assert verdicts["nothing-acknowledged-is-lost"] == verdict
 
 
 def status(victim):

@@ -9,6 +9,7 @@ import pytest
 from chaosblink.components.advice import Failure
 from chaosblink.history import STATES, Event, FinalRead, Operation, WallClock, write_lines
 from chaosblink.products.redis.description import ADVICE
+from chaosblink.report._untried import about_lag
 from chaosblink.report.figures import figures
 from chaosblink.report.likely_settings import advice_for, evidence_of
 from chaosblink.runs import evidence
@@ -108,3 +109,12 @@ def test_a_leader_that_restarted_without_its_writes_is_no_matter_of_replication(
     for experiment, restarted in (("server-a-kill", True), ("redis-master-restart", False)):
         [said] = ADVICE.likely_settings(settings, Failure("a", "9 lost", {}, 0, experiment, restarted))
         assert ("appendonly is no" in said) == restarted
+
+
+def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writes():
+    kept, name = [figures(losing([], FAILOVER))], "postgresql-primary-lag-kill"
+    [warning] = about_lag(SETTINGS, kept, [])
+    assert warning.endswith(f"only without lag. To see what a crash can lose, run {name}.")
+    assert not [*about_lag(SETTINGS, kept, [name])]
+    assert not [*about_lag({"postgresql": {"replication": "synchronous"}}, kept, [])]
+    assert not [*about_lag(SETTINGS, [figures(losing([write(-0.1, OLD)], FAILOVER))], [])]

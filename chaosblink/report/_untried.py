@@ -1,0 +1,48 @@
+"""Says how far a fault's result reaches: "none lost" needs a test with lag, and a short timeout has a price."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import Any
+
+from chaosblink.components.waits import LEADER
+from chaosblink.instances import ENDPOINT
+from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.report.answers import seconds
+from chaosblink.report.figures import RoundFigures
+from chaosblink.report.verdict_view import class_of
+
+
+def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collection[str]) -> Iterator[str]:
+    """Yield a warning if an asynchronous store lost its leader but no write, unless the run also tried lag."""
+    if not rounds or any(store.lost for one in rounds for store in one.stores):
+        return
+    recorded, course = rounds[0].recorded, rounds[0].course
+    own = settings.get(recorded.led) if isinstance(settings, dict) else None
+    if not isinstance(own, dict) or own.get("replication") != "asynchronous" or rounds[0].only_confirmed:
+        return
+    warning = 'Replication is asynchronous, so "none lost" holds only without lag'
+    name = f"{recorded.led}-{class_of(recorded.led).leading}-lag-kill"
+    if ENDPOINT in recorded.proof:
+        yield f"{warning}, which cannot be tried through an endpoint."
+    elif course.leader_was_hit and course.sudden and name not in experiments and not _is_blip(rounds[0]):
+        yield f"{warning}. To see what a crash can lose, run {name}."
+
+
+def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
+    """Yield how long the leader stalled, and what that says about the timeouts of its failover."""
+    stalls = [(one, ended) for one in rounds if _is_blip(one) and (ended := one.recorded.reverted)]
+    if not stalls:
+        return
+    longest = seconds(max(milliseconds(ended - one.recorded.hit_at) for one, ended in stalls))
+    names = dict.fromkeys(name for wait in rounds[0].course.waits if wait.stage == LEADER for name in wait.settings)
+    timeout = f"timeout ({', '.join(names)})" if names else "timeout"
+    if any(one.course.leader and not one.course.restarted for one in rounds):
+        lesson = f" and was replaced. A longer {timeout} avoids that, but prolongs a real outage."
+    else:
+        lesson = f". A {timeout} below that would turn such a stall into a failover."
+    yield f"The leader stood still for up to {longest}{lesson}"
+
+
+def _is_blip(one: RoundFigures) -> bool:
+    return one.recorded.experiment.endswith("-blip") and one.course.fault == "pause" and one.course.leader_was_hit
