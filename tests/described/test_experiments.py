@@ -118,8 +118,11 @@ def test_the_list_says_what_can_run_and_why_the_rest_cannot(tmp_path):
     rows = dict(line.split(maxsplit=1) for line in from_file.table(written(tmp_path, SHOP)).splitlines())
     assert rows["postgresql-primary-kill"] == "The PostgreSQL primary is killed (default)"
     assert rows["postgresql-rolling-restart"].endswith("(needs allow --also pod-delete)")
-    assert rows["vault-leader-kill"] == "the platform file describes no vault"
-    assert rows["redis-master-delay"] == "delay needs a platform that BlinkChaos has deployed"
+    assert not [name for name in rows if name.startswith(("vault-", "redis-"))]
+    said, _, absent = [*rows.values()][-1].partition(": ")
+    assert said == "more are for components that the platform file lacks"
+    assert {"redis", "vault"} <= {*absent.split(", ")}
+    assert rows["postgresql-standby-disk-loss"] == "disk-loss needs a platform that BlinkChaos has deployed"
 
 
 def test_a_fault_without_its_right_says_so():

@@ -67,9 +67,8 @@ def test_the_list_has_one_line_for_all_that_cannot_run(tmp_path):
     file = written(tmp_path, {"redis": {"endpoint": "127.0.0.1:1"}})
     first, last = from_file.table(file, everything=False).splitlines()
     assert first.startswith("redis-failover ")
-    assert (
-        last == f"{len(from_file.table(file).splitlines()) - 1} more cannot be run with this file; add --all to see why"
-    )
+    _, *refused, absent = from_file.table(file).splitlines()
+    assert last == f"{len(refused) + int(absent.split()[0])} more cannot be run with this file; add --all to see why"
 
 
 def without(entry, name):
