@@ -6,6 +6,7 @@ import pytest
 
 pytest.importorskip("pytest_django")
 
+import django
 from django.conf import settings
 from django.contrib.auth import get_user_model
 from django.db import close_old_connections
@@ -23,6 +24,7 @@ settings.configure(  # a project has these in its settings.py
         }
     },
 )
+django.setup()
 
 
 # It needs transaction=True. Otherwise the whole test is one transaction, which dies with the primary.
