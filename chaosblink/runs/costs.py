@@ -22,6 +22,7 @@ from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import Prober, Recorder
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
+from chaosblink.environment import WORKER_PODS
 from chaosblink.history import Operation, kind_of, read_operations, store_of
 from chaosblink.interrupts import undisturbed
 from chaosblink.judgement.machine import REFERENCE_US
@@ -56,7 +57,7 @@ def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
     in_a_small_cluster = names.in_pod() and (spare or 0) < rates.ROUND_CORES  # Kubernetes needs a core in a failover
     if found.takes_arrivals and (in_a_small_cluster or not found.arriving):
         found = replace(found, lower_load=rates.LOWER_LOADS[0])
-    if not found.arriving or "pace" in found.given:
+    if not found.arriving or "pace" in found.given or WORKER_PODS in os.environ:  # pods do not share /tmp
         return found
     *tried, lowest = _candidates(found)
     return next((each for each in tried if _is_carried(target, each, progress)), lowest)
