@@ -96,7 +96,8 @@ def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
     counts = _AMISS if options.get("strict") else (FAIL, UNKNOWN)
     lenient, unlisted = bool(options.get("slow_machine")), [row for row in verdicts if key(row) not in known]
     too_slow = [row for row in unlisted if _too_slow(row, checkers, lenient and key(row) not in beyond)]
-    failing = [row for row in verdicts if (word_of(row) in counts or row in too_slow) and key(row) not in let_pass]
+    amiss = [row for row in verdicts if word_of(row) in _AMISS and key(row) not in let_pass]
+    failing = [row for row in amiss if word_of(row) in counts or row in too_slow or key(row) in beyond]
     others = [*stored.failures, *_expired(stored.known, day), *([] if too_slow else _unjudged(verdicts, missing))]
     own = [_row(each) for each in others]
     code = _code(failing, others, bool(too_slow))
@@ -108,7 +109,7 @@ def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
     elif too_slow:
         said += "; the machine was too slow for this platform"
     elif word == "INCONCLUSIVE" and failing:
-        said += ", and a strict run needs every time"
+        said += ", and a time is above its ceiling" if beyond else ", and a strict run needs every time"
     if known:
         said += f"; {counted(len(known), 'known failure')}"
     if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in others if each.id != JUDGED]:
@@ -184,7 +185,7 @@ def _day(run: Run) -> date:
 def _known(
     verdicts: list[Row], entries: list[Known], checkers: Mapping[str, str]
 ) -> tuple[dict[str, Waiver], dict[str, str]]:
-    """Return a waiver for each row that an entry covers, and how each other broken row exceeds its ceiling."""
+    """Return a waiver for each row that an entry covers, and how each other listed row exceeds its ceiling."""
     known, beyond, uncovered = {}, {}, set()
     for row in (row for row in verdicts if word_of(row) in _AMISS):
         listed = _listing(row, entries) if _may_be_known(row, checkers) else []
@@ -193,7 +194,8 @@ def _known(
             known[key(row)] = replace(entry.waivers[0], promise=key(row), ceiling=ceiling)
             continue
         uncovered.add(key(row))
-        if listed and (word_of(row) == FAIL or row["measured"].get("too_small")):
+        has_figures = None not in ((row["measured"] or {}).get("rounds") or [None])
+        if listed and (word_of(row) == FAIL or has_figures or row["measured"].get("too_small")):
             beyond[key(row)] = listed[-1].excess(row)
     return {name: waiver for name, waiver in known.items() if name not in uncovered}, beyond
 

@@ -78,6 +78,7 @@ CASES = {
     "known": Case(0, "BROKEN", "without a ceiling", LOST, listed(DATA), signs=True),
     "at the ceiling": Case(0, "BROKEN", "up to 1,005 ms", LATE, listed(TIME, ceiling="1.005s"), signs=True),
     "above it": Case(1, "BROKEN", "its ceiling is 1,004 ms", LATE, replace(listed(TIME, ceiling=1004), confirm=True)),
+    "not timed above it": Case(1, "INCONCLUSIVE", "its ceiling is 1,004 ms", UNTIMED, listed(TIME, ceiling=1004)),
     "known and new": Case(1, "BROKEN", "still fails because", LOST | LATE, listed(DATA)),
     "known elsewhere": Case(1, "BROKEN", "not part of this run", LOST, listed(f"{OTHER}/{DATA}")),
     "known, but unread": Case(1, "UNKNOWN", "", {DATA: "unknown"}, listed(DATA, verdict="unknown")),
