@@ -10,7 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.conformance import job
 from blinkchamber.locations import SUITES
+from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 
 TRIED = """
 import pytest
@@ -66,3 +68,13 @@ def test_a_failed_test_is_reported_and_sets_the_exit_code(held: bool, code: int,
     assert "NOT RUN: 2 x the component is not deployed" in done.stdout
     assert f"{Path(folder).name}  3 not run" in done.stdout
     assert json.loads((tmp_path / "run/run.json").read_text())["duration_s"] > 0
+
+
+def test_a_repeat_in_one_folder_hides_no_failure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    first = {"a": "fail", "b": "unknown", "c": "pass", "d": "unknown", "e": "pass"}
+    for words in (first, {"a": "pass", "b": "pass", "c": "fail", "d": "not run"}):
+        found = [Verdict("", name, name, "", 0, None, "", {}, word, "", [], "") for name, word in words.items()]
+        job._store(tmp_path, found)
+    stored = json.loads((tmp_path / CONFORMANCE).read_text())
+    assert {each["promise"]: each["verdict"] for each in stored} == first | {"b": "pass", "c": "fail"}
+    assert capsys.readouterr().out == "An earlier failure in this folder still counts: a\n"

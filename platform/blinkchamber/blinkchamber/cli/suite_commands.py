@@ -22,7 +22,7 @@ from chaosblink.platforms.holding import holding
 @click.option(
     "--into",
     type=click.Path(exists=True, file_okay=False, writable=True, path_type=Path),
-    help="Folder of a chaos run: its report then also shows these verdicts [default: a new folder].",
+    help="Add the verdicts to this run's report; earlier failures there stay [default: a new folder].",
 )
 @click.option("-n", "--workers", default=None, type=click.IntRange(0), help="Parallel tests [default: 3].")
 @click.option("--confirm", is_flag=True, help="Rerun failed tests once; fail only if they fail again.")

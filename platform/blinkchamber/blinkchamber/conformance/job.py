@@ -21,6 +21,7 @@ from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
 from blinkchamber.runs.platform_life import at_hand
 from blinkchamber.runs.suites import INTERRUPTED, try_files
+from chaosblink import text_files
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms import PlatformError, Target, open_target
@@ -86,8 +87,9 @@ def run_conformance(
         code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
         for found in (folder / CONFORMANCE for folder in folders):
             if into and found.exists():
-                (into / CONFORMANCE).write_bytes(found.read_bytes())
+                _store(into, _stored(found))
                 click.echo(f"report: {publish(into)}")
+                code = code or decide(into).code
         return code
     with ExitStack() as held:
         target = held.enter_context(at_hand(name, overrides, keep, progress))
@@ -166,8 +168,7 @@ def _try(
     ]
     code = try_files(files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
     verdicts = listed.verdicts(secrets(target), lambda test: command or _again(target, test))
-    text = json.dumps([asdict(verdict) for verdict in verdicts], indent=1, ensure_ascii=False)
-    (folder / CONFORMANCE).write_text(text + "\n", encoding="utf-8")
+    _store(folder, verdicts)
     if not into:
         facts = json.loads((folder / "run.json").read_text()) | {"duration_s": round(time.monotonic() - began, 1)}
         (folder / "run.json").write_text(json.dumps(facts, indent=1))
@@ -176,6 +177,27 @@ def _try(
     _print(verdicts)
     click.echo(f"report: {page}")
     return decide(folder).code
+
+
+def _stored(file: Path) -> list[Verdict]:
+    try:
+        return [Verdict(**entry) for entry in text_files.read_json(file)] if file.exists() else []
+    except TypeError:
+        raise PlatformError(f"{file} is no list of verdicts: remove it, or leave out --into") from None
+
+
+def _store(folder: Path, verdicts: list[Verdict]) -> None:
+    """Add verdicts to those in a folder. An earlier failure stays, and a skipped test replaces nothing."""
+    judged = {each.promise: each.verdict for each in verdicts if each.verdict != "not run"}
+    kept = [each for each in _stored(folder / CONFORMANCE) if each.verdict == "fail" or each.promise not in judged]
+    for each in kept:
+        if each.verdict == "fail" and judged.get(each.promise) != "fail":
+            click.echo(f"An earlier failure in this folder still counts: {each.sentence}")
+    taken = {each.promise for each in kept}
+    together = [*kept, *(each for each in verdicts if each.promise not in taken)]
+    text_files.write_text(
+        folder / CONFORMANCE, json.dumps([*map(asdict, together)], indent=1, ensure_ascii=False) + "\n"
+    )
 
 
 def _store_ending(folder: Path, code: int, words: set[str]) -> None:
