@@ -29,6 +29,8 @@ from defects.catalog import Defect, Patch, patched
 FOLDERS = ("chaosblink", "experiments", "loadtests", "platform", "scripts", "suites", "tests")
 FILES = ("conftest.py", "pyproject.toml")
 PACKAGES = (".", "platform/blinkchamber", "platform/eventrelay", "platform/identity", "platform/videoapp")
+_PRODUCT = ["--set=vault.product=vault"] if os.environ.get("CI") else []
+"""In CI, a failed download must not replace Vault with OpenBao."""
 SMALL = "monitoring.enabled=false,backup.enabled=false,mail.enabled=false,storage.enabled=false"
 NO_REPEATS = Patch("chaosblink/judgement/verdicts.py", "TIMING_REPEATS = 2", "TIMING_REPEATS = 0")
 """A broken platform may not survive its first round, so every further round gets a new one."""
@@ -119,7 +121,7 @@ def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
     with copied([NO_REPEATS, *defect.patches], Path(f"{folder}.log")) as copy:
         _shorten(defect, copy.root)
         try:
-            if copy.run("chaosblink", "up", f"--name={name}", *values):
+            if copy.run("chaosblink", "up", f"--name={name}", *_PRODUCT, *values):
                 return "not run", "the platform did not come up"
             if defect.command and copy.run("sh", "-ec", defect.command, CHAOSBLINK_PLATFORM=name):
                 return "not run", "the defect's command failed"

@@ -24,6 +24,8 @@ VALUES = {
     "whole": "tls.everywhere=true",
 }
 """By folder."""
+PRODUCT = ["--set=vault.product=vault"] if os.environ.get("CI") else []
+"""In CI, a failed download must not replace Vault with OpenBao."""
 
 
 def chaosblink(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -48,7 +50,7 @@ class Stage:
         name = f"{folder}-{os.getpid()}"
         if folder != self._folder:
             self.clear()
-            came_up = chaosblink("up", "--name", name, "--set", VALUES[folder])
+            came_up = chaosblink("up", "--name", name, "--set", VALUES[folder], *PRODUCT)
             assert came_up.returncode == 0, came_up.stdout + came_up.stderr
             self._folder = folder
         return name
