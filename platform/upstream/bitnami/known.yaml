@@ -1,5 +1,12 @@
 # The findings of docs/findings.md: for each set of values, a list for `chaosblink run --known`.
+# Only the first entry has a ceiling. The other figures vary too much, depend on the load, or were not recorded.
 owner:
+  - reason: The Sentinels wait 60 s
+    until: 2027-12-31
+    ceiling: 70s # a tenth above the worst round
+    promise:
+      - redis-master-kill/redis-writes-within
+      - redis-master-freeze/redis-writes-within-after-master-freeze
   - reason: The failover after a kill is too slow
     until: 2027-12-31
     promise:
@@ -30,7 +37,6 @@ owner:
   - reason: The failover after a kill is too slow
     until: 2027-12-31
     promise:
-      - redis-master-kill/redis-writes-within
       - redis-master-kill/redis-applications-within
   - reason: A leader that is cut off is not fenced
     until: 2027-12-31
@@ -44,7 +50,6 @@ owner:
       - redis-master-freeze/nothing-acknowledged-is-lost
       - redis-master-freeze/one-leader-acknowledges
       - redis-master-freeze/one-failover-while-held
-      - redis-master-freeze/redis-writes-within-after-master-freeze
       - redis-master-freeze/redis-applications-within-after-master-freeze
   - reason: Two servers led, but the clients did not try both
     until: 2027-12-31
