@@ -19,9 +19,13 @@ def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collec
         return
     recorded, course = rounds[0].recorded, rounds[0].course
     own = settings.get(recorded.led) if isinstance(settings, dict) else None
-    if not isinstance(own, dict) or own.get("replication") != "asynchronous" or rounds[0].only_confirmed:
+    plain = [one.kinds_of_writes["plain"] for one in rounds if "plain" in one.kinds_of_writes]
+    if plain and all(each.lost == 0 for each in plain):
+        warning = 'For plain writes, "none lost" holds only without lag'
+    elif isinstance(own, dict) and own.get("replication") == "asynchronous" and not rounds[0].only_confirmed:
+        warning = 'Replication is asynchronous, so "none lost" holds only without lag'
+    else:
         return
-    warning = 'Replication is asynchronous, so "none lost" holds only without lag'
     name = f"{recorded.led}-{class_of(recorded.led).leading}-lag-kill"
     if ENDPOINT in recorded.proof:
         yield f"{warning}, which cannot be tried through an endpoint."

@@ -8,6 +8,7 @@ import pytest
 
 from chaosblink.components.advice import Failure
 from chaosblink.history import STATES, Event, FinalRead, Operation, WallClock, write_lines
+from chaosblink.judgement.checkers.durability import Tally
 from chaosblink.products.redis.description import ADVICE
 from chaosblink.report._untried import about_lag
 from chaosblink.report.figures import figures
@@ -118,3 +119,9 @@ def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writ
     assert not [*about_lag(SETTINGS, kept, [name])]
     assert not [*about_lag({"postgresql": {"replication": "synchronous"}}, kept, [])]
     assert not [*about_lag(SETTINGS, [figures(losing([write(-0.1, OLD)], FAILOVER))], [])]
+
+
+@pytest.mark.parametrize(("kind", "lost", "warns"), [("plain", 0, True), ("plain", 1, False), ("confirmed", 0, False)])
+def test_plain_writes_beside_confirmed_ones_get_that_warning_too(kind, lost, warns):
+    one = replace(figures(losing([], FAILOVER)), only_confirmed=True, kinds_of_writes={kind: Tally(9, lost, None)})
+    assert ("only without lag" in "".join(about_lag(None, [one], []))) == warns
