@@ -35,7 +35,10 @@ TASKS: Tasks = {
         cluster_commands.fetch: "Download the run folders that are left in a cluster.",
         cluster_commands.disallow: "Undo all faults in a cluster and remove the agents.",
     },
-    "Prepare this machine": {completion.complete: "Print the completion script of a shell."},
+    "Prepare this machine": {
+        completion.complete: "Print the completion script of a shell.",
+        showing.schema: "Print the JSON Schema of a file for --platform.",
+    },
 }
 
 

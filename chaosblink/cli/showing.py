@@ -1,4 +1,4 @@
-"""`chaosblink show`: prints an experiment as plain Chaos Toolkit YAML, with its promises."""
+"""Commands that only print: `show` for an experiment with its promises, and `schema` for the platform file."""
 
 from __future__ import annotations
 
@@ -73,3 +73,11 @@ def _promises(chosen: Experiment, parts: Parts | None) -> list[Promise]:
     named = {name for each in every for name in each.experiments}
     wanted, own = ({chosen.name}, []) if chosen.name in named else (named, promises.for_own_experiments())
     return [*(each.on(place) for each in every if wanted <= set(each.experiments)), *own]
+
+
+@click.command()
+def schema() -> None:
+    """Print the JSON Schema of a file for --platform, so that your editor can check and complete it."""
+    from chaosblink.platforms import _editor_schema
+
+    click.echo(json.dumps(_editor_schema.build(), indent=2))
