@@ -8,7 +8,7 @@ KIND_OPTIONS := --slow-machine
 # ZITADEL=PATH runs `chaos` and `kind` on ZITADEL itself (docs/guides/zitadel.md).
 WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
 
-.PHONY: help help-all chaos chaos-container lock packages-kind-only defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean
+.PHONY: help help-all chaos chaos-container lock reference packages-kind-only defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean
 .NOTPARALLEL: # tox needs the packages
 
 help: ## List the targets that most people need
@@ -82,6 +82,9 @@ helm: ## Unless Helm 4 is on PATH, put the pinned one into kind's cache for the 
 lock: $(TOX) ## Write constraints.txt after a dependency has changed; OPTIONS=--upgrade takes the newest versions
 	scripts/uv.sh pip compile --universal --python-version 3.11 --no-annotate --refresh-package chaosblink --custom-compile-command 'make lock' \
 	  --all-extras pyproject.toml examples/mongodb/pyproject.toml scripts/tools.txt --output-file constraints.txt $(OPTIONS)
+
+reference: $(TOX) ## Write docs/reference/commands.md after a command or an option has changed
+	$(TOX) run -q -e reference
 
 $(TOX):
 	$(PYTHON) -E scripts/install_tox.py $(VENV)

@@ -16,6 +16,7 @@ TYPED = [
     "chaosblink",
     "conftest.py",
     "defects",
+    "docs/reference/generate.py",
     "examples/etcd",
     "examples/mongodb",
     "loadtests",

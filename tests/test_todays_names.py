@@ -19,7 +19,7 @@ ROOT = Path(__file__).parents[1]
 FOLDERS = ("chaosblink", "defects", "docs", "examples", "experiments", "loadtests", "measurements", "platform")
 FOLDERS += ("scripts", "suites", "track_record", ".ci")
 KINDS = {".py", ".sh", ".md", ".yaml", ".toml", ".tpl"}
-ABOUT_OLD_NAMES = re.compile(r"_moved\.py|_left\.py|_retired\w*\.py|upgrading\.md|removed-names\.md")
+ABOUT_OLD_NAMES = re.compile(r"_moved\.py|_left\.py|_retired\w*\.py|upgrading\.md|early-releases\.md")
 ENTRY_POINT_GROUPS = {"chaosblink.checkers", "chaosblink.promises"}
 HAVE_LEFT = {
     f"{module if module.startswith('blinkchamber') else f'chaosblink.{module}'}.{name}"
@@ -87,7 +87,7 @@ def test_the_examples_and_the_guide_import_only_those_names() -> None:
 
 
 def test_the_replacement_of_every_removed_name_exists() -> None:
-    page = (ROOT / "docs/reference/removed-names.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/early-releases.md").read_text("utf-8")
     replacements = re.findall(r"`((?:chaosblink|blinkchamber)\.[\w.]+)`", page)
     assert replacements
     for name in replacements:

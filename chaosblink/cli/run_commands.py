@@ -82,9 +82,11 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
     experiments are run.
 
     With --confirm, the second run gets its own report; lost data fails without a second run.
-    If a busy or slow machine explains a missed time limit, that fails the run only with --strict.
-    With --slow-machine, missed time limits never fail the run.
-    Exit code 0 when every promise was kept, 1 when one was broken or could not be judged, 2 when no run was possible.
+    A time of up to twice its bound on a slow machine is "not timed", and fails the run only with --strict.
+
+    Exit code 0 when every promise was kept, not timed, or excused by --confirm, --known or --slow-machine;
+    1 when one was broken or could not be judged, a test failed, or a figure is worse than in --baseline;
+    2 when no run or comparison was possible, or the machine is too small.
     """
     if not file:
         sys.exit(_run_in_place(open_target(name), listing, choices))

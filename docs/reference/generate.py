@@ -1,0 +1,74 @@
+"""Writes commands.md from the commands' help texts: `make reference`."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+
+from chaosblink.cli import TASKS, main
+
+PAGE = Path(__file__).with_name("commands.md")
+INTRODUCTION = """\
+<!-- `make reference` writes this page from the help texts. -->
+# Commands
+
+This page lists every command of `chaosblink` with its options. `chaosblink COMMAND --help` prints the same text.
+
+Every command exits with 2 if its input cannot be used, and with 130 if it is interrupted. [In CI](../guides/ci.md) \
+explains the exit codes of a run. Some options have an [environment variable](environment.md).
+
+A dagger (†) marks what comes with BlinkChamber, so the engine alone lacks it."""
+ENGINE = {command.name: command for lines in TASKS.values() for command in lines}
+
+
+def markdown(text: str) -> str:
+    """Return a help text on one line, with its options and placeholders as code."""
+    literal = r"`[^`]*`|(?<![\w-])--[a-z][a-z-]*|\S*[<*]\S*[^\s.,]"
+    return re.sub(literal, lambda found: f"`{found[0].strip('`')}`", " ".join(text.split()))
+
+
+def table(head: str, rows: list[tuple[str, str]]) -> str:
+    """Return a table of names and their meanings."""
+    lines = (" | ".join(cell.replace("|", r"\|") for cell in row) for row in rows)
+    return "\n".join((f"| {head} | meaning |", "|---|---|", *(f"| {line} |" for line in lines)))
+
+
+def section(name: str) -> Iterator[str]:
+    """Yield the blocks about one command."""
+    command = main.commands[name]
+    context = click.Context(command)
+    yield f"### {name}\n```\nchaosblink {name} {' '.join(command.collect_usage_pieces(context))}\n```"
+    for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
+        yield f"```{paragraph[1:]}\n```" if paragraph.startswith("\b") else markdown(paragraph)
+    in_engine = {flag for each in ENGINE.get(name, command).params for flag in each.opts}
+    rows = [
+        (f"`{record[0]}`{'' if each.opts[0] in in_engine else ' †'}", markdown(record[1]))
+        for each in command.params
+        if isinstance(each, click.Option) and (record := each.get_help_record(context))
+    ]
+    if rows:
+        yield table("option", rows)
+    if command.epilog:
+        yield markdown(command.epilog)
+
+
+def page() -> str:
+    """Return the whole page."""
+    tasks = main.lines()
+    overview = [
+        (f"[`{name}`](#{name}){'' if name in ENGINE else ' †'}", markdown(line))
+        for lines in tasks.values()
+        for name, line in lines.items()
+    ]
+    blocks = [INTRODUCTION, table("command", [*overview, ("`--version`", "Print the version and its commit.")])]
+    for task, lines in tasks.items():
+        blocks += [f"## {markdown(task)}", *(block for name in lines for block in section(name))]
+    return "\n\n".join(blocks) + "\n"
+
+
+if __name__ == "__main__":
+    PAGE.write_text(page(), encoding="utf-8")
