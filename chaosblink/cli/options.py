@@ -152,10 +152,11 @@ platform_option = click.option(
 
 def _write_result(context: click.Context, _option: click.Parameter, file: Path | None) -> None:
     if file and not context.resilient_parsing:
-        from chaosblink.runs import _result, for_pytest
+        from chaosblink.report import _result
+        from chaosblink.runs import for_pytest, run_folder
 
         for_pytest.end_with_it()
-        _result.write_at_end(context, file.absolute())
+        _result.write_at_end(context, file.absolute(), lambda: context.meta.get(run_folder._FIRST_RUN))
 
 
 result_option = click.option(

@@ -38,7 +38,7 @@ from chaosblink.runs import (
     run_folder,
     scratch,
 )
-from chaosblink.runs._maintenance.experiment import Maintenance
+from chaosblink.runs._maintenance import Maintenance
 from chaosblink.runs.experiment import DEFAULT, Experiment
 from chaosblink.runs.file_choice import usable
 from chaosblink.runs.options import Options

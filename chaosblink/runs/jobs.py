@@ -8,11 +8,11 @@ from pathlib import Path
 import click
 
 from chaosblink.interrupts import undisturbed
+from chaosblink.maintenance import mailbox
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.platforms.kubernetes.execution import reader
 from chaosblink.platforms.kubernetes.job import Job
 from chaosblink.runs import run_folder
-from chaosblink.runs._maintenance import mailbox
 
 Progress = Callable[[str], None]
 

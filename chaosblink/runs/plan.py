@@ -13,7 +13,7 @@ import click
 
 from chaosblink.judgement.verdicts import STOPPED
 from chaosblink.platforms.kubernetes.names import MOUNTED
-from chaosblink.runs._maintenance.experiment import Maintenance
+from chaosblink.runs._maintenance import Maintenance
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run_folder import SECRET

@@ -17,7 +17,7 @@ from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
 from chaosblink.platforms.place_keys import CLUSTER, FAILOVER
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.plugins import installed
-from chaosblink.runs._maintenance.experiment import Maintenance
+from chaosblink.runs._maintenance import Maintenance
 from chaosblink.runs.experiment import NEEDS_CLUSTER, STORM_IS_LOCAL, Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.without import Without

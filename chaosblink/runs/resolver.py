@@ -15,8 +15,7 @@ from chaosblink.methods import Description
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.platform_file import Parts
-from chaosblink.runs import experiment, file_choice, for_platform, for_pytest, refusals, without
-from chaosblink.runs._maintenance import experiment as maintenance
+from chaosblink.runs import _maintenance, experiment, file_choice, for_platform, for_pytest, refusals, without
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
@@ -41,7 +40,7 @@ class Resolved:
 
 def choose(options: Options, parts: Parts | None = None, complain: Complain = lambda _: None) -> Resolved:
     """Return the experiments that the options ask for, and what the platform file lacks for them."""
-    if watched := maintenance.chosen(options, parts and file_choice.usable(parts)):
+    if watched := _maintenance.chosen(options, parts and file_choice.usable(parts)):
         return Resolved([watched]) if parts is None else _by_file([watched], parts)
     if parts is None:
         resolved = Resolved(experiment.chosen(options, complain))
@@ -59,8 +58,8 @@ def for_servers(chosen: Iterable[Experiment], target: FileTarget) -> Resolved:
 def on(target: Target, chosen: list[Experiment], options: Options) -> Resolved:
     """Return the chosen experiments with their refusals and promises on a platform that is open."""
     refused = _reasons(chosen, lambda each: refusals.on(each, target, options))
-    if chosen and isinstance(chosen[0], maintenance.Maintenance):
-        return Resolved(chosen, refused, maintenance.promised(chosen[0], target))
+    if chosen and isinstance(chosen[0], _maintenance.Maintenance):
+        return Resolved(chosen, refused, _maintenance.promised(chosen[0], target))
     if not isinstance(target, FileTarget) or target.promised is not None:
         return Resolved(chosen, refused, target.promises())
     described = _by_file(chosen, target.parts).possible

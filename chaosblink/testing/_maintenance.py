@@ -1,4 +1,4 @@
-"""A test's side of a watched maintenance; the other side is the engine's runs/_maintenance/mailbox.py."""
+"""A test's side of a watched maintenance; the other side is the engine's maintenance/mailbox.py."""
 
 from __future__ import annotations
 

@@ -16,10 +16,10 @@ from blinkchamber.cluster import cluster_life, release_suite, values
 from chaosblink.cli import main
 from chaosblink.history import MAINTENANCE, read_events
 from chaosblink.injection.journal import ROUND
+from chaosblink.maintenance import mailbox, steps
 from chaosblink.platforms.kubernetes import execution, job
 from chaosblink.platforms.kubernetes.api import Api
 from chaosblink.runs import jobs
-from chaosblink.runs._maintenance import mailbox, steps
 from chaosblink.waiting import until
 from tests.kubernetes.test_execution import PLACE, STATUS, STDOUT, ExecApi
 

@@ -12,8 +12,8 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.environment import MAILBOX
 from chaosblink.instances import PlatformError
-from chaosblink.runs import resolver
-from chaosblink.runs._maintenance import command, experiment, mailbox, output
+from chaosblink.maintenance import command, mailbox, output
+from chaosblink.runs import _maintenance, resolver
 from chaosblink.runs.options import Options
 from chaosblink.waiting import until
 
@@ -21,7 +21,7 @@ RUN = """
 import signal, sys
 from pathlib import Path
 from chaosblink import environment
-from chaosblink.runs._maintenance.command import Command
+from chaosblink.maintenance.command import Command
 from chaosblink.waiting import until
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -122,4 +122,4 @@ def test_a_command_that_cannot_start_is_refused_first(words, said):
 def test_no_option_repeats_a_maintenance(repeat, tmp_path, monkeypatch):
     monkeypatch.setenv(MAILBOX, str(tmp_path))
     with pytest.raises(PlatformError, match="only once"):
-        resolver.choose(Options((experiment.NAME,), **repeat))
+        resolver.choose(Options((_maintenance.NAME,), **repeat))

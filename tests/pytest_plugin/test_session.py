@@ -10,9 +10,9 @@ import pytest
 
 from chaosblink.judgement import own_tests
 from chaosblink.judgement.recorded_run import read_run
+from chaosblink.report._joining import platform_id
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import kept
-from chaosblink.runs._test_session import platform_id
 from chaosblink.testing import command, conclusion
 from tests import synthetic_run
 

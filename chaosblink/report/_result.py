@@ -23,13 +23,12 @@ from chaosblink.judgement.checkers.logins import logins
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import PLAN, read_run
 from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
+from chaosblink.report._joining import platform_id
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import explained
 from chaosblink.report.figures import figures
 from chaosblink.report.summary import with_promises
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN
-from chaosblink.runs import run_folder
-from chaosblink.runs._test_session import platform_id
 
 FORMAT = 1
 """Rises when a key is removed or changes its meaning."""
@@ -41,11 +40,11 @@ def result(folder: Path, verdicts: list[Verdict] | None = None) -> dict[str, Any
     return _Measurements(folder, verdicts).content()
 
 
-def write_at_end(context: click.Context, file: Path) -> None:
-    """Write the result when the command ends, if it has recorded a run. An older result is removed at once."""
+def write_at_end(context: click.Context, file: Path, recorded: Callable[[], Path | None]) -> None:
+    """Write the result when the command ends, if it has `recorded` a run. An older result is removed at once."""
 
     def write() -> None:
-        folder = context.meta.get(run_folder._FIRST_RUN)
+        folder = recorded()
         if folder and (folder / PLAN).exists():
             text_files.write_text(file, json.dumps(result(folder), indent=1) + "\n")
 

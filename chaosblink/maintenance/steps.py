@@ -20,11 +20,11 @@ from chaosblink.history import MAINTENANCE
 from chaosblink.injection.journal import TO_USER, mark
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.judgement.checkers._maintenance import OUTPUT, changes
+from chaosblink.maintenance import mailbox, output
 from chaosblink.platforms import Target, in_cluster, logs, open_target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.runs._maintenance import mailbox, output
 from chaosblink.runs.watch import Tail
 from chaosblink.waiting import repeated, until
 

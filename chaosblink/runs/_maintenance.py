@@ -14,12 +14,12 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.history import store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.promises import Promise
+from chaosblink.maintenance import mailbox
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.method_settings import Description, Settings
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.runs import experiment, for_platform
-from chaosblink.runs._maintenance import mailbox
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
@@ -51,7 +51,7 @@ def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
     description = _description(parts)
     bounds = _widest(description)
     arguments = {"longest_s": LONGEST_S, "redundant_within": bounds.redundant_within + methods.LATE_S}
-    provider = {"type": "python", "module": f"{__package__}.steps", "func": "watch", "arguments": arguments}
+    provider = {"type": "python", "module": "chaosblink.maintenance.steps", "func": "watch", "arguments": arguments}
     own = {"event": "the maintenance", "rounds": 1, "round_takes_s": LONGEST_S}
     content: dict[str, Any] = {
         "title": "Your maintenance",

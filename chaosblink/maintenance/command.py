@@ -26,9 +26,9 @@ from types import FrameType
 
 from chaosblink import environment
 from chaosblink.instances import PlatformError
+from chaosblink.maintenance import mailbox
+from chaosblink.maintenance.output import Lines, Transcript
 from chaosblink.platforms.holding import HOLDER
-from chaosblink.runs._maintenance import mailbox
-from chaosblink.runs._maintenance.output import Lines, Transcript
 from chaosblink.waiting import until
 
 LAST_WORDS_S = 1.0

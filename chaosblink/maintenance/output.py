@@ -9,8 +9,8 @@ from collections.abc import Collection
 from pathlib import Path
 
 from chaosblink import environment
+from chaosblink.maintenance import mailbox
 from chaosblink.platforms.redaction import LEFT_OUT, NAMED, SHORTEST, without_secrets
-from chaosblink.runs._maintenance import mailbox
 
 LONGEST = 2000
 """Bytes of a line. A longer one is left out as a whole, because half a secret would not be found."""
