@@ -6,14 +6,17 @@ from dataclasses import replace
 from math import inf
 
 from chaosblink.history import Operation
+from chaosblink.judgement import machine
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
-from chaosblink.judgement.checkers.coverage import disturbance, stalled_ms, stalls
-from chaosblink.judgement.checkers.finding import Finding
+from chaosblink.judgement.checkers.coverage import disturbance, stalls
+from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
-from chaosblink.judgement.machine import measured
 from chaosblink.judgement.not_timed import Check
 from chaosblink.judgement.promises import Promise
+
+MOST = 3.0
+"""However slow a machine is, it extends a bound to at most this multiple."""
 
 
 def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check) -> Finding:
@@ -35,8 +38,8 @@ def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check)
 
 def allowance(recorded: Round) -> tuple[float, str]:
     """Return the factor by which the machine extends a bound, and why. A time within it is not timed, not broken."""
-    machine = measured(recorded)
-    return (machine.stretch, str(machine)) if machine else (1.0, "")
+    found = machine.measured(recorded)
+    return (_stretch(found), str(found)) if found else (1.0, "")
 
 
 def wants_repeat(recorded: Round) -> bool:
@@ -66,3 +69,20 @@ def _slowed(client: Client, stretch: float, stalled: list[Span]) -> list[Operati
     answered = [op for op in client.operations if op.outcome == "ok" or op.reason == TOO_SLOW]
     slow = joined((op.start, op.end) for op in answered if op.end - op.start >= limit / stretch)
     return [op for op in late if covered(slow, op.start, op.end) or covered(stalled, op.start, op.end) >= limit / 2]
+
+
+def stalled_ms(recorded: Round, outage_ms: float) -> float:
+    """Return how long our own clients stalled during an outage that began at t0 and lasted `outage_ms`."""
+    t0 = recorded.hit_at
+    return milliseconds(covered(stalls(recorded), t0, t0 + outage_ms * 1e6))
+
+
+def _stretch(found: machine.Machine) -> float:
+    """Return the factor by which the machine extends promised times, 1 to MOST."""
+    return min(MOST, max(1.0, found.pace or 1.0) / max(1 - found.others, 1 / MOST))
+
+
+class Machine:
+    """The retired member of `judgement.machine.Machine`."""
+
+    stretch = property(_stretch)

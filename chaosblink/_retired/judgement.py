@@ -12,6 +12,10 @@ from chaosblink.judgement.slowness import Slowness
 CONTROL: Final = "control"
 RECOVERED, NOT_RECOVERED, TOO_SLOW = "recovered", "not recovered", "machine too slow"
 LIGHTEST = 16
+COMPARES = "cheaper_than"
+LOSSES = ("durability", "bounded_loss")
+NEED_SERVERS = ("single_leader", "failover", "redundancy")
+NOT_SAMPLED = ("configured", "below_configured", COMPARES, "recording")
 FROM_T0 = ("outage", "each_outage", "applications")
 ABOUT_OUTAGES = ("outage", "each_outage", "after_heal", "applications", "events_arrive")
 ABOUT_LEADERS = frozenset({"failover", "leader_stays"})

@@ -12,8 +12,6 @@ from chaosblink.judgement.checkers.rounds import Round
 REFERENCE_US = 900.0
 """The microseconds that the fixed work in `chaosblink/observer/machine.py` takes on the machine of docs/results.md."""
 
-MOST = 3.0
-"""However slow a machine is, it extends a bound to at most this multiple."""
 NOTABLE = 0.1
 """The verdict mentions the peak CPU share of other programs if it is this much above their share after the fault."""
 
@@ -31,11 +29,6 @@ class Machine:
     others: float = 0.0
     sees_others: bool = True
     highest: float = 0.0
-
-    @property
-    def stretch(self) -> float:
-        """The factor by which the machine extends promised times, 1 to MOST."""
-        return min(MOST, max(1.0, self.pace or 1.0) / max(1 - self.others, 1 / MOST))
 
     def __str__(self) -> str:
         pace = f"work took {self.pace:.1f} times as long as on the reference machine, " if self.pace else ""

@@ -27,8 +27,6 @@ TIMING_REPEATS = 2
 """How often a round is retried at most if our clients fell behind."""
 Allowed = Mapping[str, float]
 """The longest outage (ms) that each component's live settings may allow. Slowness never excuses slower settings."""
-COMPARES = "cheaper_than"
-"""The checker that compares the medians of all rounds. Its figure does not belong to a single round."""
 STOPPED, MACHINE_CARRIES = "stopped", "machine-carries-the-platform"
 """The key of plan.json that says why a slow machine stopped the run early, and the id of the matching verdict."""
 CONFORMANCE = "conformance.json"

@@ -15,9 +15,11 @@ import click
 from chaosblink import __version__, text_files
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.judgement import reruns
+from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
-from chaosblink.judgement.checkers.durability import LOSSES, durability, unread
+from chaosblink.judgement.checkers.durability import durability, unread
 from chaosblink.judgement.checkers.failover import leadership
+from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.logins import logins
 from chaosblink.judgement.checkers.rounds import Round
@@ -123,7 +125,7 @@ class _Measurements:
     def lost_writes(self) -> list[str]:
         """Return the ids of acknowledged writes that a server lacks. Unconfirmed ones count only if promised."""
         lost: list[str] = []
-        gaps = self._reasons(UNKNOWN, *LOSSES)
+        gaps = self._reasons(UNKNOWN, *of_kind(Kind.LOSS))
         for each in self._rounds:
             stores = sorted({*each.stores("all"), *(read.store for read in each.final_reads)})
             written = each.written

@@ -12,7 +12,8 @@ from typing import Any
 from chaosblink.history import LOCUST, OWN_PATH, store_of
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, LOSSES, way_of
+from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, way_of
+from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.report import _stated_load
 from chaosblink.report.canvas import is_number
@@ -284,7 +285,7 @@ def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
 
 
 def _counts_losses(name: str) -> bool:
-    return name in LOSSES or checker(name).counts_losses
+    return checker(name).kind is Kind.LOSS or checker(name).counts_losses
 
 
 def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:

@@ -14,10 +14,11 @@ import click
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
-from chaosblink.judgement.verdicts import COMPARES, judge
+from chaosblink.judgement.verdicts import judge
 from chaosblink.report import circumstances, comparison_view
 from chaosblink.report.circumstances import NOT_WORSE, Failure
 from chaosblink.report.conditions import load, pairs, text
@@ -29,14 +30,11 @@ from chaosblink.signoff import signature, snapshot, trend
 from chaosblink.signoff.comparison import WORSE, Comparison, compare
 from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
 
-NOT_SAMPLED = ("configured", "below_configured", COMPARES, "recording")
-"""Checkers whose figure is a setting, repeats another figure, or describes the clients instead of the platform."""
-
 
 def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures], summary: Summary) -> Snapshot:
     """Return the snapshot of a judged and measured run."""
     faults = {fault.experiment: fault for fault in summary.faults}
-    sampled = {promise.id for promise in promises.of_run(run.folder) if promise.checker not in NOT_SAMPLED}
+    sampled = {promise.id for promise in promises.of_run(run.folder) if checker(promise.checker).sampled}
     every = [*promises.of_run(run.folder), *promises.replaced(run.folder)]
     on_data = {promise.id for promise in every if about_data(promise.checker)}
     parts = [run.facts, *(run.facts.get("shards") or {}).values()]

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from chaosblink import text_files
 from chaosblink.judgement import promises, reruns
-from chaosblink.judgement.checkers.durability import LOSSES
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers import of_kind
+from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.judgement.unbegun import EVERY_ROUND
@@ -36,8 +36,6 @@ from chaosblink.signoff.signature import Waiver
 
 BROKEN, NOT_POSSIBLE, INTERRUPTED = 1, 2, 130
 JUDGED = "run-is-judged"
-_PROOF = "proof"
-"""The checker that shows that the fault took effect."""
 _AMISS = (FAIL, UNKNOWN, NOT_TIMED)
 
 
@@ -169,7 +167,7 @@ def _too_slow(row: Row, checkers: Mapping[str, str], late_may_pass: bool) -> boo
     """Return whether the machine was too small to judge a time, to reach a fault, or to check the data."""
     if word_of(row) == NOT_TIMED and row["measured"].get("too_small"):
         return not (late_may_pass and reruns.is_late(FAIL, row["measured"], checkers.get(row["promise"])))
-    needed = row["promise"] == MACHINE_CARRIES or checkers.get(row["promise"]) in (_PROOF, *LOSSES)
+    needed = row["promise"] == MACHINE_CARRIES or checkers.get(row["promise"]) in of_kind(Kind.PROOF, Kind.LOSS)
     return needed and word_of(row) == NOT_TIMED
 
 
@@ -209,7 +207,10 @@ def _listing(row: Row, entries: list[Known]) -> list[Known]:
 
 def _may_be_known(row: Row, checkers: Mapping[str, str]) -> bool:
     """Return whether an entry may cover a row. None covers a fault that did not happen, or data that was not read."""
-    return checkers.get(row["promise"]) not in ((_PROOF,) if word_of(row) == FAIL else (None, _PROOF, *LOSSES))
+    name = checkers.get(row["promise"])
+    if word_of(row) == FAIL:
+        return name not in of_kind(Kind.PROOF)
+    return name is not None and name not in of_kind(Kind.PROOF, Kind.LOSS)
 
 
 def _as_known(waiver: Waiver) -> str:

@@ -15,8 +15,8 @@ from chaosblink.components import store_for
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.history import OWN_LOAD, OWN_PATH, READ_BACK, own_path
 from chaosblink.judgement import kinds, promises
-from chaosblink.judgement.checkers.durability import LOSSES
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers import checker, of_kind
+from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.promises import Promise
 from chaosblink.platforms.method_settings import BOUNDS, Description
 from chaosblink.runs import experiment, storm_plan
@@ -27,8 +27,6 @@ STORM_S = 150
 """The length of a storm that is named as an experiment."""
 ONLY_LEADER = "an endpoint shows only the server that leads"
 UNCHECKED = "the other servers' data, two leaders at once, the number of leader changes, and redundancy"
-NEED_SERVERS = ("single_leader", "failover", "redundancy")
-"""The checkers that compare servers. With one endpoint they would pass whatever happens."""
 ENDPOINT_SENTENCES = {
     "nothing-acknowledged-is-lost": (
         "No acknowledged write is lost or duplicated behind the endpoint, and no refused write is stored"
@@ -161,7 +159,7 @@ class _Case:
         others += [
             each for store in self._stores.values() if not store.finds_stock_writes for each in store.stock_clients
         ]
-        if promise.checker not in LOSSES or not others:
+        if promise.checker not in of_kind(Kind.LOSS) or not others:
             return promise
         scope = f"; this covers the suite's own writers, but not {names(others)}"
         return replace(promise, sentence=promise.sentence + scope, case_name=promise.case_name or promise.sentence)
@@ -210,13 +208,13 @@ class _Case:
 def _narrowed(promise: Promise) -> Iterator[Promise]:
     """Split a promise into the part that an endpoint shows and the rest, which is reported as not run."""
     unchecked = replace(promise, checker="not_run", arguments={"why": ONLY_LEADER})
-    if promise.checker in NEED_SERVERS:
+    if checker(promise.checker).needs_servers:
         yield unchecked
     elif promise.id in ENDPOINT_SENTENCES:
         yield replace(promise, sentence=ENDPOINT_SENTENCES[promise.id], case_name=None)
     else:
         yield promise
-    if promise.checker in ("durability", "bounded_loss") and promise.arguments["stores"] == "under-fault":
+    if promise.checker in of_kind(Kind.LOSS) and promise.arguments.get("stores") == "under-fault":
         yield replace(
             unchecked, id="followers-lose-nothing", sentence=ON_FOLLOWERS, case_name=None, bound=0, unit="writes"
         )

@@ -12,7 +12,7 @@ from importlib import import_module
 from pkgutil import iter_modules
 
 from chaosblink import plugins
-from chaosblink.judgement.checkers.finding import Checker
+from chaosblink.judgement.checkers.finding import Checker, Kind
 
 
 class UnknownChecker(LookupError):
@@ -35,6 +35,11 @@ def checker(name: str) -> Checker:
     if name not in _known():
         raise UnknownChecker(f"there is no {name}; there are {', '.join(sorted(_known()))}")
     return _known()[name]
+
+
+def of_kind(*kinds: Kind) -> list[str]:
+    """Return the names of the checkers that declare one of these kinds."""
+    return [name for name, each in _known().items() if each.kind in kinds]
 
 
 def __getattr__(name: str) -> Checker:

@@ -149,12 +149,6 @@ def late_starts(recorded: Round) -> float:
     return sum(late) / len(late) if late else 0.0
 
 
-def stalled_ms(recorded: Round, outage_ms: float) -> float:
-    """Return how long our own clients stalled during an outage that began at t0 and lasted `outage_ms`."""
-    t0 = recorded.hit_at
-    return milliseconds(covered(stalls(recorded), t0, t0 + outage_ms * 1e6))
-
-
 def others_share(recorded: Round) -> float:
     """Return the share of the CPU that other programs or a hypervisor took in the 10 s after t0, 0 to 1."""
     t0, used = recorded.t0 or 0, 0.0

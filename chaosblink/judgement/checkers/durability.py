@@ -15,8 +15,6 @@ from chaosblink.judgement.checkers.stock_writes import is_stock
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
-LOSSES = ("durability", "bounded_loss")
-"""The names of the checkers in this module."""
 WEAKER = "weaker evidence"
 """The report shows a reason with these words even if the promise was kept."""
 NOT_BACK: Final = "not_back"

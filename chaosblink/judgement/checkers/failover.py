@@ -31,7 +31,7 @@ class Failover:
     why: str = ""
 
 
-@checks(TIMELINE, T0, kind=Kind.LEADER_CHANGES)
+@checks(TIMELINE, T0, kind=Kind.LEADER_CHANGES, needs_servers=True)
 def check(recorded: Round, bound: float, returns: bool = False) -> Finding:
     """Check that the leader changes at most `bound` times, and that one server leads at the end.
 

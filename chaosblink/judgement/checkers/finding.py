@@ -69,6 +69,7 @@ class Kind(Enum):
     LATENCY = auto()
     """Whether service is as good as before. The checker takes `margin`, a factor on its tolerances."""
     LEADER_CHANGES = auto()
+    """How often the leader changed."""
     LOSS = auto()
     """Acknowledged writes that the final reads lack."""
     SETTINGS = auto()
@@ -98,6 +99,10 @@ class Checker:
     kind: Kind = Kind.OTHER
     has_formula: bool = False
     """Whether the outage that the live settings allow is a bound for its figure."""
+    needs_servers: bool = False
+    """Whether its promises are not run behind a managed endpoint, where they would pass whatever happens."""
+    sampled: bool = True
+    """Whether runs are compared by its figure. False for a setting, a repeated figure, or one about our clients."""
 
     def __post_init__(self) -> None:
         if self.TIMING and self.kind is Kind.OTHER:
@@ -119,6 +124,10 @@ def checks(
     counts_losses: bool = False,
     kind: Kind = Kind.OTHER,
     has_formula: bool = False,
+    needs_servers: bool = False,
+    sampled: bool = True,
 ) -> Callable[[Callable[..., Finding]], Checker]:
     """Turn a function `(recorded, bound, **arguments) -> Finding` into a checker; see `Checker`."""
-    return lambda judge: Checker(judge, needs, timing, wrong_data, counts_losses, kind, has_formula)
+    return lambda judge: Checker(
+        judge, needs, timing, wrong_data, counts_losses, kind, has_formula, needs_servers, sampled
+    )

@@ -272,7 +272,7 @@ def after_heal(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     return worst([judged(recorded, client, bound, healed) for client in _clients(recorded, paths)])
 
 
-@checks(kind=Kind.SETTINGS, has_formula=True)
+@checks(kind=Kind.SETTINGS, has_formula=True, sampled=False)
 def configured(recorded: Round, bound: float) -> Finding:
     """Check that the component's outage formula, filled in with the live settings, gives at most `bound` ms."""
     ms = configured_ms(recorded)
@@ -293,7 +293,7 @@ def configured_ms(recorded: Round) -> float | None:
         return None
 
 
-@checks(HISTORY, TIMELINE, kind=Kind.OUTAGE, has_formula=True)
+@checks(HISTORY, TIMELINE, kind=Kind.OUTAGE, has_formula=True, sampled=False)
 def below_configured(recorded: Round, bound: float | None, paths: Sequence[str]) -> Finding:
     """Check that each of `paths` is back within `bound` ms or, without a bound, within what the live settings allow."""
     allowed = configured_ms(recorded) if bound is None else bound

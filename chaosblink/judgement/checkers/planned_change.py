@@ -19,7 +19,7 @@ CHEAP_MS = 1500.0
 """A planned change that takes at most this long passes, however quick the crash is."""
 
 
-@checks(HISTORY, TIMELINE, T0, kind=Kind.COMPARISON)
+@checks(HISTORY, TIMELINE, T0, kind=Kind.COMPARISON, sampled=False)
 def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str) -> Finding:
     """Check that the median outage of writes is at most 1.5 s, or `bound` % of that in the experiment `crash`."""
     run = recorded.folder.parent.parent

@@ -83,7 +83,7 @@ def residue(recorded: Round, bound: float) -> Finding:
     return Finding("pass", len(left), "nothing is left")
 
 
-@checks(TIMELINE, T0, timing=True)
+@checks(TIMELINE, T0, timing=True, needs_servers=True)
 def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0") -> Finding:
     """Check that full redundancy returns within `bound` ms, by `redundant_ms` in round.json and by the timeline.
 
@@ -150,7 +150,7 @@ def _because(answer: dict[str, object]) -> str:
     return f": {answer['why']}" if answer.get("why") else ""
 
 
-@checks(HISTORY, TIMELINE, T0)
+@checks(HISTORY, TIMELINE, T0, sampled=False)
 def recording(recorded: Round, bound: float) -> Finding:
     """Check that each path in focus skipped at most `bound` % of its due operations. Otherwise the finding is unknown.
 

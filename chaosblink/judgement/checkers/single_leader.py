@@ -32,7 +32,7 @@ class Overlap:
         return f"{summary}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
 
-@checks(HISTORY, PATIENT, TIMELINE, wrong_data="two leaders")
+@checks(HISTORY, PATIENT, TIMELINE, wrong_data="two leaders", needs_servers=True)
 def check(recorded: Round, bound: float, changes: int = 1) -> Finding:
     """Check that a replaced leader acknowledged at most `bound` writes to the store under fault.
 
