@@ -17,7 +17,9 @@ from chaosblink.platforms.kubernetes import names
 @name_option
 @click.option("--compose", "project", default="", metavar="PROJECT", help="Describe a running Compose project.")
 @click.option("--container", "containers", multiple=True, metavar="NAME", help="Describe this container (repeatable).")
-@click.option("--engine", type=click.Choice(["docker", "podman"]), help="[default: the first that answers]")
+@click.option(
+    "--engine", type=click.Choice(["docker", "podman"]), help="The container engine [default: the first that answers]."
+)
 @click.option("--ssh", default="", metavar="HOST", help="The machine that runs the containers [default: this one].")
 def describe(name: str, project: str, containers: tuple[str, ...], engine: str | None, ssh: str) -> None:
     """Print a first file for --platform with the servers of a Compose project, of containers or of a cluster.

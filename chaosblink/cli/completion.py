@@ -36,5 +36,5 @@ def matching(names: list[str], begun: str) -> list[CompletionItem]:
 @click.command(name="completion")
 @click.argument("shell", type=click.Choice(SHELLS))
 def complete(shell: str) -> None:
-    """Print the completion script of a shell: source <(chaosblink completion bash)."""
+    """Print the completion script of a shell: `source <(chaosblink completion bash)`."""
     click.echo(script(click.get_current_context().find_root().command, shell))

@@ -81,7 +81,8 @@ def run(name: str, file: Path | None, listing: bool, yes: bool, **choices: Any) 
     An EXPERIMENT is a name (`--list` shows all) or a file of your own: .yaml, .yml or .json. Without one, the default
     experiments are run.
 
-    With --confirm, the second run gets its own report; lost data fails without a second run.
+    With --confirm, the second run gets its own report. Lost data and two leaders fail without one, and so do late
+    times with --strict or --baseline.
     A time of up to twice its bound on a slow machine is "not timed", and fails the run only with --strict.
 
     Exit code 0 when every promise was kept, not timed, or excused by --confirm, --known or --slow-machine;

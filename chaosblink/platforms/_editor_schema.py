@@ -70,7 +70,8 @@ def _forms(key: str, node: Schema) -> list[Schema]:
     if key in _DURATIONS:
         return [_DURATION]
     if key in ("service", ENDPOINT, LIBRARIES):
-        return [node | {"pattern": pattern.replace("(,", "(, *")}, {"type": "array", "items": node}, _URL]
+        listed = [node | {"pattern": pattern.replace("(,", "(, *")}, {"type": "array", "items": node}]
+        return listed if key == LIBRARIES else [*listed, _URL]
     if key == READ_BACK:
         return [node, node["properties"]["url"]]
     if key == "body":

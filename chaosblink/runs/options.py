@@ -23,12 +23,12 @@ class Options:
     rounds: int | None = _option(None, "--rounds", "Rounds of each experiment (3, or what its file says).", 1)
     only_round: int | None = _option(None, "--round", "Repeat just this round of the plan.", 1)
     seed: int | None = _option(None, "--seed", "Seed for all random choices [default: a new one, printed].")
-    weakened: bool = _option(False, "--weakened", "Inject faults even if the platform is unhealthy.")
+    weakened: bool = _option(False, "--weakened", "Start even if the platform is unhealthy.")
     confirm: bool = _option(False, "--confirm", "Rerun failed experiments; fail only if they fail again.")
     slow_machine: bool = _option(
         False, "--slow-machine", "Report missed time limits without failing, for a machine that is too small."
     )
-    strict: bool = _option(False, "--strict", "Fail if any round is late or not timed, also with --confirm.")
+    strict: bool = _option(False, "--strict", "Fail if any round is late or not timed.")
     storm: int | None = _option(None, "--storm", "Inject random faults, two at a time, for this time (30s to 30m).")
     variables: tuple[str, ...] = _option((), "--var", "Set a value of your experiment's configuration (repeatable).")
     var_files: tuple[str, ...] = _option((), "--var-file", "The same from a YAML, JSON or .env file (repeatable).")

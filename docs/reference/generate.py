@@ -23,11 +23,14 @@ explains the exit codes of a run. Some options have an [environment variable](en
 
 A dagger (†) marks what comes with BlinkChamber, so the engine alone lacks it."""
 ENGINE = {command.name: command for lines in TASKS.values() for command in lines}
+SHARED = ("--name", "--context", "--target", "--keep", "--values", "--set", "--set-string")
+"""The options that are explained once, in the words of `run`."""
 
 
 def markdown(text: str) -> str:
-    """Return a help text on one line, with its options and placeholders as code."""
-    literal = r"`[^`]*`|(?<![\w-])--[a-z][a-z-]*|\S*[<*]\S*[^\s.,]"
+    """Return a help text on one line, with its options as code."""
+    text = re.sub(r"\bx>=", "at least ", text).replace("*", r"\*")
+    literal = r"`[^`]*`|(?<![\w-])--[a-z][a-z-]*"
     return re.sub(literal, lambda found: f"`{found[0].strip('`')}`", " ".join(text.split()))
 
 
@@ -37,6 +40,17 @@ def table(head: str, rows: list[tuple[str, str]]) -> str:
     return "\n".join((f"| {head} | meaning |", "|---|---|", *(f"| {line} |" for line in lines)))
 
 
+def options(name: str) -> dict[str, tuple[str, str]]:
+    """Return the row of each visible option of a command, by its long flag."""
+    command = main.commands[name]
+    in_engine = {flag for each in ENGINE.get(name, command).params for flag in each.opts}
+    return {
+        max(each.opts, key=len): (f"`{record[0]}`{'' if each.opts[0] in in_engine else ' †'}", markdown(record[1]))
+        for each in command.params
+        if isinstance(each, click.Option) and (record := each.get_help_record(click.Context(command)))
+    }
+
+
 def section(name: str) -> Iterator[str]:
     """Yield the blocks about one command."""
     command = main.commands[name]
@@ -44,14 +58,10 @@ def section(name: str) -> Iterator[str]:
     yield f"### {name}\n```\nchaosblink {name} {' '.join(command.collect_usage_pieces(context))}\n```"
     for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
         yield f"```{paragraph[1:]}\n```" if paragraph.startswith("\b") else markdown(paragraph)
-    in_engine = {flag for each in ENGINE.get(name, command).params for flag in each.opts}
-    rows = [
-        (f"`{record[0]}`{'' if each.opts[0] in in_engine else ' †'}", markdown(record[1]))
-        for each in command.params
-        if isinstance(each, click.Option) and (record := each.get_help_record(context))
-    ]
-    if rows:
-        yield table("option", rows)
+    if own := [row for flag, row in options(name).items() if flag not in SHARED]:
+        yield table("option", own)
+    if shared := [f"`{flag}`" for flag in SHARED if flag in options(name)]:
+        yield f"[Shared options](#shared-options): {', '.join(shared)}."
     if command.epilog:
         yield markdown(command.epilog)
 
@@ -65,6 +75,7 @@ def page() -> str:
         for name, line in lines.items()
     ]
     blocks = [INTRODUCTION, table("command", [*overview, ("`--version`", "Print the version and its commit.")])]
+    blocks += ["## Shared options", table("option", [options("run")[flag] for flag in SHARED])]
     for task, lines in tasks.items():
         blocks += [f"## {markdown(task)}", *(block for name in lines for block in section(name))]
     return "\n\n".join(blocks) + "\n"
