@@ -112,16 +112,22 @@ def test_a_leader_that_restarted_without_its_writes_is_no_matter_of_replication(
         assert ("appendonly is no" in said) == restarted
 
 
+def killed(*lost):
+    recorded = losing([*lost], FAILOVER)
+    recorded.faults("bitten")[0].data.update(fault="kill", victims=[OLD])
+    return figures(recorded)
+
+
 def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writes():
-    kept, name = [figures(losing([], FAILOVER))], "postgresql-primary-lag-kill"
+    kept, name = [killed()], "postgresql-primary-lag-kill"
     [warning] = about_lag(SETTINGS, kept, [])
     assert warning.endswith(f"only without lag. To see what a crash can lose, run {name}.")
     assert not [*about_lag(SETTINGS, kept, [name])]
     assert not [*about_lag({"postgresql": {"replication": "synchronous"}}, kept, [])]
-    assert not [*about_lag(SETTINGS, [figures(losing([write(-0.1, OLD)], FAILOVER))], [])]
+    assert not [*about_lag(SETTINGS, [killed(write(-0.1, OLD))], [])]
 
 
 @pytest.mark.parametrize(("kind", "lost", "warns"), [("plain", 0, True), ("plain", 1, False), ("confirmed", 0, False)])
 def test_plain_writes_beside_confirmed_ones_get_that_warning_too(kind, lost, warns):
-    one = replace(figures(losing([], FAILOVER)), only_confirmed=True, kinds_of_writes={kind: Tally(9, lost, None)})
+    one = replace(killed(), only_confirmed=True, kinds_of_writes={kind: Tally(9, lost, None)})
     assert ("only without lag" in "".join(about_lag(None, [one], []))) == warns
