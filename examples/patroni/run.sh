@@ -1,6 +1,7 @@
 #!/bin/sh
 # From nothing to a report: builds the image, starts the servers, cuts off the primary, and removes the servers again.
 # Arguments replace the experiment, as in `./run.sh postgresql-primary-kill --rounds 3`.
+# `./run.sh up` only starts the servers, and `./run.sh down` removes them (docs/tutorial.md).
 # `./run.sh pytest` runs the tests in this folder instead.
 # `./run.sh watch` measures rolling-restart.sh, and `./run.sh watch careless` its careless form.
 # ENGINE chooses docker or podman, and COMPOSE the command of Compose. BASE names another Debian 12 image.
@@ -18,13 +19,17 @@ done
 [ -n "${COMPOSE:-}" ] || { echo "Compose is missing or too old: install Docker Compose 2 or podman-compose, or name it in COMPOSE" >&2 && exit 2; }
 compose() { $COMPOSE --file "$here/compose.yaml" "$@"; }
 
-if ! "$ENGINE" image inspect localhost/chaosblink-patroni >/dev/null 2>&1; then
+if [ "${1:-}" != down ] && "$ENGINE" container inspect patroni-db1 >/dev/null 2>&1; then
+  echo "the example's servers exist already: remove them with $0 down" >&2 && exit 2
+fi
+if [ "${1:-}" != down ] && ! "$ENGINE" image inspect localhost/chaosblink-patroni >/dev/null 2>&1; then
   "$ENGINE" build --tag localhost/chaosblink-patroni ${BASE:+--build-arg "BASE=$BASE"} --file "$here/Containerfile" "$here"
 fi
 clean_up() {
-  compose down --timeout 1 || true
+  [ -n "$keep" ] || compose down --timeout 1 || true
   [ -z "$service" ] || { kill "$service" && rm -r "$sockets"; }
 }
+keep=
 service=
 trap clean_up EXIT
 trap 'exit 130' INT TERM
@@ -36,6 +41,7 @@ if [ "$ENGINE" = podman ] && [ "$COMPOSE" != podman-compose ] && [ -z "${DOCKER_
   service=$!
   until [ -S "$sockets/podman.sock" ]; do kill -0 "$service" && sleep 1 || exit 2; done
 fi
+[ "${1:-}" != down ] || exit 0 # clean_up removes the servers
 compose up --detach
 
 echo "waiting until both standbys stream"
@@ -47,7 +53,10 @@ until [ "$("$ENGINE" exec patroni-db1 patronictl -c /etc/patroni.yaml list -f ts
 done
 
 [ $# -gt 0 ] || set -- postgresql-primary-isolate --rounds 1
-if [ "$1" = pytest ]; then
+if [ "$1" = up ]; then
+  keep=yes
+  echo "the servers are up; remove them with $0 down"
+elif [ "$1" = pytest ]; then
   "$@" --chaos-yes "$here"
 elif [ "$1" = watch ]; then
   ENGINE=$ENGINE chaosblink watch --platform "$here/platform.yaml" -- "$here/rolling-restart.sh" ${2:+"$2"}

@@ -127,6 +127,7 @@ class TestRunningServers:
 
     def test_describe_writes_the_examples_file(self, file):
         expected = yaml.safe_load((EXAMPLE / "platform.yaml").read_text())
+        del expected["experiments"]  # only the user knows these bounds
         for entry in (expected["postgresql"], *expected["servers"].values()):
             entry["engine"] = "podman"
         expected["postgresql"]["back_within"] = "40s"  # twice the ttl that these servers were given
