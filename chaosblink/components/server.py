@@ -68,7 +68,7 @@ class Findings(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Bound:
-    """The longest outage the live configuration allows when the leader dies: docs/measuring.md rule 7."""
+    """The longest outage the live configuration allows when the leader dies (docs/measuring.md)."""
 
     ms: float
     formula: str
@@ -116,7 +116,7 @@ class Server:
     intervals: ClassVar[dict[str, float]] = {}
     """Its clients while it is under fault: `persistent`, `fresh`, `read`, and the ms between two operations of each.
 
-    Rule 2 in docs/measuring.md lists them. On two cores, they must leave enough CPU for the servers.
+    docs/measuring.md lists them. On two cores, they must leave enough CPU for the servers.
     """
     stages: ClassVar[dict[str, tuple[str, ...]]] = {}
     """For each stage of a failover, the patterns of the lines that one server logs on its way there, in order.

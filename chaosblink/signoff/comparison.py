@@ -1,4 +1,4 @@
-"""Decides which figures changed between two runs, or why the runs cannot be compared (docs/guides/sign-off.md)."""
+"""Decides which figures changed between two runs, or why the runs cannot be compared (docs/guides/compare.md)."""
 
 from __future__ import annotations
 

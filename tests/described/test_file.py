@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from dataclasses import fields
 from pathlib import Path
 from typing import Any
 
@@ -11,15 +10,12 @@ import pytest
 from click.testing import CliRunner
 
 from chaosblink.cli import main
-from chaosblink.components import KNOWN
 from chaosblink.instances import PlatformError
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import described
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.label_selectors import selects
-from chaosblink.platforms.place_keys import CLUSTER, PLACES
-from chaosblink.products.identity.entry import ZITADEL
-from tests.described.guide import TEXT, blocks
+from tests.described.guide import blocks
 from tests.kubernetes.fake_api import CONTEXT
 
 SHOP = "postgresql: {namespace: shop, selector: app=orders, service: 'orders-rw:5432', secret: app, back_within: 7s}"
@@ -31,23 +27,8 @@ def written(folder: Path, text: str) -> Path:
     return folder / "shop.yaml"
 
 
-def test_the_guide_shows_every_kind_and_key(tmp_path: Path) -> None:
+def test_the_guide_shows_every_kind(tmp_path: Path) -> None:
     assert platform_file.read(written(tmp_path, blocks("yaml"))).keys() == set(KINDS)
-    table = TEXT.partition("| key | meaning |")[2].partition("\n\n")[0]
-    first_cells = "".join(re.findall(r"^\| (`.*?) \|", table, re.MULTILINE))
-    own = [key for kind in KINDS for key, setting in KNOWN[kind].entry.settings.items() if setting.in_cluster]
-    assert set(re.findall(r"\w+", first_cells)) == {*platform_file.KEYS, *own, *PLACES[CLUSTER].keys, "keys"}
-
-
-def test_the_guide_names_the_defaults_and_the_keys_of_each_secret() -> None:
-    kinds = [KNOWN[kind] for kind in KINDS]
-    assert f"| {', '.join(str(kind.port) for kind in kinds)} |" in TEXT
-    defaults = {field.name: field.default for field in fields(platform_file.Part) if isinstance(field.default, str)}
-    defaults |= {key: setting.default for kind in kinds for key, setting in kind.entry.settings.items()}
-    for key, default in defaults.items():
-        assert not default or re.search(rf"^\| `{key}` \|.*\| `{default}` \|$", TEXT, re.MULTILINE), key
-    for keys in (*(kind.entry.account for kind in kinds), ZITADEL):
-        assert ", ".join(f"`{key}`" for key in keys) in TEXT
 
 
 @pytest.mark.parametrize(

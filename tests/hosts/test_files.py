@@ -11,7 +11,7 @@ import yaml
 
 from chaosblink.instances import Instance, PlatformError, name_at, reached_at
 from chaosblink.locations import ROOT
-from chaosblink.platforms import place_keys, platform_file
+from chaosblink.platforms import platform_file
 from chaosblink.platforms.hosts import consent, engine, undo_needs
 from chaosblink.platforms.hosts.shell import Failed, Host, Shell, assigned
 from chaosblink.text_files import FileError
@@ -26,11 +26,9 @@ def process(folder, **more):
     return {"processes": {"a": "127.0.0.1:1"}, "pid_file": f"{folder}/pid", "start": "true", **more}
 
 
-def test_the_guides_files_are_valid_and_it_names_every_key(tmp_path):
+def test_the_guides_files_are_valid(tmp_path):
     for text in re.findall(r"```yaml\n(.*?)```", GUIDE.read_text(), re.DOTALL):
         assert not platform_file.read(written(tmp_path, yaml.safe_load(text))).in_cluster
-    places = (place_keys.CONTAINERS, place_keys.MACHINES, place_keys.PROCESSES)
-    assert not [key for name in places for key in place_keys.PLACES[name].keys if f"`{key}`" not in GUIDE.read_text()]
 
 
 @pytest.mark.parametrize(

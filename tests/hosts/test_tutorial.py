@@ -15,7 +15,7 @@ from tests.hosts.test_patroni import podman as podman
 
 PAGE = (ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
 INSTALL, UP, LOSE, CHANGE, KEEP, DOWN = re.findall(r"(?s)```sh\n(.*?)```", PAGE)  # the tests' own installation is used
-OUTPUT = re.compile(r"(?s)(?<=<!-- output -->\n).*?(?=<!-- /output -->)")
+OUTPUT = re.compile(r"(?s)(?<=<!-- output -->\n)(.*?)<!-- /output -->")
 HAS_PROGRAMS = all(map(shutil.which, ("podman", "runc", "mmdebstrap", "nft")))
 HAS_COMPOSE = any(map(shutil.which, ("docker-compose", "podman-compose")))
 
@@ -23,7 +23,9 @@ HAS_COMPOSE = any(map(shutil.which, ("docker-compose", "podman-compose")))
 def with_output(*outputs):
     """Return the page with each run's output from its verdict on."""
     ends = (re.search(r"(?ms)^[A-Z]{4,}   .*", each)[0].replace(f"{ROOT}/", "") for each in outputs)
-    return OUTPUT.sub(lambda _: "\n".join(["```", *map(str.rstrip, next(ends).splitlines()), "```\n"]), PAGE)
+    return OUTPUT.sub(
+        lambda _: "\n".join(["```", *map(str.rstrip, next(ends).splitlines()), "```", "<!-- /output -->"]), PAGE
+    )
 
 
 def test_the_page_quotes_the_examples_file():
