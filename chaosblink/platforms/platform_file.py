@@ -1,4 +1,4 @@
-"""Reads the file that describes a platform (docs/guides/your-servers.md, docs/guides/your-platform.md)."""
+"""Reads the file that describes a platform (docs/reference/platform-file.md)."""
 
 from __future__ import annotations
 

@@ -18,7 +18,8 @@ INTRODUCTION = """\
 
 This page lists every command of `chaosblink` with its options. `chaosblink COMMAND --help` prints the same text.
 
-Every command exits with 2 if its input cannot be used, and with 130 if it is interrupted. [In CI](../guides/ci.md) \
+Every command exits with 2 if its input cannot be used, and with 130 if it is interrupted. \
+[One table](../guides/ci.md#exit-codes) \
 explains the exit codes of a run. Some options have an [environment variable](environment.md).
 
 A dagger (†) marks what comes with BlinkChamber, so the engine alone lacks it."""
@@ -30,7 +31,7 @@ SHARED = ("--name", "--context", "--target", "--keep", "--values", "--set", "--s
 def markdown(text: str) -> str:
     """Return a help text on one line, with its options as code."""
     text = re.sub(r"\bx>=", "at least ", text).replace("*", r"\*")
-    literal = r"`[^`]*`|(?<![\w-])--[a-z][a-z-]*"
+    literal = r"`[^`]*`|(?<![\w-])--[a-z][a-z-]*|[\w-]*<\w+>"
     return re.sub(literal, lambda found: f"`{found[0].strip('`')}`", " ".join(text.split()))
 
 
