@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
+from itertools import takewhile
 from pathlib import Path
 from typing import Any, Literal, TypeVar
 
@@ -312,6 +313,23 @@ def read_requests(path: Path) -> list[dict[str, Any]]:
     with path.open(encoding="utf-8") as lines:
         found = (json.loads(line) for line in lines if line.endswith("\n"))
         return [*map(_interned, found)] if path.stat().st_size > _LARGE else [*found]
+
+
+class Tail:
+    """The lines that are appended to a file from now on."""
+
+    def __init__(self, path: Path) -> None:
+        self._path, self._offset = path, path.stat().st_size if path.exists() else 0
+
+    def new_lines(self) -> Iterator[dict[str, Any]]:
+        """Yield the complete lines since the last call."""
+        if not self._path.exists():
+            return
+        with self._path.open("rb") as file:
+            file.seek(self._offset)
+            for line in takewhile(lambda line: line.endswith(b"\n"), file):
+                self._offset += len(line)
+                yield json.loads(line)
 
 
 def _interned(value: Any) -> Any:

@@ -7,11 +7,10 @@ from pathlib import Path
 
 import psutil
 
-from chaosblink.history import Event
+from chaosblink.history import Event, Tail
 from chaosblink.judgement.slowness import SMOOTHED_NS, Slowness
 from chaosblink.observer.machine import waited_us
 from chaosblink.runs.false_start import SATURATED
-from chaosblink.runs.watch import Tail
 
 LEAST_IDLE = 0.15
 """It is also saturated if its cores are idle for less than this share of the time."""

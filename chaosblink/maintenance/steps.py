@@ -16,7 +16,7 @@ from chaosblink import components, probes
 from chaosblink.activities import failing
 from chaosblink.clients import stores, workload
 from chaosblink.components.other_servers import SERVERS, is_other
-from chaosblink.history import MAINTENANCE
+from chaosblink.history import MAINTENANCE, Tail
 from chaosblink.injection.journal import TO_USER, mark
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.judgement.checkers._maintenance import OUTPUT, changes
@@ -25,7 +25,6 @@ from chaosblink.platforms import Target, in_cluster, logs, open_target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.runs.watch import Tail
 from chaosblink.waiting import repeated, until
 
 BEGINS_WITHIN_S = 300

@@ -32,6 +32,7 @@ from chaosblink.history import (
     STATES,
     STOCK_READS,
     Event,
+    Tail,
     WallClock,
     read_events,
     read_operations,
@@ -56,7 +57,7 @@ from chaosblink.runs.hold import Hold, longest_bound_s
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.rates import Rates
 from chaosblink.runs.streams import SETTLES_WITHIN, Interlude, Streams, own_locustfile, waited_in_vain
-from chaosblink.runs.watch import Tail, Unwell
+from chaosblink.runs.watch import Unwell
 from chaosblink.runs.without import Without
 from chaosblink.waiting import Timeout, until
 

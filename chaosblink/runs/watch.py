@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import time
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from itertools import chain, count, takewhile
 from pathlib import Path
 from typing import Any
 
-from chaosblink.history import Operation
+from chaosblink.history import Operation, Tail
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
 from chaosblink.judgement.checkers.clients import Client, as_operation, gathered
@@ -27,23 +26,6 @@ KEPT_NS = 18 * LONGEST_NS
 
 class Unwell(PlatformError):
     """The platform was not in normal service before a fault, so none was injected."""
-
-
-class Tail:
-    """The lines that are appended to a file from now on."""
-
-    def __init__(self, path: Path) -> None:
-        self._path, self._offset = path, path.stat().st_size if path.exists() else 0
-
-    def new_lines(self) -> Iterator[dict[str, Any]]:
-        """Yield the complete lines since the last call."""
-        if not self._path.exists():
-            return
-        with self._path.open("rb") as file:
-            file.seek(self._offset)
-            for line in takewhile(lambda line: line.endswith(b"\n"), file):
-                self._offset += len(line)
-                yield json.loads(line)
 
 
 class Watch:

@@ -10,7 +10,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.companions.companion import Companion, what_went_wrong
-from chaosblink.history import read_events, read_final_reads
+from chaosblink.history import Tail, read_events, read_final_reads
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.durability import NOT_BACK
@@ -19,7 +19,7 @@ from chaosblink.judgement.unbegun import NOT_BEGUN
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.platform_file import seconds
-from chaosblink.runs.watch import Tail, Unwell
+from chaosblink.runs.watch import Unwell
 from chaosblink.waiting import Timeout, repeated, until
 
 Progress = Callable[[str], None]
