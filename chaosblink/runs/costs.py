@@ -41,7 +41,7 @@ IDLE_SAMPLES, IDLE_SAMPLE_S = 11, 0.3
 """The median of these samples of the idle CPU and of its speed ignores a short burst, such as a scrape."""
 TIMED_OUT = 0.99
 """The share of its deadline after which a failed operation has timed out; a timer may fire a millisecond early."""
-_ROOM, _ROOM_FOR_QUICK_PROBES = 0.3, 0.6
+_ROOM, _ROOM_FOR_QUICK_PROBES = 0.1, 0.6
 """The cores that the usual load must leave idle, and the cores of the reference machine that a quicker pace must."""
 
 
