@@ -33,17 +33,17 @@ def measure(monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 @pytest.mark.parametrize(
-    ("experiment", "word", "is_new"), [(KILL, "fail", True), (ISOLATE, "fail", False), (ISOLATE, "unknown", True)]
+    ("fault", "word", "is_new"), [(KILL, "fail", True), (ISOLATE, "fail", False), (ISOLATE, "unknown", True)]
 )
 def test_only_new_findings_and_missing_data_are_reported(
-    measure: Any, tmp_path: Path, experiment: str, word: Any, is_new: bool
+    measure: Any, tmp_path: Path, fault: str, word: Any, is_new: bool
 ) -> None:
-    verdict = Verdict(experiment, LOSS, "", "redis", 0, None, "", {}, word, "7 lost", [], "")
+    verdict = Verdict(fault, LOSS, "", "redis", 0, None, "", {}, word, "7 lost", [], "")
     (tmp_path / "verdicts.json").write_text(json.dumps([asdict(verdict)]))
     (tmp_path / "run.json").write_text('{"wall": "2026-01-01"}')
     with circumstances.changed(tmp_path) as stored:
         stored.known = known.read(measure.known_findings("safest"))
-    assert measure.surprises(tmp_path) == [f"{experiment}/{LOSS}: {word}: 7 lost"] * is_new
+    assert measure.surprises(tmp_path) == [f"{fault}/{LOSS}: {word}: 7 lost"] * is_new
 
 
 def test_an_experiment_without_a_run_is_reported(measure: Any) -> None:

@@ -83,14 +83,14 @@ def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_
 
 
 @pytest.mark.parametrize(
-    ("experiment", "appendonly", "cause"),
+    ("fault", "appendonly", "cause"),
     [
         ("redis-master-restart", "no", "appendonly is no"),
         ("redis-master-restart", "yes", "before a replica has them"),
         ("redis-master-kill", "no", "before a replica has them"),
     ],
 )
-def test_a_master_that_returns_empty_is_not_blamed_on_replication(experiment, appendonly, cause):
-    row = {"experiment": experiment, "promise": "x", "verdict": "fail", "why": "a (master): 446 lost", "measured": {}}
+def test_a_master_that_returns_empty_is_not_blamed_on_replication(fault, appendonly, cause):
+    row = {"experiment": fault, "promise": "x", "verdict": "fail", "why": "a (master): 446 lost", "measured": {}}
     [said] = sentences({"redis": {"replication": "asynchronous", "appendonly": appendonly}}, [row])
     assert cause in said
