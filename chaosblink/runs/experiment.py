@@ -180,7 +180,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         raise PlatformError(f"{file} has no action whose fault can be proven, as {wanted} has; {alone}")
     content = by_environment(content, file)
     victims, configuration = experiment_parts.victims(file, content, our_actions)
-    content = experiment_parts._reworded(content, configuration)
+    content = experiment_parts.reworded(content, our_actions, configuration)
     words = [*tags, *(victim.partition("/")[0] for victim in victims)]
     component = next((name for name in words if name in components.KNOWN), "")
     if not component:

@@ -11,7 +11,7 @@ from typing import Any
 from chaoslib import substitute
 from chaoslib.configuration import load_configuration
 
-from chaosblink import actions, arguments
+from chaosblink import actions, arguments, scalars
 from chaosblink.faults.drain import WITHOUT
 from chaosblink.injection.staged import Staging
 from chaosblink.platforms import PlatformError, selectors
@@ -41,16 +41,19 @@ def victims(file: Path, content: dict[str, Any], our_actions: list[dict[str, Any
     return found, configuration
 
 
-def _reworded(content: dict[str, Any], configuration: dict[str, Any]) -> dict[str, Any]:
+def reworded(
+    content: dict[str, Any], our_actions: list[dict[str, Any]], configuration: dict[str, Any]
+) -> dict[str, Any]:
     """Return the experiment with a title and an event that are true for its configuration."""
-    if configuration.get("clients") is not True:
+    if "clients" not in configuration:
         return content
 
     def true(text: str) -> str:
         return next((text.replace(old, new) for old, new in _WITH_CLIENTS.items() if old in text), text)
 
-    cuts = [step["provider"] for step in content["method"] if step.get("provider", {}).get("func") == "isolate"]
-    if not any(substitute(each.get("arguments", {}), configuration, None).get("clients") for each in cuts):
+    cuts = [each for each in our_actions if each["func"] == "isolate"]
+    chosen = [substitute(each.get("arguments", {}), configuration, None).get("clients") or False for each in cuts]
+    if not any(scalars.switch(each) for each in chosen if "$" not in str(each)):
         return content
     extensions = [
         each | {"event": true(each["event"])} if "event" in each else each for each in content.get("extensions", ())
