@@ -73,7 +73,7 @@ def test_every_method_is_valid_and_judged_by_its_data_and_its_outage():
     chosen = for_platform.experiments(description, ["postgresql"]).values()
     promised = for_platform.promised(chosen, description, {})
     assert {each.name for each in chosen if each.only_if_named} == {
-        *(f"postgresql-{name}" for name in ("all-kill", "kill-again", "switchover-again"))
+        *(f"postgresql-{name}" for name in ("all-kill", "kill-again", "primary-full-disk", "switchover-again"))
     }
     for each in chosen:
         ensure_experiment_is_valid(each.content)

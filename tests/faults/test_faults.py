@@ -194,8 +194,9 @@ def test_a_partition_that_drops_nothing_fails_and_is_removed(
 @pytest.mark.parametrize("fault", [name for name in faults.names() if not faults.needs_cluster(name)])
 def test_a_fault_on_a_dead_instance_is_an_error(target: ProcessTarget, fault: str) -> None:
     target.stop(target.named("identity-0"))
+    needed = {"followers": {"identity-1": "127.0.0.1"}} if fault == "lag" else {}
     with pytest.raises(FaultError, match="already down"):
-        faults.of(fault, target).inject([snapshot(target, target.named("identity-0"))])
+        faults.of(fault, target, **needed).inject([snapshot(target, target.named("identity-0"))])
 
 
 def test_a_selector_that_names_nothing_is_an_error(target: ProcessTarget) -> None:

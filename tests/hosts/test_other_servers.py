@@ -68,7 +68,7 @@ def test_a_group_is_killed_together_and_nothing_else(file):
         try:
             [effect] = taking_away.take_away("kill", group="two")
             assert effect["victims"] == taking_away.still_away(0) == ["a", "c"]
-            assert platform.troubles() == ["a is down", "c is down"]
+            assert platform.redundant().why == "a is down; c is down"
         finally:
             actions.revert()
         assert platform.troubles() == []

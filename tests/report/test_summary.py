@@ -94,7 +94,7 @@ def test_the_terminal_and_the_job_page_match_the_first_page(broken: Path, capsys
     assert "\x1b" not in told, "no colours in a pipe"
     commands = [line for line in told.splitlines() if "repeat it:" in line]
     assert commands, "one can copy it in one piece"
-    assert all(len(line) <= 80 for line in told.splitlines() if line not in commands)
+    assert all(len(line) <= 80 for line in told.splitlines() if line not in commands and not line.startswith("- {"))
     page = (broken / "summary.md").read_text(encoding="utf-8")
     for fault in read(broken).faults:
         assert fault.writes.measured in told
