@@ -167,7 +167,7 @@ class Event:
     redundant component, redundant (bool), why
     cpu       instance, percent (of one core, since the sample before), rss; `others` also cores (of the machine)
     machine   work_us (how long a fixed piece of work took)
-    tick      late (ns)               (a 10 ms watchdog tick that came more than 50 ms late)
+    tick      late (ns)               (a 40 ms watchdog tick that came more than 50 ms late)
     mark      text; in a storm also waves (how many), wave and faults (at its start), recovered (bool, at its end)
     states    under_fault (bool), servers (the state of each), obstacles (what the servers say holds up service)
     backup    store                   (it is about to be backed up: all acknowledged before must be in there)

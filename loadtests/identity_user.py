@@ -7,6 +7,7 @@ import os
 import random
 import time
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -16,6 +17,7 @@ from geventhttpclient.client import HTTPClientPool
 from locust import FastHttpUser
 from locust.exception import StopTest
 
+from chaosblink.components.tls import CHEAP_CURVE
 from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login, userinfo
 
 NETWORK_TIMEOUT_S = 10.0
@@ -60,7 +62,7 @@ class IdentityUser(FastHttpUser):
             scope=self.scope,
             login_client_id=setting("LOGIN_CLIENT_USER_ID", "chaosblink"),
         )
-        self._context = gevent.ssl.create_default_context(cafile=setting("LOGIN_CA_FILE"))
+        self._context = _shared_context(setting("LOGIN_CA_FILE"))
         self._host = setting("LOGIN_HOST", "identity.blinkchamber.test")
 
     def enter(self) -> bool:
@@ -137,7 +139,7 @@ class IdentityUser(FastHttpUser):
     def _new_browser(self) -> None:
         """Drop connection and cookies. The Host header is also used for SNI and the certificate check."""
         if ca_file := os.environ.get("LOGIN_CA_FILE"):  # it may have changed
-            self._context.load_verify_locations(ca_file)
+            _load_once(self._context, ca_file, Path(ca_file).stat().st_mtime_ns)
         agent = self.client.client
         agent.clientpool.close()
         agent.clientpool = HTTPClientPool(
@@ -152,6 +154,19 @@ class IdentityUser(FastHttpUser):
     def _think(self, mean_s: float) -> None:
         if mean_s:
             gevent.sleep(random.uniform(0.5, 1.5) * mean_s)
+
+
+@cache
+def _shared_context(ca_file: str) -> Any:
+    """Return the TLS settings of all users, with the prober's curve. Each connection still makes a full handshake."""
+    context = gevent.ssl.create_default_context(cafile=ca_file)
+    context.set_ecdh_curve(CHEAP_CURVE)
+    return context
+
+
+@cache
+def _load_once(context: Any, ca_file: str, _written_at: int) -> None:
+    context.load_verify_locations(ca_file)
 
 
 def _answer(verdict: Any) -> Answer:

@@ -51,7 +51,9 @@ class Recorder:
         return json.dumps(self.counts, separators=(",", ":"))
 
 
-TICK_MS = 10
+_SHORTEST_SLEEP_S = 0.001
+"""uvloop rounds a sleep to milliseconds, so a loop with shorter ones would spin."""
+TICK_MS = 40
 """Period of the watchdog, ms."""
 LATE_TICK_MS = 50
 """A tick later than this is an event of the timeline."""
@@ -130,7 +132,7 @@ class Prober:
             while due <= time.monotonic_ns():
                 self._issue(due)
                 due += round(self._interval_ms * 1e6)
-            await asyncio.sleep(max(0.0, (due - time.monotonic_ns()) / 1e9))
+            await asyncio.sleep(max(_SHORTEST_SLEEP_S, (due - time.monotonic_ns()) / 1e9))
         preparing.cancel()
         await self._until_all_ended()
         await self._path.close()
@@ -191,7 +193,7 @@ class Prober:
 
 
 async def watchdog(recorder: Recorder) -> None:
-    """Tick every 10 ms for ever; a tick more than 50 ms late becomes an event `tick` with `late` in ns."""
+    """Tick every 40 ms for ever; a tick more than 50 ms late becomes an event `tick` with `late` in ns."""
     expected = time.monotonic_ns()
     while True:
         expected += TICK_MS * 1_000_000
