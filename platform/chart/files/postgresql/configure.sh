@@ -72,6 +72,8 @@ max_connections = $PG_MAX_CONNECTIONS
 shared_buffers = '$PG_SHARED_BUFFERS'
 # In the data directory, because a killed server's files in /dev/shm would keep using the machine's memory.
 dynamic_shared_memory_type = mmap
+# No query here is long enough to gain from it, and loading LLVM stalls a session.
+jit = off
 shared_preload_libraries = 'repmgr'
 password_encryption = '$PG_AUTHENTICATION'
 authentication_timeout = 5s
