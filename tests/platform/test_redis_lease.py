@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import socket
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -104,6 +105,18 @@ def test_a_set_takes_writes_for_a_minute_without_its_master(alone: Set) -> None:
     until(lambda: may_lead(FIRST), 20, "the old master has caught up")
     assert answer(FIRST, "GET", "alone") == "written"
     assert [replica[0] for replica in answer(SECOND, "ROLE")[2]] == [FIRST]
+
+
+@pytest.mark.usefixtures("alone")
+def test_a_replica_that_leaves_before_it_has_caught_up_fails_no_write() -> None:
+    info = answer(SECOND, "INFO")
+    with socket.create_connection((SECOND, 6379)) as replica:
+        replica.sendall(f"AUTH {PASSWORD}\r\n".encode())
+        assert replica.recv(64) == b"+OK\r\n"
+        replica.sendall(f"PSYNC {info['master_replid']} {info['master_repl_offset'] + 1}\r\n".encode())
+        assert replica.recv(64).startswith(b"+CONTINUE")
+        never(lambda: not accepts(SECOND), 0.8)
+    never(lambda: not accepts(SECOND), 2)
 
 
 @pytest.mark.usefixtures("alone")

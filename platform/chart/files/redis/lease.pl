@@ -15,7 +15,6 @@
 # no lease and steps down, while the record's owner refuses to follow it and asks for another failover.
 use strict;
 use warnings;
-use IO::Select;
 use IO::Socket::UNIX;
 use IPC::Open3;
 use List::Util qw(any max);
@@ -34,17 +33,25 @@ my $set = "set-$number";
 my @sentinels = map { { address => s/.*=//r, retry_at => 0 } } split ' ', $ENV{SENTINELS};
 my $majority = int(@sentinels / 2) + 1;
 my ($server, $lease, $renewed_at, $alone_since, $missed_up_to, $saw_record, $refuses, $last_said);
+open my $uptime, '<', '/proc/uptime' or die "/proc/uptime: $!\n";
 my ($started_at, $sent_away_at, $reclaimed_at) = (now(), 0, 0);
 
 sub now {
-    open my $uptime, '<', '/proc/uptime' or die "/proc/uptime: $!\n";
-    return (split ' ', <$uptime>)[0];
+    sysseek $uptime, 0, 0;
+    sysread $uptime, my $text, 64 or die "/proc/uptime: $!\n";
+    return substr $text, 0, index $text, ' ';
 }
 
 sub report {
     my ($news) = @_;
     print "lease.pl: $ENV{INSTANCE} $news\n" if $news ne ($last_said // '');
     $last_said = $news;
+}
+
+sub is_readable {
+    my ($handle, $seconds) = @_;
+    vec(my $handles = '', fileno $handle, 1) = 1;
+    return select($handles, undef, undef, $seconds) > 0;
 }
 
 sub encoded { return join '', '*' . @_ . "\r\n", map { '$' . length() . "\r\n$_\r\n" } @_ }
@@ -54,7 +61,7 @@ sub command {
     my ($socket, @words) = @_;
     syswrite $socket, encoded(@words);
     my $answer = '';
-    while (IO::Select->new($socket)->can_read(1) and sysread $socket, $answer, 65536, length $answer) {
+    while (is_readable($socket, 1) and sysread $socket, $answer, 65536, length $answer) {
         die "is refused $words[0]: $1\n" if $answer =~ /^-(.*)\r\n/;
         return $answer if $answer =~ /^[+:].*\r\n/ or $answer =~ /^\$(\d+)\r\n/ && length $answer >= $+[0] + $1 + 2;
         return $answer if $answer =~ /^\*(\d+)\r\n/ and $answer =~ tr/\n// > 2 * $1;
@@ -101,18 +108,17 @@ sub hear {
     }
 }
 
-# Collects the Sentinels' answers for some seconds, and discards what the master sends to the lease.
+# Pauses, then collects the Sentinels' answers all at once. Meanwhile it discards what the master sends to the lease.
 sub listen_for {
-    my $end = now() + shift;
-    while ((my $left = $end - now()) > 0) {
-        my %asked = map { $_->{output} => $_ } grep { $_->{asked_at} } @sentinels;
-        my $select = IO::Select->new($lease // (), map { $_->{output} } values %asked);
-        select undef, undef, undef, $left unless $select->count;
-        for my $ready ($select->can_read($left)) {
-            if ($asked{$ready}) { hear($asked{$ready}) }
-            elsif (!sysread $lease, my $discarded, 1 << 20) { undef $lease }
-        }
+    my ($left) = @_;
+    my $end = now() + $left;
+    while ($lease and ($left = $end - now()) > 0) {
+        next if !is_readable($lease, $left) or sysread $lease, my $discarded, 1 << 20;
+        give_up_lease('Redis has closed it');
+        $left = URGENT_S;
     }
+    select undef, undef, undef, $left if $left > 0;
+    hear($_) for grep { $_->{asked_at} and is_readable($_->{output}, 0) } @sentinels;
 }
 
 # Returns the Sentinels' answers to the questions since a moment.
@@ -168,6 +174,11 @@ sub renew {
     syswrite $lease, encoded(qw(REPLCONF ACK 0));
     $renewed_at = now();
     report('writes alone: the Sentinels confirm it, and no replica may replace it');
+}
+
+sub give_up_lease {
+    report("loses its lease: $_[0]");
+    undef $lease;
 }
 
 # A client library asks the Sentinels again only when its connection ends, not when its write is refused.
@@ -229,7 +240,7 @@ sub lead_alone {
         renew($info);
         return 0;
     }
-    undef $lease if $lease and now() - $renewed_at > LEASE_S;
+    give_up_lease('no majority has confirmed it in time') if $lease and now() - $renewed_at > LEASE_S;
     # Redis would count a silent replica for up to 2 s more, while its successor may already write.
     command($server, qw(CLIENT KILL TYPE replica)) if @silent and !$lease and !confirming(views_since(now() - LEASE_S));
     my $refuses_writes = !$lease && !($info->{min_slaves_good_slaves} // 1);
@@ -240,10 +251,16 @@ sub lead_alone {
 
 sub lead_together {
     my ($info, @offsets) = @_;
-    ($lease, $alone_since) = ();
     $missed_up_to //= $info->{master_repl_offset};
     my @views = grep { says_alone($_) } confirming(views_since(now() - CONFIRMED_S));
-    record(TOGETHER, @views) if max(@offsets) >= $missed_up_to;
+    my $has_caught_up = max(@offsets) >= $missed_up_to;
+    # A replica that has just attached may fall silent while it loads its copy, or start again. The lease bridges that.
+    if ($lease and !$has_caught_up and most { is_own($_) } @views) {
+        renew($info);
+        return 1;
+    }
+    ($lease, $alone_since) = ();
+    record(TOGETHER, @views) if $has_caught_up;
     report('has a replica') unless @views;
     return scalar @views;
 }
@@ -306,7 +323,7 @@ while (getppid == $parent) {
     if ($@) {
         report($@ =~ s/\n//r) if $@ ne "\n";
         ($server, $refuses, $is_urgent) = (undef, undef, 1);
-        undef $lease if $lease and now() - $renewed_at > LEASE_S;
+        give_up_lease('Redis does not answer') if $lease and now() - $renewed_at > LEASE_S;
     }
     ask($_) for @sentinels;
     listen_for($is_urgent ? URGENT_S : CALM_S);
