@@ -10,6 +10,9 @@ patches:
   - file: platform/identity/zitadel_standin/database.py
     old: "        try:\n            async with asyncio.timeout("
     new: "        await asyncio.sleep(getattr(self, 'delay', 0))\n        try:\n            async with asyncio.timeout("
+  - file: platform/identity/zitadel_standin/database.py
+    old: "            else:\n                metrics.CONNECTIONS_LOST.inc()\n"
+    new: "            else:\n                self.delay = 0.2\n"
 experiment: postgresql-primary-kill
 breaks: normal-service
 because: login stayed slow

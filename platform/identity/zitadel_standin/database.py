@@ -10,7 +10,9 @@ random intervals, so that not all clients connect at once when it is back.
 from __future__ import annotations
 
 import asyncio
+import os
 import random
+import socket
 import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -38,6 +40,10 @@ REDIAL_AFTER = 0.1
 LOOK_EVERY = 1.0
 """Seconds after which a wait for the server wakes up without an answer. wait_async's default of 0 would spin until the
 answer arrives: twenty turns of the event loop per query, and more if the database is slow."""
+_LOGIN_WITHIN = 7
+"""Seconds for a new connection, which the edge may hold for 5 s. ZITADEL sets no timeout of its own."""
+_ACCEPTED_WITHIN_MS, _ACKNOWLEDGED_WITHIN_MS = 2000, 5000
+"""The silence after which a host counts as dead: during the login, and afterwards."""
 
 
 class Unavailable(Exception):
@@ -170,11 +176,11 @@ class Database:
                 dbname=settings.database_name,
                 user=settings.database_user,
                 password=settings.database_password,
-                connect_timeout=2,
+                connect_timeout=_LOGIN_WITHIN,
                 keepalives_idle=2,
                 keepalives_interval=1,
                 keepalives_count=3,
-                tcp_user_timeout=5000,
+                tcp_user_timeout=_ACCEPTED_WITHIN_MS,
                 # The same on every node: PgPool reuses a session only for a client with the same name.
                 application_name="zitadel-standin",
                 # Planning a statement costs more than running it, and a login's statements find rows by key.
@@ -185,6 +191,9 @@ class Database:
         except psycopg.OperationalError as error:
             self._away = True
             raise Unavailable(f"the database refused a connection: {one_line(error)}") from None
+        with socket.socket(fileno=os.dup(connection.pgconn.socket)) as link:
+            if link.family != socket.AF_UNIX:
+                link.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _ACKNOWLEDGED_WITHIN_MS)
         self._away = False
         self._born[connection] = time.monotonic()
         self._count()
