@@ -21,7 +21,7 @@ pytestmark = pytest.mark.only_on("kubernetes", "NetworkPolicies are objects of K
 POLICIES = "apis/networking.k8s.io/v1:networkpolicies"
 LISTENING = 8080
 WITHIN_S = 3.0
-MORE_PORTS = {"vault": (8201,), "edge": (5432, 6379, 8200, 8404)}
+MORE_PORTS = {"pgpool": (9181,), "vault": (8201,), "edge": (5432, 6379, 8200, 8404)}
 """Additional ports of the servers that are not listed under `servers` in the chart's values."""
 OPEN_TO_ALL = {"edge": {443}, "mailfront": {443, 465, 587, 993, 995}}
 """The public ports: HTTPS, mail submission, IMAP and POP3."""

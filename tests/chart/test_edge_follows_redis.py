@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 import pytest
 
@@ -33,7 +33,10 @@ class Answers(socketserver.StreamRequestHandler):
         for line in self.rfile:
             said = line.decode().split()[0]
             if said == "SENTINEL":
-                answer = f"*2\r\n${len(self.server.master)}\r\n{self.server.master}\r\n$4\r\n6379\r\n"
+                self.server.askers.append(self.client_address)
+                if (named := self.server.names.get(own, self.server.master)) is None:
+                    continue
+                answer = f"*2\r\n${len(named)}\r\n{named}\r\n$4\r\n6379\r\n"
             elif said == "INFO":
                 answer = f"$12\r\nrole:{'master' if own == self.server.master else 'slave '}\r\n"
             else:
@@ -50,6 +53,10 @@ class Stand(socketserver.ThreadingTCPServer):
     allow_reuse_address = True
     daemon_threads = True
     master = SECOND
+    names: ClassVar[dict[str, str | None]] = {}
+    """The Sentinels that name another server, or are silent."""
+    askers: ClassVar[list[object]] = []
+    """The connection of each question to a Sentinel."""
 
     def handle_error(self, request: Any, client_address: Any) -> None:
         """A check that ended the connection is no error."""
@@ -63,7 +70,7 @@ def stands() -> Iterator[None]:
     for server in servers:
         threading.Thread(target=server.serve_forever, daemon=True).start()
     yield
-    Stand.master = SECOND
+    Stand.master, Stand.names, Stand.askers = SECOND, {}, []
     for server in servers:
         server.shutdown()
         server.server_close()
@@ -96,6 +103,29 @@ def test_a_new_master_is_followed_at_once(entrance: int) -> None:
         changed, Stand.master = time.monotonic(), master
         until(lambda now=master: _leads_to(entrance) == now, 5, "the edge leads to the new master", every=0.02)  # type: ignore[misc]
         assert time.monotonic() - changed < FOLLOWS_S
+
+
+def _is_refused(port: int) -> bool:
+    try:
+        return not _leads_to(port)
+    except ConnectionError:
+        return True
+
+
+@pytest.mark.parametrize("named", [FIRST, None])
+def test_a_master_gets_clients_only_while_two_sentinels_name_it(entrance: int, named: str | None) -> None:
+    Stand.names = {SENTINELS[0]: named}
+    until(lambda: _leads_to(entrance) == SECOND, 10, "two votes are enough")
+    Stand.names = dict.fromkeys(SENTINELS[:2], named)
+    until(lambda: _is_refused(entrance), 5, "one vote is not")
+    Stand.names = {}
+    until(lambda: _leads_to(entrance) == SECOND, 10, "the votes count again")
+
+
+@pytest.mark.usefixtures("entrance")
+def test_each_sentinel_is_asked_over_one_connection() -> None:
+    until(lambda: len(Stand.askers) > 40, 20, "the connections are older than their timeout")
+    assert len(set(Stand.askers)) == len(SENTINELS)
 
 
 def test_it_outlives_the_renewal_of_ca_and_certificate(entrance: int, tmp_path: Path) -> None:

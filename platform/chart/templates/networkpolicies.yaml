@@ -39,7 +39,7 @@ spec:
   "vault" (dict "8200" (list "vault" "vault-setup" "identity" "edge" "suite") "8201" (list "vault"))
   "injector" (dict "8080" (list "any"))
   "postgresql" (dict "5432" (list "postgresql" "pgpool" "suite"))
-  "pgpool" (dict "5432" (list "edge" "test" "suite"))
+  "pgpool" (dict "5432" (list "edge" "test" "suite") "9181" (list "edge"))
   "redis" (dict "6379" (list "redis" "sentinel" "edge" "suite"))
   "sentinel" (dict "26379" (list "sentinel" "redis" "edge" "suite"))
   "identity" (dict "8080" (list "edge" "suite"))

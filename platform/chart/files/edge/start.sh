@@ -7,7 +7,8 @@
 # IDENTITY_NODES (one name for all nodes, whose number may change),
 # IDENTITY_PORT (8080), EDGE_TLS_PORT (443), EDGE_VAULT_PORT (8200), EDGE_POSTGRESQL_PORT (5432), EDGE_REDIS_PORT (6379),
 # EDGE_METRICS_PORT (8404), EDGE_RESOLVE (false; true if addresses are names that may change), EDGE_HEALTH_CHECKS (true;
-# false is a deliberate weakness: dead servers keep getting requests) and PGPOOL_CHILDREN (40, as PgPool's).
+# false is a deliberate weakness: dead servers keep getting requests), PGPOOL_CHILDREN (40, as PgPool's) and
+# EDGE_IDENTITY_REQUESTS (8; the most requests that this edge gives to one identity node at a time).
 set -eu
 
 # servers LIST PORT OPTIONS: one line per server.
@@ -29,6 +30,13 @@ backend identity
   retry-on conn-failure empty-response
   option httpchk GET /debug/ready
   http-check expect status 200
+  http-request lua.hold unless { path_beg /debug/ }
+  # After an outage, a node that works on all waiting logins at once finishes none of them in time. So requests queue
+  # here, and logins that have begun go before new ones.
+  default-server maxconn ${EDGE_IDENTITY_REQUESTS:-8}
+  timeout queue 10s
+  option abortonclose
+  http-request set-priority-offset int(2000) if { path_beg /oauth/v2/authorize }
 CFG
   # Without checks, the edge ignores dead servers completely: a refused connection gets no second server either.
   [ -n "$CHECK" ] || printf '  retries 0\n  no option redispatch\n'
@@ -169,19 +177,19 @@ CFG
   done
 }
 
-# votes NAME ADDRESS: Sentinels that name ADDRESS as master of set 1 count as up, the others as down. Answers come in one
-# piece: without min-recv, HAProxy would wait for more until the check times out (2 s), and notice a new master that much
-# later.
-votes() {
-  cat <<CFG
-backend redis-votes-$1
+# kept PREFIX LIST PORT OPTIONS: a local socket for each server, so that follow.lua needs neither DNS nor TLS.
+kept() {
+  for server in $2; do
+    cat <<CFG
+listen $1-${server%%=*}
   mode tcp
-  option tcp-check
-  tcp-check connect default
-  tcp-check send "SENTINEL get-master-addr-by-name set-1\r\n"
-  tcp-check expect min-recv 0 string "\r\n$2\r\n"
+  no log
+  bind unix@$1-${server%%=*}.sock mode 666
+  retries 0
+  timeout server-fin 1s
 CFG
-  servers "$SENTINELS" 26379 "check ${SECURED:+$SECURED verifyhost sentinel} inter 250ms fastinter 250ms downinter 250ms fall 1"
+    servers "$server" "$3" "$4"
+  done
 }
 
 # candidate NAME ADDRESS: the server itself, as long as it says that it is a master. It is tried only once, because HAProxy
@@ -213,30 +221,21 @@ CFG
 # redis-master follows the majority of the Sentinels, not only the servers' own role: a master that was frozen or cut
 # off claims to be master until it is demoted, and a write sent there would be lost. Two of three Sentinels name one
 # server, so two servers never get writes at once. The server's own role counts too, until the Sentinels have noticed a
-# failure. An edge that starts treats all servers as master until the Sentinels answer; connections in this quarter of a
-# second wait for the answer, so that they do not write to a replica.
+# failure. At the edge's start, connections wait up to half a second for the Sentinels' first answers.
 redis() {
   cat <<CFG
 frontend redis-master
   mode tcp
   bind "$ADDRESS:${EDGE_REDIS_PORT:-6379}"
   timeout client 1h
-CFG
-  acl=first_named
-  for server in $REDIS_SET1; do
-    echo "  acl $acl nbsrv(redis-votes-${server%%=*}) ge 2"
-    acl=other_named
-  done
-  cat <<CFG
-  tcp-request inspect-delay 500ms
-  tcp-request content accept unless first_named other_named
-  tcp-request content accept if WAIT_END
+  tcp-request inspect-delay 1s
+  tcp-request content lua.find_redis_master
 CFG
   for server in $REDIS_SET1; do
-    echo "  use_backend redis-${server%%=*} if { nbsrv(redis-votes-${server%%=*}) ge 2 }"
+    echo "  use_backend redis-${server%%=*} if { var(txn.redis_master) -m str ${server#*=} }"
   done
+  kept votes "$SENTINELS" 26379 "${SECURED:+$SECURED verifyhost sentinel}"
   for server in $REDIS_SET1; do
-    votes "${server%%=*}" "${server#*=}"
     candidate "${server%%=*}" "${server#*=}"
   done
 }
@@ -303,6 +302,7 @@ cd "$DATA" # a socket's whole path may be too long
   login
   vault
   pgpool
+  kept holds "$PGPOOL" 9181 ''
   redis
 } >"$DATA/backends.cfg"
 [ -n "${VIDEOAPP-}" ] || unset VIDEOAPP

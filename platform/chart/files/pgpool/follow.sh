@@ -8,6 +8,9 @@
 
 # LEFT_OUT: number of the backend that was frozen at PgPool's last restart.
 HEARD=0 LEFT_OUT=""
+# Seconds for identity's open requests before a planned restart, and the idle time after which its pool tests a connection.
+# shellcheck disable=SC2034  # read by start.sh
+DRAIN=0.5 POOLS_CHECK_AFTER=1.05
 
 # Answers "f" on a primary, "t" on a standby, and the successor's number once a hand-over has begun (hand-over.sh of
 # PostgreSQL, which also ends the sleep). A query that sleeps on the server fails immediately when the server ends.
@@ -24,6 +27,7 @@ follow() {
   until [[ -e $DATA/restart ]]; do
     ask "$NEWS" && status=0 || status=$?
     if [[ $status == 0 && $ANSWER == [0-9]* ]]; then
+      drain
       request_restart "backend $used, the primary, hands over to backend $ANSWER" "$ANSWER"
       continue
     elif [[ $status == 0 && $ANSWER == f ]]; then
@@ -31,6 +35,7 @@ follow() {
       if left_out "$used"; then
         request_restart "PgPool has detached backend $used, the primary, which answers" "$used"
       elif renewed; then
+        drain
         request_restart "its certificate was renewed, which it reads only at start" "$used"
       elif ((SECONDS >= due)); then
         # PgPool looks for the primary when it starts. Later checks are rare, because each costs three logins.
@@ -58,6 +63,15 @@ follow() {
 }
 
 watch_primary() { open_session "$(conninfo_of "$1") application_name=$INSTANCE-follower"; }
+
+# hold_logins SECONDS: ask the edges to hold new requests to identity from now on (announce.pl). A failure is harmless.
+hold_logins() { (echo "$1" >&"$EDGES") 2>/dev/null || true; }
+
+# Let identity finish its requests. start.sh shortens the hold as soon as PgPool has ended.
+drain() {
+  hold_logins 3
+  pause "$DRAIN"
+}
 
 # request_restart WHY [PRIMARY [FROZEN]]: note the backends' numbers for the restart.
 request_restart() {

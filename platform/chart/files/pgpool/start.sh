@@ -10,7 +10,7 @@ RUN_AS=${RUN_AS:-postgres}
 # As root: put files and secrets where the server's user can read them, then become that user (no fork).
 drop_privileges() {
   install -d -o "$RUN_AS" -m 0700 "$DATA" "$DATA/files" "$DATA/secrets"
-  install -o "$RUN_AS" -m 0700 "$FILES"/*.sh "$DATA/files"
+  install -o "$RUN_AS" -m 0700 "$FILES"/*.sh "$FILES"/*.pl "$DATA/files"
   install -o "$RUN_AS" -m 0600 "$SECRETS"/*-password "$DATA/secrets"
   cd "$DATA"
   exec setpriv --reuid="$RUN_AS" --regid="$(id -g "$RUN_AS")" --init-groups \
@@ -43,6 +43,8 @@ stop_all() {
 trap stop_all TERM INT
 "$FILES/free-memory.sh" || log "shared memory of an earlier PgPool may be left"
 write_configuration
+# shellcheck disable=SC2034  # read by follow.sh
+exec {EDGES}> >(exec setpriv --pdeathsig KILL "$FILES/announce.pl" "$ADDRESS")
 wait_for_primary
 # A high priority is for this script and PgPool's parent alone: its children may spin (abandoned.sh).
 alone=()
@@ -57,6 +59,7 @@ while :; do
   wait -n "$PGPOOL" "$FOLLOWER" || true
   [[ -e $DATA/restart ]] || break
   kill_pgpool
+  hold_logins "$POOLS_CHECK_AFTER"
   wait_for_primary
 done
 log "a process ended"

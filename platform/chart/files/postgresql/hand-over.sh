@@ -46,8 +46,9 @@ hand_over() {
   log "handing over to $successor"
   reserve_slots "$successor" "$followers $INSTANCE"
   stop_watching
-  end_cached_sessions
-  tell_pgpools "$successor"
+  tell_pgpools "$successor" 1
+  end_cached_sessions # while the PgPools drain
+  tell_pgpools "$successor" 60
   stop_postgres INT
   if promoted "$successor" "$followers"; then
     ! tell_repmgr "$successor" "$followers" || REJOIN_IN=$CLIENTS_FIRST
@@ -94,12 +95,12 @@ end_cached_sessions() {
     END LOOP; END \$\$; SELECT 1" 3 >/dev/null || true
 }
 
-# tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, and give it a second to leave.
+# tell_pgpools SUCCESSOR TIMES: wake each PgPool's follower, which reads this session's name, every 25 ms until it leaves.
 # The PgPools then wait at the successor, and their clients' new logins do not delay the shutdown.
 tell_pgpools() {
   local followers="FROM pg_stat_activity WHERE usename = 'pgpool' AND application_name LIKE '%-follower'"
   ask_voter "$INSTANCE" "SET application_name = 'hand-over to ${1##*-}';
-    DO \$\$ BEGIN FOR i IN 1 .. 40 LOOP
+    DO \$\$ BEGIN FOR i IN 1 .. $2 LOOP
       PERFORM pg_stat_clear_snapshot();
       PERFORM CASE WHEN wait_event = 'PgSleep' THEN pg_cancel_backend(pid) END $followers;
       EXIT WHEN NOT FOUND;

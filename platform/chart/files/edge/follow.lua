@@ -1,0 +1,109 @@
+-- Follows the Sentinels and the PgPools over kept connections. HAProxy's own checks open a new connection each time,
+-- which costs much more CPU, especially with TLS or network policies. Environment: SENTINELS PGPOOL, as start.sh.
+
+local ASK_EVERY_MS, RECONNECT_MS, LOOK_EVERY_MS = 250, 1000, 50
+-- Seconds of silence after which a connection is given up. A PgPool sends an empty line every 2 s.
+local SENTINEL_TIMEOUT, PGPOOL_TIMEOUT = 2, 5
+-- The most seconds that a request is held.
+local LONGEST_HOLD = 4
+local VOTES_NEEDED = 2
+
+-- By Sentinel: the master's address, or false without an answer. An entry is missing until the first attempt has ended.
+local votes = {}
+-- By PgPool: the time until which requests to identity are held.
+local holds = {}
+
+local function now()
+  local time = core.now()
+  return time.sec + time.usec / 1e6
+end
+
+local function names_in(variable)
+  local names = {}
+  for name in os.getenv(variable):gmatch("(%S+)=") do table.insert(names, name) end
+  return names
+end
+
+-- Calls `talk` with a connection to a socket of start.sh's `kept`, and returns when that connection has failed.
+local function connected(name, timeout, talk)
+  local socket = core.tcp()
+  pcall(function()
+    socket:settimeout(timeout)
+    assert(socket:connect("unix@" .. name .. ".sock"))
+    while true do talk(socket) end
+  end)
+  socket:close()
+end
+
+local function wait_while(condition, seconds)
+  local deadline = now() + seconds
+  while condition() and now() < deadline do core.msleep(LOOK_EVERY_MS) end
+end
+
+local function named_master(socket)
+  assert(socket:send("SENTINEL get-master-addr-by-name set-1\r\n"))
+  assert(socket:receive("*l") == "*2")
+  local lines = {} -- the address and the port, each after its length
+  for number = 1, 4 do lines[number] = assert(socket:receive("*l")) end
+  return lines[2]
+end
+
+local sentinels = names_in("SENTINELS")
+for _, name in ipairs(sentinels) do
+  core.register_task(function()
+    while true do
+      connected("votes-" .. name, SENTINEL_TIMEOUT, function(socket)
+        votes[name] = named_master(socket)
+        core.msleep(ASK_EVERY_MS)
+      end)
+      votes[name] = false
+      core.msleep(ASK_EVERY_MS)
+    end
+  end)
+end
+
+-- Returns the address with the most votes, if it has enough.
+local function redis_master()
+  local counts, chosen, most = {}, nil, VOTES_NEEDED - 1
+  for _, name in ipairs(sentinels) do
+    local address = votes[name]
+    if address then
+      counts[address] = (counts[address] or 0) + 1
+      if counts[address] > most then chosen, most = address, counts[address] end
+    end
+  end
+  return chosen
+end
+
+local function awaits_first_votes()
+  for _, name in ipairs(sentinels) do
+    if votes[name] == nil then return not redis_master() end
+  end
+  return false
+end
+
+core.register_action("find_redis_master", {"tcp-req"}, function(txn)
+  wait_while(awaits_first_votes, 0.5)
+  txn:set_var("txn.redis_master", redis_master() or "")
+end)
+
+for _, name in ipairs(names_in("PGPOOL")) do
+  core.register_task(function()
+    while true do
+      connected("holds-" .. name, PGPOOL_TIMEOUT, function(socket)
+        local seconds = tonumber((assert(socket:receive("*l"))))
+        if seconds then holds[name] = now() + math.min(seconds, LONGEST_HOLD) end
+      end)
+      core.msleep(RECONNECT_MS)
+    end
+  end)
+end
+
+-- Holds a request while a PgPool asks for that (pgpool/announce.pl), and then until an identity node is ready.
+core.register_action("hold", {"http-req"}, function(txn)
+  wait_while(function()
+    local latest = 0
+    for _, ends in pairs(holds) do latest = math.max(latest, ends) end
+    return now() < latest or now() < latest + LONGEST_HOLD and txn.f:nbsrv("identity") == 0
+  end, LONGEST_HOLD)
+end)

@@ -1,0 +1,109 @@
+"""A real edge holds requests to identity while PgPool restarts, and then lets logins that have begun go first."""
+
+from __future__ import annotations
+
+import http.server
+import ssl
+import subprocess
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import httpx
+import pytest
+
+from blinkchamber.locations import CHART
+from chaosblink.waiting import until
+from tests.chart.running_edge import running_edge
+from tests.chart.test_edge_login import Server
+
+HERE = "127.77.6.1"
+
+
+class Platform:
+    """An identity node that notes each path, PgPool's announcer, and clients of the edge."""
+
+    client: httpx.Client
+    announcer: subprocess.Popen[bytes]
+    metrics: str
+
+    def __init__(self) -> None:
+        self.paths: list[str] = []
+        self.unblocked = threading.Event()
+
+    def announce(self, seconds: float) -> None:
+        assert self.announcer.stdin
+        self.announcer.stdin.write(f"{seconds}\n".encode())
+
+    def shows(self, line: str) -> None:
+        until(lambda: f"haproxy_{line}" in self.client.get(self.metrics).text, 10, line, every=0.02)
+
+    def is_held(self) -> bool:
+        try:
+            self.client.get("/", timeout=0.3)
+        except httpx.ReadTimeout:
+            return True
+        return False
+
+
+@pytest.fixture
+def platform(tmp_path: Path) -> Iterator[Platform]:
+    made = Platform()
+
+    class Node(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            made.paths.append(self.path)
+            if self.path == "/blocks":
+                made.unblocked.wait(20)
+            self.send_response_only(200)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+    given = {"IDENTITY": f"identity={HERE}", "PGPOOL": f"pgpool={HERE}", "EDGE_IDENTITY_REQUESTS": "1"}
+    command = [str(CHART / "files/pgpool/announce.pl"), HERE]
+    with (
+        Server((HERE, 0), Node) as node,
+        subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as made.announcer,
+        running_edge(tmp_path, IDENTITY_PORT=str(node.server_address[1]), **given) as ports,
+    ):
+        threading.Thread(target=node.serve_forever, args=(0.05,), daemon=True).start()
+        trust, url = ssl.create_default_context(cafile=tmp_path / "ca.crt"), f"https://127.0.0.1:{ports['TLS']}"
+        made.metrics = f"http://127.0.0.1:{ports['METRICS']}/metrics"
+        with httpx.Client(base_url=url, verify=trust, trust_env=False, timeout=15) as made.client:
+            until(lambda: made.client.get("/").is_success, 10, "the edge serves")
+            made.shows('backend_current_sessions{proxy="holds-pgpool"} 1')
+            yield made
+        node.shutdown()
+
+
+@pytest.mark.measures_time
+def test_requests_wait_for_the_time_that_was_last_announced(platform: Platform) -> None:
+    platform.announce(4)
+    until(platform.is_held, 2, "requests are held")
+    assert platform.client.get("/debug/healthz", timeout=1).is_success
+    began = time.monotonic()
+    platform.announce(1)
+    assert platform.client.get("/").is_success
+    assert 0.95 < time.monotonic() - began < 2.5
+
+
+def test_a_pgpool_that_dies_cannot_hold_requests_for_long(platform: Platform) -> None:
+    platform.announce(3600)
+    until(platform.is_held, 2, "requests are held")
+    platform.announcer.kill()
+    until(lambda: not platform.is_held(), 8, "the hold ends")
+
+
+@pytest.mark.measures_time
+def test_a_login_that_has_begun_goes_before_a_new_one(platform: Platform) -> None:
+    paths = ["/oauth/v2/authorize", "/oauth/v2/token"]
+    with ThreadPoolExecutor() as pool:
+        pool.submit(platform.client.get, "/blocks")
+        until(lambda: "/blocks" in platform.paths, 10, "the node is busy")
+        for number, path in enumerate(paths, 1):
+            pool.submit(platform.client.get, path)
+            platform.shows(f'backend_current_queue{{proxy="identity"}} {number}')
+        platform.unblocked.set()
+    assert [path for path in platform.paths if path in paths] == paths[::-1]
