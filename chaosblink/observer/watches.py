@@ -42,15 +42,19 @@ class Watch:
 
     async def run(self) -> None:
         """Ask until cancelled. A question that takes longer than the interval delays only this instance's next one."""
-        due = time.monotonic()
+        due = self._last_tick()
         try:
             while True:
                 asked = time.monotonic_ns()
                 self._write(asked, *await self._ask())
-                due = max(due + self._interval_s, time.monotonic())
+                due = max(due + self._interval_s, self._last_tick())
                 await asyncio.sleep(due - time.monotonic())
         finally:
             await self.close()
+
+    def _last_tick(self) -> float:
+        """Return the last multiple of the interval. Watches that wake together cost less than each one alone."""
+        return time.monotonic() // self._interval_s * self._interval_s
 
     async def close(self) -> None:
         """Close the connection."""
