@@ -38,7 +38,7 @@ class Platform:
         self.announcer.stdin.write(f"{seconds}\n".encode())
 
     def shows(self, line: str) -> None:
-        until(lambda: f"haproxy_{line}" in self.client.get(self.metrics).text, 10, line, every=0.02)
+        until(lambda: f"haproxy_{line}" in self.client.get(self.metrics).text, 20, line, every=0.02)
 
     def is_held(self) -> bool:
         try:
@@ -49,7 +49,7 @@ class Platform:
 
 
 @pytest.fixture
-def platform(tmp_path: Path) -> Iterator[Platform]:
+def platform(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Platform]:
     made = Platform()
 
     class Node(http.server.BaseHTTPRequestHandler):
@@ -61,7 +61,8 @@ def platform(tmp_path: Path) -> Iterator[Platform]:
             self.send_header("Content-Length", "0")
             self.end_headers()
 
-    given = {"IDENTITY": f"identity={HERE}", "PGPOOL": f"pgpool={HERE}", "EDGE_IDENTITY_REQUESTS": "1"}
+    given = {"IDENTITY": f"identity={HERE}", "PGPOOL": f"pgpool={HERE}"}
+    given["EDGE_IDENTITY_REQUESTS"] = getattr(request, "param", "1")
     command = [str(CHART / "files/pgpool/announce.pl"), HERE]
     with (
         Server((HERE, 0), Node) as node,
@@ -87,6 +88,13 @@ def test_requests_wait_for_the_time_that_was_last_announced(platform: Platform) 
     platform.announce(1)
     assert platform.client.get("/").is_success
     assert 0.95 < time.monotonic() - began < 2.5
+
+
+@pytest.mark.parametrize("platform", ["8"], indirect=True)
+def test_a_node_gets_fewer_requests_for_some_seconds_after_a_hold(platform: Platform) -> None:
+    platform.announce(0.1)
+    for limit in (2, 8):
+        platform.shows(f'server_limit_sessions{{proxy="identity",server="identity"}} {limit}')
 
 
 def test_a_pgpool_that_dies_cannot_hold_requests_for_long(platform: Platform) -> None:

@@ -166,7 +166,7 @@ def test_pgpool_is_asked_which_backend_it_considers_primary(tmp_path: Path, role
 
 def test_pgpool_waits_at_the_successor_as_soon_as_a_hand_over_begins(tmp_path: Path) -> None:
     done = bash(tmp_path, 1, "EDGES=1; ask() { ANSWER=1; }; open_session() { :; }; refuses() { exit 9; }; follow 0")
-    assert done.stdout == "3\n"  # the edges hold logins
+    assert done.stdout == "3\n3\n"  # the edges hold logins
     assert "backend 0, the primary, hands over to backend 1" in done.stderr
     assert (tmp_path / "restart").read_text() == "1:\n"
 

@@ -1,11 +1,14 @@
 -- Follows the Sentinels and the PgPools over kept connections. HAProxy's own checks open a new connection each time,
--- which costs much more CPU, especially with TLS or network policies. Environment: SENTINELS PGPOOL, as start.sh.
+-- which costs much more CPU, especially with TLS or network policies. Environment: as start.sh.
 
 local ASK_EVERY_MS, RECONNECT_MS, LOOK_EVERY_MS = 250, 1000, 50
 -- Seconds of silence after which a connection is given up. A PgPool sends an empty line every 2 s.
 local SENTINEL_TIMEOUT, PGPOOL_TIMEOUT = 2, 5
 -- The most seconds that a request is held.
 local LONGEST_HOLD = 4
+-- After an outage, a node that works on all waiting logins at once finishes none in time. So for some seconds it gets
+-- only a few requests, and a new login queues as if it had come later.
+local BACKLOG_SECONDS, BACKLOG_REQUESTS, NEW_LOGIN_LATER_MS = 8, 2, 4000
 local VOTES_NEEDED = 2
 
 -- By Sentinel: the master's address, or false without an answer. An entry is missing until the first attempt has ended.
@@ -87,23 +90,45 @@ core.register_action("find_redis_master", {"tcp-req"}, function(txn)
   txn:set_var("txn.redis_master", redis_master() or "")
 end)
 
+local function hold_ends()
+  local latest = 0
+  for _, ends in pairs(holds) do latest = math.max(latest, ends) end
+  return latest
+end
+
+local usual_limit = math.tointeger(tonumber(os.getenv("EDGE_IDENTITY_REQUESTS")))
+local limit = usual_limit
+
+local function limit_identity()
+  local wanted = now() < hold_ends() + BACKLOG_SECONDS and math.min(BACKLOG_REQUESTS, usual_limit) or usual_limit
+  if wanted == limit then return end
+  limit = wanted
+  for _, server in pairs(core.backends.identity.servers) do server:set_maxconn(tostring(limit)) end
+end
+
 for _, name in ipairs(names_in("PGPOOL")) do
   core.register_task(function()
     while true do
+      local began = now()
       connected("holds-" .. name, PGPOOL_TIMEOUT, function(socket)
         local seconds = tonumber((assert(socket:receive("*l"))))
         if seconds then holds[name] = now() + math.min(seconds, LONGEST_HOLD) end
+        limit_identity()
       end)
-      core.msleep(RECONNECT_MS)
+      limit_identity()
+      -- A connection that has lasted is replaced at once, because announcements in between are lost.
+      if now() - began < RECONNECT_MS / 1000 then core.msleep(RECONNECT_MS) end
     end
   end)
 end
 
--- Holds a request while a PgPool asks for that (pgpool/announce.pl), and then until an identity node is ready.
+-- Holds a request while a PgPool asks for that (pgpool/announce.pl), and then until an identity node is ready. Its place
+-- in the queue counts from its arrival.
 core.register_action("hold", {"http-req"}, function(txn)
+  local arrived = now()
   wait_while(function()
-    local latest = 0
-    for _, ends in pairs(holds) do latest = math.max(latest, ends) end
-    return now() < latest or now() < latest + LONGEST_HOLD and txn.f:nbsrv("identity") == 0
+    return now() < hold_ends() or now() < hold_ends() + LONGEST_HOLD and txn.f:nbsrv("identity") == 0
   end, LONGEST_HOLD)
+  local later = txn.sf:path() == "/oauth/v2/authorize" and NEW_LOGIN_LATER_MS or 0
+  txn:set_priority_offset(later - math.floor(1000 * (now() - arrived)))
 end)

@@ -31,12 +31,10 @@ backend identity
   option httpchk GET /debug/ready
   http-check expect status 200
   http-request lua.hold unless { path_beg /debug/ }
-  # After an outage, a node that works on all waiting logins at once finishes none of them in time. So requests queue
-  # here, and logins that have begun go before new ones.
-  default-server maxconn ${EDGE_IDENTITY_REQUESTS:-8}
+  # Further requests queue here, in the order that follow.lua gives them.
+  default-server maxconn $EDGE_IDENTITY_REQUESTS
   timeout queue 10s
   option abortonclose
-  http-request set-priority-offset int(2000) if { path_beg /oauth/v2/authorize }
 CFG
   # Without checks, the edge ignores dead servers completely: a refused connection gets no second server either.
   [ -n "$CHECK" ] || printf '  retries 0\n  no option redispatch\n'
@@ -289,6 +287,7 @@ fi
 RESOLVE=$(by_dns "${KNOWN:+libc}")
 
 export ADDRESS EDGE_TLS_PORT="${EDGE_TLS_PORT:-443}" EDGE_POSTGRESQL_PORT="${EDGE_POSTGRESQL_PORT:-5432}"
+export EDGE_IDENTITY_REQUESTS="${EDGE_IDENTITY_REQUESTS:-8}"
 export EDGE_VAULT_PORT="${EDGE_VAULT_PORT:-8200}" EDGE_METRICS_PORT="${EDGE_METRICS_PORT:-8404}" EDGE_PEM="$DATA/tls.pem"
 cat "$TLS/tls.crt" "$TLS/tls.key" >"$EDGE_PEM"
 cp "$EDGE_PEM" "$DATA/shown.pem"

@@ -10,7 +10,7 @@
 HEARD=0 LEFT_OUT=""
 # Seconds for identity's open requests before a planned restart, and the idle time after which its pool tests a connection.
 # shellcheck disable=SC2034  # read by start.sh
-DRAIN=0.5 POOLS_CHECK_AFTER=1.05
+DRAIN=0.4 POOLS_CHECK_AFTER=1.05
 
 # Answers "f" on a primary, "t" on a standby, and the successor's number once a hand-over has begun (hand-over.sh of
 # PostgreSQL, which also ends the sleep). A query that sleeps on the server fails immediately when the server ends.
@@ -70,6 +70,8 @@ hold_logins() { (echo "$1" >&"$EDGES") 2>/dev/null || true; }
 # Let identity finish its requests. start.sh shortens the hold as soon as PgPool has ended.
 drain() {
   hold_logins 3
+  pause 0.1
+  hold_logins 3 # for an edge that was just reconnecting
   pause "$DRAIN"
 }
 
