@@ -116,7 +116,7 @@ for _, name in ipairs(names_in("PGPOOL")) do
         limit_identity()
       end)
       limit_identity()
-      -- A connection that has lasted is replaced at once, because announcements in between are lost.
+      -- HAProxy 2.6 also times out a socket that only receives. Replace it at once: announcements in between are lost.
       if now() - began < RECONNECT_MS / 1000 then core.msleep(RECONNECT_MS) end
     end
   end)
