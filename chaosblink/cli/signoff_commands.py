@@ -223,7 +223,8 @@ def _scope(scope: Scope | None) -> Iterator[str]:
         yield f"  with: BlinkChaos {scope.tool}"
     yield f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
     for name, count in scope.rounds.items():
-        yield f"    {name}: {count} {'round' if count == 1 else 'rounds'}; load: {scope.loads.get(name) or 'see the report'}"
+        rounds = "1 round" if count == 1 else f"{count} rounds"
+        yield f"    {name}: {rounds}; load: {scope.loads.get(name) or 'see the report'}"
     for word, reasons in (("not run", scope.not_run), ("not timed", scope.not_timed)):
         yield from (f"  {word}: {', '.join(promises)} ({why})" for why, promises in reasons.items())
     yield from scope.warnings
