@@ -18,6 +18,7 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
+from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, Span, covered, joined, overlap
 from chaosblink.judgement.promises import Promise
@@ -112,10 +113,10 @@ def _with_allowance(recorded: Round, promise: Promise, found: Finding, check: Ch
         return found if found.measured is None else check(recorded, allowed)
     if found.measured is None and not recorded.settings.get("normal_again"):
         return found
-    punctual = _without_timeouts(recorded, slow, TIMEOUTS_NS)
     if judge.kind is Kind.LATENCY:
+        punctual = _without_timeouts(recorded, slow, TIMEOUTS_NS, besides_outage=True)
         return judge.check(punctual, promise.bound, margin=factor)
-    return check(punctual, promise.bound)
+    return check(_without_timeouts(recorded, slow, TIMEOUTS_NS), promise.bound)
 
 
 def _evidence(recorded: Round) -> str:
@@ -129,11 +130,11 @@ def _evidence(recorded: Round) -> str:
     return " and ".join(parts)
 
 
-def _without_timeouts(recorded: Round, slow: list[Span], most_ns: float) -> Round:
+def _without_timeouts(recorded: Round, slow: list[Span], most_ns: float, besides_outage: bool = False) -> Round:
     """Return the round as if the timeouts in `slow` or in a stall were good, unless a client's last over `most_ns`.
 
     A prompt error stays bad, unless other operations timed out at that moment. Servers then time out on each other
-    too, and refuse their clients.
+    too, and refuse their clients. `besides_outage` leaves out the wait for the failover, which has its own bound.
     """
     stalled = stalls(recorded)
     late: list[Operation] = []
@@ -142,6 +143,8 @@ def _without_timeouts(recorded: Round, slow: list[Span], most_ns: float) -> Roun
         half_ns = client.limit_ms * 1e6 / 2
         bad = [op for op in client.operations if op.outcome != "ok"]
         bad = [op for op in bad if covered(slow, op.start, op.end + 1) or covered(stalled, op.start, op.end) >= half_ns]
+        if besides_outage and (back := outage_of(client, recorded.hit_at).recovered_at):
+            bad = [op for op in bad if op.end < recorded.hit_at or op.start > back]
         if sum(end - start for start, end in joined((op.start, op.end) for op in bad)) <= most_ns:
             for op in bad:
                 (late if op.end - op.start >= min(PROMPT_MS * 1e6, half_ns) else prompt).append(op)

@@ -235,6 +235,13 @@ def test_the_first_samples_stand_for_the_logins_between_two_experiments(slow: An
     assert judged(NORMAL, timing_out(made)).verdict == verdict
 
 
+@pytest.mark.parametrize(("before_s", "verdict"), [(5, "not timed"), (9, "fail")])
+def test_the_wait_for_a_failover_does_not_use_up_the_timeouts_of_normal_service(before_s, verdict):
+    made = recorded(machine(ALWAYS), ("fail", 5))
+    made.operations += history([("ok", 2), ("fail", before_s), ("ok", 2)], PATH, 100, T0 - (16 + before_s) * SECOND)
+    assert judged(NORMAL, timing_out(made)).verdict == verdict
+
+
 def test_a_recorded_round_that_dropped_its_load_keeps_a_good_time() -> None:
     made = recorded(machine(ALWAYS), ("fail", 5), control={"at": T0 + 7 * SECOND, "outcome": "recovered"})
     made.operations = [op for n, op in enumerate(made.operations) if op.start < T0 + 7 * SECOND or n % 8 == 0]
