@@ -77,8 +77,9 @@ class Terminal:
         if all(verdict.verdict == NOT_RUN for verdict in verdicts):
             return
         kept = sum(verdict.verdict == PASS for verdict in verdicts)
+        judged = sum(verdict.verdict != NOT_RUN for verdict in verdicts)
         named = self._title(verdicts[0].experiment)
-        self._console.print(Text(f"{named}: {kept} of {len(verdicts)} promises kept", "bold"))
+        self._console.print(Text(f"{named}: {kept} of {judged} promises kept", "bold"))
         if not is_verbose():
             return
         reasons: dict[str, list[Verdict]] = {}
