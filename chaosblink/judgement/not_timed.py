@@ -86,6 +86,8 @@ def _late_time(recorded: Round, kind: Kind, found: Finding) -> list[Span]:
     """Return the time that a finding is about; nothing if the machine's speed has no bearing on it."""
     t0, end = recorded.hit_at, recorded.events[-1].at
     match kind:
+        case Kind.OUTAGE | Kind.RECOVERY if found.measured is None:  # service never returned
+            return [(t0, end)]
         case Kind.OUTAGE | Kind.RECOVERY | Kind.FAILURES | Kind.SERVICE:
             bad = (op for client in recorded.clients.values() for op in client.operations if op.outcome != "ok")
             at_least = int((found.measured or 0) * 1e6) if kind is Kind.OUTAGE else 0

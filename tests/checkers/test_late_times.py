@@ -113,6 +113,13 @@ def test_a_machine_is_too_small_only_without_idle_cpu_for_most_of_the_outage(ful
     assert judged(BACK, recorded(events, ("fail", 20))).verdict == verdict
 
 
+def test_an_outage_that_never_ends_is_not_blamed_on_the_full_cpu_at_its_start():
+    events = machine(ALWAYS)
+    for event in events:
+        event.data["idle"] = 0 if event.at < T0 + 5 * SECOND else 0.3
+    assert judged(BACK, recorded(events, ("fail", 4), *[("ok", 3.9), ("fail", 0.1)] * 9)).verdict == "fail"
+
+
 @pytest.mark.parametrize(("back_s", "verdict"), [(14, "pass"), (25, "not timed"), (31, "fail"), (None, "fail")])
 def test_the_time_to_redundancy_follows_the_table(back_s, verdict):
     answers = {1: False} | ({back_s: True} if back_s else {})
