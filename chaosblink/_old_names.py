@@ -27,6 +27,7 @@ NAMES = {
     "chaosblink.judgement.reruns": ("judgement", "ABOUT_LEADERS"),
     "chaosblink.judgement.slowness": ("judgement", "CONTROL LIGHTEST NOT_RECOVERED RECOVERED TOO_SLOW"),
     "chaosblink.judgement.verdicts": ("judgement", "COMPARES FROM_T0"),
+    "chaosblink.report.answers": ("judgement", "LOSSES"),
     "chaosblink.report.earlier": ("judgement", "NOT_SAMPLED"),
     "chaosblink.runs.for_platform": ("judgement", "NEED_SERVERS"),
     "chaosblink.runs.hold": ("judgement", "ABOUT_OUTAGES"),
