@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
 from textwrap import shorten
@@ -78,7 +78,9 @@ def _quoted(recorded: Round, start_ms: float, end_ms: float, when: str) -> list[
     fault_s, victims = clock.at(recorded.hit_at).timestamp(), set(victims_of(recorded))
     servers, texts, stood = defaultdict[str, list[str]](list), dict[str, str](), Counter[str]()
     for log in sorted(log for log in recorded.folder.glob("logs/*.log") if log.stem not in _OUR_LOGS):
-        during = [each for each in _new_warnings(log, fault_s) if start_ms <= each.ms <= end_ms]
+        new = [each for each in _new_warnings(log, fault_s) if each.ms <= end_ms]
+        # A server that got stuck earlier is silent now, so its last warning still stands.
+        during = [each for each in new if each.ms >= start_ms] or [replace(each, ms=start_ms) for each in new[-1:]]
         for kind, ms in _standing(during, end_ms).most_common(1):
             servers[kind].append(log.stem)
             texts.setdefault(kind, next(each.text for each in during if each.kind == kind))

@@ -40,6 +40,11 @@ def test_the_new_warning_that_stood_for_longest_is_quoted_in_any_time_zone(recor
     assert told(recorded, form.format(f"{before}:50", "client 1 left"), *lines).endswith('round 1: a: "stuck".')
 
 
+def test_a_server_that_fell_silent_before_the_stage_is_quoted_with_its_last_warning(recorded):
+    said = told(recorded, "00:00:01 ERROR brief", "00:00:15 ERROR stuck", stage=replace(STAGE, start_ms=24_000))
+    assert said.endswith('a: "stuck".')
+
+
 def test_nothing_is_quoted_without_a_warning_or_for_an_explained_stage(recorded):
     assert not told(recorded, "00:00:01 INFO no ERROR", "00:00:02 STATEMENT: SELECT 'FATAL'", "00:00:03.000 * fine")
     assert not told(recorded, "00:00:01 ERROR stuck", stage=replace(STAGE, unexplained=False))
