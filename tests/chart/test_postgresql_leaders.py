@@ -256,7 +256,7 @@ def test_a_standby_is_cloned_only_if_it_cannot_stream_and_never_while_it_runs(
     assert done.stdout.split() == steps.split(), done.stderr
 
 
-@pytest.mark.parametrize(("commit", "paused"), [("true", "2\n"), ("false", "")])
+@pytest.mark.parametrize(("commit", "paused"), [("true", "4\n"), ("false", "")])
 def test_the_old_primary_lets_clients_return_first_unless_commits_wait_for_it(
     cluster: Cluster, commit: str, paused: str
 ) -> None:
