@@ -35,8 +35,7 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
     never repeated, undone or ended. If it fails, the run fails, and the data is still checked.
     The exit codes are those of `run`.
     """
-    from chaosblink.maintenance import command
-    from chaosblink.runs import _maintenance
+    from chaosblink.maintenance import command, definition
 
     command.check(words)
     if not choices["file"]:
@@ -48,7 +47,7 @@ def watch(words: tuple[str, ...], **choices: Any) -> None:
         sys.argv[-len(words) :] = command.shown(words)
     group: Any = context.find_root().command
     run = group.commands["run"]  # a plug-in may have extended it
-    defaults = run.make_context("run", [_maintenance.NAME], context.parent).params
+    defaults = run.make_context("run", [definition.NAME], context.parent).params
     beside, code = command.Command(words, Path(folder)), None
     with beside.when_ready(lambda text: click.echo(f"chaosblink: {text}", err=True)):
         try:

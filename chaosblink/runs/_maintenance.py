@@ -1,31 +1,25 @@
-"""The experiment that watches the user's maintenance, and its promises."""
+"""Makes `maintenance.definition` an experiment of a run, and adds the promises of every round."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
-from typing import Any
 
-from chaosblink import components, methods, plugins, yaml_files
-from chaosblink.clients import stores, workload
-from chaosblink.clients.paths import LOGIN_PATH, logins_of
+from chaosblink.clients import workload
 from chaosblink.components.other_servers import SERVERS
-from chaosblink.history import store_of
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.promises import Promise
-from chaosblink.maintenance import mailbox
+from chaosblink.maintenance import definition, mailbox
+from chaosblink.maintenance.definition import NAME
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
-from chaosblink.platforms.method_settings import Description, Settings
+from chaosblink.platforms.method_settings import Description
 from chaosblink.platforms.platform_file import Parts
 from chaosblink.runs import experiment, for_platform
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
-NAME = "watched-maintenance"
-LONGEST_S = 3600
-"""Seconds for which a maintenance is watched at most, because its whole recording is judged in memory."""
 _OF_EVERY_ROUND = ("sessions", "recording", "normal_service")
 """The checkers of the engine's promises that hold here too, beside those about the user's own application."""
 
@@ -48,43 +42,24 @@ def chosen(options: Options, parts: Parts | None) -> Maintenance | None:
         raise PlatformError(f"{NAME} needs your command: use `chaosblink watch -- COMMAND`")
     if options.confirm or options.find_load or (options.rounds or 1) > 1 or len(options.experiments) > 1:
         raise PlatformError("a maintenance is watched only once: leave out --rounds, --confirm and --find-load")
-    description = _description(parts)
-    bounds = _widest(description)
-    arguments = {"longest_s": LONGEST_S, "redundant_within": bounds.redundant_within + methods.LATE_S}
-    provider = {"type": "python", "module": "chaosblink.maintenance.steps", "func": "watch", "arguments": arguments}
-    own = {"event": "the maintenance", "rounds": 1, "round_takes_s": LONGEST_S}
-    content: dict[str, Any] = {
-        "title": "Your maintenance",
-        "description": "The clients go on while your own procedure runs. BlinkChaos injects no fault.",
-        "tags": [SERVERS, "every-pod-replaced"],  # by that tag, each outage of a path is judged by itself
-        "extensions": [{"name": "chaosblink", **own}],
-        "runtime": {"hypothesis": {"strategy": "before-method-only"}},
-        "controls": [{"name": "chaosblink", "provider": methods.CONTROL}],
-        "method": [{"type": "action", "name": "watch the maintenance", "provider": provider}],
-    }
-    parsed = experiment.parsed(Path(NAME), content)
+    description = definition.description_of(parts)
+    parsed = experiment.parsed(Path(NAME), definition.content(description))
     made = Maintenance(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})
-    confirmed = description.settings(SERVERS, NAME).redis_wait
+    bounds, confirmed = definition.widest(description), description.settings(SERVERS, NAME).redis_wait
     return replace(made, called=NAME, set_number=1, back_within_s=bounds.back_within, redis_wait=confirmed)
 
 
 def promised(watched: Maintenance, target: Target) -> list[Promise]:
     """Return its promises on a platform that is open."""
     parts, copies = (target.parts, target.copies) if isinstance(target, FileTarget) else (None, {})
-    description, spec = _description(parts), workload.clients(target, NAME, target.state, [])
-    found = [_promise("maintenance-succeeds", "The maintenance succeeds", "maintenance_succeeds", 0, "failures")]
-    paths = [each.path for each in workload.allowed(spec, workload.every_stores_paths(spec))]
-    for name in dict.fromkeys(store.partition("-")[0] for store in stores.written_to(spec)):
-        own = [path for path in paths if store_of(path).partition("-")[0] == name and not path.endswith("/read")]
-        found += [replace(each, component=name) for each in _of_store(name, own, description, copies)]
-    bounds = _widest(description)
-    if logins_of(spec).offered:
-        promise = _outages("logins", "Logins", "each_outage", bounds.back_within, paths=[LOGIN_PATH])
-        found.append(replace(promise, component=logins_of(spec).component))
-    sentence = "Every server is back in service within {bound} after the maintenance"
-    whole = _promise("redundant-again", sentence, "redundancy", 1000 * bounds.redundant_within, "ms", since="heal")
-    found.append(_unless_managed(replace(whole, reason="The longest redundant_within"), description))
-    return found + _usual(watched, description, copies)
+    description, spec = definition.description_of(parts), workload.clients(target, NAME, target.state, [])
+    own = definition.promises(spec, description, copies)
+    return [_unless_managed(each, description) for each in own] + _usual(watched, description, copies)
+
+
+def _unless_managed(promise: Promise, description: Description) -> Promise:
+    unchecked = replace(promise, checker="not_run", arguments={"why": for_platform.ONLY_LEADER})
+    return unchecked if description.managed and checker(promise.checker).needs_servers else promise
 
 
 def _usual(watched: Maintenance, description: Description, copies: dict[str, int]) -> list[Promise]:
@@ -95,54 +70,3 @@ def _usual(watched: Maintenance, description: Description, copies: dict[str, int
     lossy = for_platform.promised([replace(watched, tags=(SERVERS,))], description, copies)
     found += [each for each in lossy if each.checker == "bounded_loss" and each.component in applications]
     return [replace(each, sentence=each.sentence.replace("the fault", "the maintenance")) for each in found]
-
-
-def _of_store(name: str, paths: list[str], description: Description, copies: dict[str, int]) -> Iterator[Promise]:
-    store, title, settings = stores.kind(name), components.KNOWN[name].title, description.settings(name, NAME)
-    assert store
-    read = {"stores": name, "copies": copies}
-    if ms := 1000 * settings.may_lose:
-        sentence = f"{title} loses only writes that it acknowledged within {{bound}} of an interruption or a failover"
-        loss = _promise(f"{name}-loss-is-bounded", sentence, "bounded_loss", ms, "ms", side="around", **read)
-        yield replace(loss, reason=f"{name}.may_lose")
-    else:
-        sentence = f"{title} loses no write that it acknowledged to our clients"
-        yield _promise(f"{name}-loses-nothing", sentence, "durability", 0, "writes", **read)
-    yield _outages(f"{name}-writes", f"Writes to {title}", "each_outage", settings.back_within, paths=paths)
-    if store.stock_clients:
-        subject = f"Our stock clients of {title}"
-        yield _outages(f"{name}-applications", subject, "each_stock_outage", settings.back_within, stores=name)
-    if store.names_servers and not store.server.all_write:
-        sentence = f"Two leaders of {title} never accept writes at the same time"
-        one = _promise(f"{name}-one-leader-at-a-time", sentence, "leaders_take_turns", 0, "writes", stores=name)
-        yield _unless_managed(one, description)
-
-
-def _outages(name: str, subject: str, checker: str, seconds: int, **arguments: Any) -> Promise:
-    sentence = f"{subject} never stop for more than {{bound}} during the maintenance"
-    made = _promise(f"{name}-during-maintenance", sentence, checker, 1000 * seconds, "ms at a time", **arguments)
-    return replace(made, reason="back_within")
-
-
-def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **arguments: Any) -> Promise:
-    reason, source = "Planned work should do no harm.", "docs/guides/maintenance.md"
-    made = Promise(name, sentence, SERVERS, [NAME], checker, bound, unit, reason, source, arguments)
-    return replace(made, case_name=sentence.replace("{bound}", "the limit"))
-
-
-def _unless_managed(promise: Promise, description: Description) -> Promise:
-    unchecked = replace(promise, checker="not_run", arguments={"why": for_platform.ONLY_LEADER})
-    return unchecked if description.managed else promise
-
-
-def _description(parts: Parts | None) -> Description:
-    """Return the platform file or, without one, the bounds that the installed platform has for a maintenance."""
-    if parts is not None:
-        return Description(parts.content)
-    files = [each.MAINTENANCE for each in plugins.every("promises").values() if hasattr(each, "MAINTENANCE")]
-    return Description({key: value for file in files for key, value in yaml_files.read_yaml(file).items()})
-
-
-def _widest(description: Description) -> Settings:
-    every = [description.settings(name, NAME) for name in description.components or [SERVERS]]
-    return Settings(max(each.back_within for each in every), max(each.redundant_within for each in every))

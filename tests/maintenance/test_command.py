@@ -12,8 +12,8 @@ from click.testing import CliRunner
 from chaosblink.cli import main
 from chaosblink.environment import MAILBOX
 from chaosblink.instances import PlatformError
-from chaosblink.maintenance import command, mailbox, output
-from chaosblink.runs import _maintenance, resolver
+from chaosblink.maintenance import command, definition, mailbox, output
+from chaosblink.runs import resolver
 from chaosblink.runs.options import Options
 from chaosblink.waiting import until
 
@@ -122,4 +122,4 @@ def test_a_command_that_cannot_start_is_refused_first(words, said):
 def test_no_option_repeats_a_maintenance(repeat, tmp_path, monkeypatch):
     monkeypatch.setenv(MAILBOX, str(tmp_path))
     with pytest.raises(PlatformError, match="only once"):
-        resolver.choose(Options((_maintenance.NAME,), **repeat))
+        resolver.choose(Options((definition.NAME,), **repeat))

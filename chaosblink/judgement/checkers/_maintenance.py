@@ -54,7 +54,7 @@ def maintenance_succeeds(recorded: Round, bound: float) -> Finding:  # noqa: ARG
     return Finding("pass", 0, f"{found['begins']} succeeded")
 
 
-@checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="two leaders")
+@checks(HISTORY, PATIENT, TIMELINE, T0, wrong_data="two leaders", needs_servers=True)
 def leaders_take_turns(recorded: Round, bound: float, stores: str) -> Finding:
     """Check that the replaced leaders of these stores acknowledge at most `bound` writes. Each may lead again."""
     found = [one_at_a_time(recorded, peers(recorded, each), bound, may_return=True) for each in recorded.stores(stores)]
