@@ -19,6 +19,8 @@ NAMES = {
     "chaosblink.companions.companion": ("adaptation", "Companion.lighten"),
     "chaosblink.judgement.checkers.coverage": ("early_rounds", "stalled_ms"),
     "chaosblink.judgement.checkers.durability": ("judgement", "LOSSES"),
+    "chaosblink.judgement.checkers.failover": ("judgement", "failover"),
+    "chaosblink.judgement.checkers.single_leader": ("judgement", "overlaps"),
     "chaosblink.judgement.machine": ("early_rounds", "MOST Machine.stretch allowance wants_repeat without_slow"),
     "chaosblink.judgement.not_timed": (
         "judgement",

@@ -1,11 +1,16 @@
-"""The lists of checkers that `Kind` replaced, and questions about rounds that could drop their load."""
+"""The lists of checkers that `Kind` replaced, and questions about rounds and leaders that no run asks any more."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final
 
+from chaosblink.history import Event, Operation
 from chaosblink.judgement import slowness
+from chaosblink.judgement.checkers.failover import Failover, _failover
+from chaosblink.judgement.checkers.leaders import Peers
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.single_leader import Overlap, _overlaps
 from chaosblink.judgement.checkers.windows import LONGEST_NS
 from chaosblink.judgement.slowness import Slowness
 
@@ -51,3 +56,13 @@ def _outcome(recorded: Round) -> str:
 def _slow_ns(recorded: Round) -> int:
     stretches = Slowness(recorded.events).stretches(drains_ns=0) if recorded.settings.get(slowness.WATCHED) else []
     return sum(end - start for start, end in stretches)
+
+
+def failover(roles: list[Event], t0: int) -> Failover:
+    """Return the leader changes after `t0` (ns), judged only by the `role` events of one group of peers."""
+    return _failover(Peers("", roles), t0, returns=False)
+
+
+def overlaps(acknowledged: Iterable[Operation]) -> list[Overlap]:
+    """Return the pairs of leaders whose older one acknowledged after the newer, judged by these writes alone."""
+    return _overlaps(Peers("", [], list(acknowledged)).terms, may_return=False)

@@ -6,11 +6,10 @@ from dataclasses import replace
 
 import pytest
 
+from chaosblink._retired.judgement import failover, overlaps
 from chaosblink.history import Event, Operation
 from chaosblink.judgement.checkers import failover as failover_checker
 from chaosblink.judgement.checkers import single_leader
-from chaosblink.judgement.checkers.failover import failover
-from chaosblink.judgement.checkers.single_leader import overlaps
 from tests.synthetic_history import T0, a_round, role
 from tests.synthetic_scenarios import MS
 

@@ -72,11 +72,6 @@ def leadership(recorded: Round, returns: bool = False) -> Failover:
     return _failover(peers(recorded), recorded.hit_at, returns)
 
 
-def failover(roles: list[Event], t0: int) -> Failover:
-    """Return the leader changes after `t0` (ns), judged only by the `role` events of one group of peers."""
-    return _failover(Peers("", roles), t0, returns=False)
-
-
 def _failover(group: Peers, t0: int, returns: bool) -> Failover:
     old = group.leader_at(t0)
     if old is None:

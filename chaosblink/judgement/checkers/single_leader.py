@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import combinations, groupby
 
@@ -82,11 +82,6 @@ def _gaps(recorded: Round, group: Peers) -> Iterator[str]:
             yield f"{both}; no client stayed with {both.old} to try it"
     if why := group.unheard(recorded.settings.get("victims", [])):
         yield why
-
-
-def overlaps(acknowledged: Iterable[Operation]) -> list[Overlap]:
-    """Return the pairs of leaders whose older one acknowledged after the newer, judged by these writes alone."""
-    return _overlaps(Peers("", [], list(acknowledged)).terms, may_return=False)
 
 
 def _overlaps(led: list[Term], may_return: bool) -> list[Overlap]:
