@@ -316,10 +316,10 @@ def read_requests(path: Path) -> list[dict[str, Any]]:
 
 
 class Tail:
-    """The lines that are appended to a file from now on."""
+    """The lines that are appended to a file from now on; with `from_start`, its earlier lines too."""
 
-    def __init__(self, path: Path) -> None:
-        self._path, self._offset = path, path.stat().st_size if path.exists() else 0
+    def __init__(self, path: Path, from_start: bool = False) -> None:
+        self._path, self._offset = path, path.stat().st_size if path.exists() and not from_start else 0
 
     def new_lines(self) -> Iterator[dict[str, Any]]:
         """Yield the complete lines since the last call."""

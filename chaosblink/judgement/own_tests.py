@@ -7,12 +7,11 @@ from pathlib import Path
 import msgspec
 
 from chaosblink import text_files
-from chaosblink.judgement.checkers.finding import Judgement
+from chaosblink.judgement.checkers.finding import WORST_FIRST, Judgement
 
 FILE = "tests.jsonl"
 TESTS = "tests"
 """Stands for the experiment of a test that names none."""
-_WORST_FIRST = ("fail", "unknown", "not timed", "not run", "pass")
 
 
 class Result(msgspec.Struct, frozen=True):
@@ -49,4 +48,4 @@ def read(run: Path) -> list[Result]:
     by_test: dict[tuple[str, str], list[Result]] = {}
     for each in found:
         by_test.setdefault((each.experiment, each.name), []).append(each)
-    return [min(results, key=lambda each: _WORST_FIRST.index(each.result)) for results in by_test.values()]
+    return [min(results, key=lambda each: WORST_FIRST.index(each.result)) for results in by_test.values()]

@@ -8,8 +8,8 @@ from itertools import groupby
 from statistics import fmean, median
 from typing import Final
 
-from chaosblink.history import MACHINE, OTHERS, STOLEN, Event
-from chaosblink.judgement.checkers.coverage import stalls
+from chaosblink.history import MACHINE, STOLEN, Event
+from chaosblink.judgement.checkers.coverage import about_others, stalls
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
 from chaosblink.judgement.machine import REFERENCE_US
@@ -53,7 +53,7 @@ class Slowness:
         """Take in the next event of a timeline, if it is about the machine."""
         if event.kind == MACHINE:
             self._paces.append((event.at, event.data["work_us"] / REFERENCE_US))
-        elif about_machine(event):
+        elif about_others(event):
             self._taken.append((event.at, event.data["percent"] / 100 / event.data["cores"]))
         if event.kind == STOLEN:
             self.limit = SLOW_IN_A_POD
@@ -82,7 +82,7 @@ class Slowness:
 
 def about_machine(event: Event) -> bool:
     """Return whether an event is a sample of the machine's speed, or of the CPU that others took."""
-    return event.kind in (MACHINE, STOLEN) or (event.kind == "cpu" and event.data.get("instance") == OTHERS)
+    return event.kind == MACHINE or about_others(event)
 
 
 def _within(samples: list[tuple[int, float]], start: int, end: int) -> list[float]:

@@ -16,7 +16,7 @@ from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.failover import unreplaced_ms
-from chaosblink.judgement.checkers.finding import Finding, Judgement, Kind, unknown
+from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
 from chaosblink.judgement.promises import Promise
@@ -142,7 +142,11 @@ def _checked(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> 
 
 def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
     def check(other: Round, bound: float | None = promise.bound) -> Finding:
-        return _found(other, promise, bound)
+        try:
+            return checker(promise.checker).check(other, bound, **promise.arguments)
+        except (AttributeError, KeyError, TypeError, ValueError) as error:
+            # One file in an unexpected format must not stop the judgement of the others.
+            return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
 
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
@@ -246,7 +250,7 @@ def paragraph(verdict: Verdict) -> str:
 def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[_Checked]) -> Verdict:
     """Combine the findings of all rounds, including retries. The worst finding decides."""
     judged, not_counted = _counted(checked, promise)
-    word = _together({finding.verdict for _, finding in judged})
+    word: Word = min((finding.verdict for _, finding in judged), key=WORST_FIRST.index, default="unknown")
     deciding = [each for each in judged if each[1].verdict == word]
     worst = sorted(deciding, key=lambda each: each[1].measured or 0, reverse=True)[:1]
     reasons = [
@@ -275,12 +279,6 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
     )
 
 
-def _together(found: set[Word]) -> Word:
-    """Return the verdict on all rounds: the worst decides, so each must keep the promise."""
-    worst_first: tuple[Word, ...] = ("fail", "unknown", "not timed", "not run", "pass")
-    return min(found, key=worst_first.index, default="unknown")
-
-
 def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
     """Return the findings that count, and the reason for each round that does not count, by its number.
 
@@ -300,14 +298,6 @@ def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[
         else:
             not_counted[str(recorded.number)] = stood_still
     return judged, not_counted
-
-
-def _found(recorded: Round, promise: Promise, bound: float | None) -> Finding:
-    try:
-        return checker(promise.checker).check(recorded, bound, **promise.arguments)
-    except (AttributeError, KeyError, TypeError, ValueError) as error:
-        # One file in an unexpected format must not stop the judgement of the others.
-        return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
 
 
 def _bound(recorded: Round, promise: Promise) -> float | None:

@@ -121,7 +121,8 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
             checked.problems += problems
             checked.warnings += logins_of(spec).warnings(checked.settings)
         elif stores.kind(kind):
-            [leader] = instances[:1] if servers.all_write else filter(lambda one: _leads(servers, one), instances)
+            leaders = (one for one in instances if servers.role(one) == servers.leading)
+            [leader] = instances[:1] if servers.all_write else leaders
             if target.parts.managed:
                 only_leader(servers, leader)
             _remove_earlier(target, kind, checked)
@@ -130,10 +131,6 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
     except Exception as error:  # client libraries raise their own types
         checked.problems.append(_line(target, kind, error))
     return checked
-
-
-def _leads(servers: components.Server, instance: Instance) -> bool:
-    return servers.role(instance) == servers.leading
 
 
 def _remove_earlier(target: FileTarget, kind: str, checked: Checked) -> None:

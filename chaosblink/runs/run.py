@@ -298,7 +298,7 @@ class Session:
         """Set an unfinished repeat aside, so that the planned rounds are still judged."""
         for each in due:
             folder = self.folder / each.folder
-            if each.repeats and folder.exists() and not (folder / "round.json").exists():
+            if each.repeats and folder.exists() and not self._has_ended(each):
                 folder.rename(folder.with_name(f"interrupted-{each.round:02d}"))
 
     def _ended_early(self, chosen: Experiment, ended: PlannedRound, why: str) -> None:

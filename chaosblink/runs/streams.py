@@ -24,7 +24,7 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
 from chaosblink.components import store_for
 from chaosblink.environment import DESCRIPTION
-from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, read_operations
+from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, Tail, read_operations
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
@@ -142,9 +142,9 @@ class Streams:
         self._running.close()
         share_out(self._folder, self._spans, ended)
         if self._spans and self._between:
-            _merge(next(iter(self._spans)) / "history.jsonl", self._between, "due")
-            # Those logins began before the first round's timeline, and need the machine's samples too.
             first, span = next(iter(self._spans.items()))
+            _merge(first / "history.jsonl", self._between, "due")
+            # Those logins began before the first round's timeline, and need the machine's samples too.
             earlier = [line for line in _lines(self._folder / "timeline.jsonl") if line["at"] < span.recovered_before]
             _merge(first / "timeline.jsonl", [line for line in earlier if about_machine(Event(**line))], "at")
 
@@ -297,6 +297,4 @@ def _text(line: dict[str, Any]) -> str:
 
 
 def _lines(path: Path) -> Iterator[dict[str, Any]]:
-    if path.exists():
-        with path.open("rb") as file:
-            yield from (json.loads(line) for line in file if line.endswith(b"\n"))
+    return Tail(path, from_start=True).new_lines()

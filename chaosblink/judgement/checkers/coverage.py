@@ -172,11 +172,12 @@ def sees_others(recorded: Round) -> bool:
 
 
 def _samples_of_others(recorded: Round) -> list[Event]:
-    return [event for event in recorded.events if event.kind == STOLEN or _of_others(event)]
+    return [event for event in recorded.events if about_others(event)]
 
 
-def _of_others(event: Event) -> bool:
-    return event.kind == "cpu" and event.data.get("instance") == OTHERS
+def about_others(event: Event) -> bool:
+    """Return whether an event is a sample of the CPU that other programs or a hypervisor took."""
+    return event.kind == STOLEN or (event.kind == "cpu" and event.data.get("instance") == OTHERS)
 
 
 def _watched_until(recorded: Round) -> float:

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 Judgement = Literal["pass", "fail", "unknown", "not run", "not timed"]
 """`not timed` means that a time was late, but the machine was too busy or too slow to blame the platform."""
+WORST_FIRST: tuple[Judgement, ...] = ("fail", "unknown", "not timed", "not run", "pass")
 NAMED = 5
 """How many offenders a sentence names; further ones are only counted."""
 

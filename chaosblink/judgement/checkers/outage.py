@@ -229,10 +229,8 @@ def _interruptions(after: list[Operation]) -> list[tuple[int, int]]:
             back = min(*(op.end for op in group), back or group[0].end)
             continue
         end = back or max(op.end for op in group)
-        while away and away[-1][0] <= end:
-            end = max(end, away.pop()[1])
         away.append((group[0].start, max(end, group[0].start)))
-    return away[::-1]
+    return joined(away)
 
 
 def _longest_gap(after: list[Operation], t0: int) -> int:

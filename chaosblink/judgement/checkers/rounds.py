@@ -254,8 +254,7 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     recorded.operations = _read(recorded, "history.jsonl", read_operations, [])
     recorded.events = _read(recorded, "timeline.jsonl", read_events, [])
     recorded.final_reads = _read(recorded, "final_reads.jsonl", read_final_reads, [])
-    if (folder / ARRIVALS).exists():
-        recorded.arrivals = _read(recorded, ARRIVALS, read_arrivals, [])
+    recorded.arrivals = _added(recorded, ARRIVALS, read_arrivals)
     recorded.load = _read(recorded, LOAD, read_requests, []) if (folder / LOAD).exists() else None
     recorded.applications = _added(recorded, APPLICATIONS, read_operations)
     stock_reads = _added(recorded, STOCK_READS, read_final_reads)

@@ -9,7 +9,7 @@ from itertools import combinations, groupby
 from chaosblink.history import PATIENT, PATIENT_KINDS, Operation, kind_of
 from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
 from chaosblink.judgement.checkers.finding import NAMED, Finding, checks, milliseconds, names, unknown
-from chaosblink.judgement.checkers.leaders import Peers, Term, peers
+from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
 
@@ -141,5 +141,5 @@ def _back(recorded: Round, gone: int) -> int | None:
         if not data["role"]:
             away.add(str(data["instance"]))
         elif data["instance"] in away:
-            return int(data.get("asked", event.at))
+            return asked(event)
     return None
