@@ -256,17 +256,17 @@ def test_a_standby_is_cloned_only_if_it_cannot_stream_and_never_while_it_runs(
     assert done.stdout.split() == steps.split(), done.stderr
 
 
-@pytest.mark.parametrize(("commit", "paused"), [("true", "4\n"), ("false", "")])
+@pytest.mark.parametrize(("follower", "paused"), [("postgresql-2", "4\n"), ("", "")])
 def test_the_old_primary_lets_clients_return_first_unless_commits_wait_for_it(
-    cluster: Cluster, commit: str, paused: str
+    cluster: Cluster, follower: str, paused: str
 ) -> None:
     for number in range(3):
         cluster.says(number, "vote")
     steps = "was_primary stop_watching stop_postgres promoted turn_into_standby_of reserve_slots"
     script = f"""
         for step in {steps}; do eval "$step() {{ :; }}"; done
-        streaming_standbys() {{ echo postgresql-1 postgresql-2; }}
-        ask_voter() {{ [[ $2 != UPDATE* ]] || {commit}; }}
+        streaming_standbys() {{ echo postgresql-1 {follower}; }}
+        ask_voter() {{ :; }}
         {STOPPED_CLOCK}POSTGRES=1; hand_over
         pause() {{ echo "$1"; }}; let_clients_return; let_clients_return
     """

@@ -45,13 +45,13 @@ hand_over() {
   fi
   log "handing over to $successor"
   reserve_slots "$successor" "$followers $INSTANCE"
+  end_cached_sessions # while clients are still served
   stop_watching
-  tell_pgpools "$successor" 1
-  end_cached_sessions # while the PgPools drain
-  tell_pgpools "$successor" 60
+  tell_pgpools "$successor"
   stop_postgres INT
   if promoted "$successor" "$followers"; then
-    ! tell_repmgr "$successor" "$followers" || REJOIN_IN=$CLIENTS_FIRST
+    tell_repmgr "$successor" "$followers"
+    [[ -z $followers ]] || (($(wc -w <<<"$followers") < $(standbys_per_commit))) || REJOIN_IN=$CLIENTS_FIRST
     # The successor has every record, so there is nothing to rewind.
     turn_into_standby_of "$successor"
     log "handed over to $successor"
@@ -89,18 +89,18 @@ end_cached_sessions() {
   local cached="state = 'idle' AND btrim(query) = 'DISCARD ALL'"
   ask_voter "$INSTANCE" "DO \$\$ DECLARE session int; BEGIN
     FOR session IN SELECT pid FROM pg_stat_activity WHERE $cached ORDER BY state_change DESC LOOP
-      EXIT WHEN clock_timestamp() > statement_timestamp() + '1 s';
+      EXIT WHEN clock_timestamp() > statement_timestamp() + '3 s';
       PERFORM pg_stat_clear_snapshot();
       PERFORM pg_terminate_backend(pid), pg_sleep(0.005) FROM pg_stat_get_activity(session) WHERE $cached;
-    END LOOP; END \$\$; SELECT 1" 3 >/dev/null || true
+    END LOOP; END \$\$; SELECT 1" 5 >/dev/null || true
 }
 
-# tell_pgpools SUCCESSOR TIMES: wake each PgPool's follower, which reads this session's name, every 25 ms until it leaves.
+# tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, every 25 ms until it leaves.
 # The PgPools then wait at the successor, and their clients' new logins do not delay the shutdown.
 tell_pgpools() {
   local followers="FROM pg_stat_activity WHERE usename = 'pgpool' AND application_name LIKE '%-follower'"
   ask_voter "$INSTANCE" "SET application_name = 'hand-over to ${1##*-}';
-    DO \$\$ BEGIN FOR i IN 1 .. $2 LOOP
+    DO \$\$ BEGIN FOR i IN 1 .. 60 LOOP
       PERFORM pg_stat_clear_snapshot();
       PERFORM CASE WHEN wait_event = 'PgSleep' THEN pg_cancel_backend(pid) END $followers;
       EXIT WHEN NOT FOUND;
@@ -124,14 +124,12 @@ promoted() {
 }
 
 # tell_repmgr PRIMARY STANDBYS: update its records and inform each repmgrd, which would otherwise start an election.
-# True if the update was committed, which proves that enough standbys follow the primary.
 tell_repmgr() {
-  local name id status=0
+  local name id
   id=$(node_id_of "$1")
   ask_voter "$1" "UPDATE repmgr.nodes SET type = CASE node_id WHEN $id THEN 'primary' ELSE 'standby' END,
-    upstream_node_id = nullif($id, node_id), active = node_id <> $NODE_ID RETURNING 1" 3 >/dev/null || status=1
+    upstream_node_id = nullif($id, node_id), active = node_id <> $NODE_ID RETURNING 1" 3 >/dev/null || true
   for name in $2; do
     ask_voter "$name" "SELECT 1 FROM repmgr.notify_follow_primary($id)" 3 >/dev/null || true
   done
-  return "$status"
 }
