@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import socket
 import threading
@@ -229,13 +230,18 @@ class SqlLink(Link):
             account, own = map(str, ("chaos", "chaos", known.secret("chaos-password"))), {}
         self._parameters = parameters(instance.address, instance.port, *account) | own
         self._link: Connection | None = None
+        self._login: asyncio.Task[Connection] | None = None
 
     async def reply(self) -> list[dict[str, Any]]:
         """psycopg.Error when there is no answer."""
         if self._link and not self._link.closed and _has_moved(self._link.info):
             await self.close()
         if self._link is None or self._link.closed:
-            self._link = await connect_async(**self._parameters)
+            # A slow login goes on for the next question, because a busy server would have to start another process.
+            if self._login is None or self._login.done():
+                self._login = asyncio.create_task(self._log_in())
+                self._login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+            self._link = await asyncio.shield(self._login)
         asked = self._link
         self.abort = lambda: cut(asked)
         try:
@@ -251,8 +257,15 @@ class SqlLink(Link):
         finally:
             self.abort = None
 
+    async def _log_in(self) -> Connection:
+        self._link = await connect_async(**self._parameters)
+        return self._link
+
     async def close(self) -> None:
-        """Close the kept connection."""
+        """Close the kept connection, or give up the login."""
+        if self._login is not None:
+            self._login.cancel()
+            self._login = None
         if self._link is not None:
             await self._link.close()
             self._link = None
