@@ -71,7 +71,7 @@ def split(experiments: Sequence[Experiment], count: int, rounds: int | None) -> 
 
 
 def _groups(experiments: Sequence[Experiment]) -> list[list[Experiment]]:
-    """Keep each hand-over with the crash that a promise compares it with, because both need the same machine."""
+    """Keep each switchover with the crash that a promise compares it with, because both need the same machine."""
     groups = [[each] for each in experiments]
     for promise in promises.load():
         if crash := promise.arguments.get("crash"):

@@ -20,9 +20,9 @@ from chaosblink.platforms import open_target
 logger = logging.getLogger("chaostoolkit")
 
 SUCCESSOR_EVERY_S = 1.0
-"""Seconds between two looks for the new leader. Each logs in to every server, which slows the hand-over down.
+"""Seconds between two looks for the new leader. Each logs in to every server, which slows the switchover down.
 
-The observer times the hand-over, on connections that it keeps.
+The observer times the switchover, on connections that it keeps.
 """
 
 
@@ -68,7 +68,7 @@ def switchover(victim: str, ttl: float = TTL_S, times: int = 1) -> dict[str, Any
     """
     for number in range(1, times + 1):
         with failing():
-            target = open_target()  # before the fault, because a cluster's API would take CPU from the hand-over
+            target = open_target()  # before the fault, because a cluster's API would take CPU from the switchover
             check_successor(target, victim)
             effect = inject_fault("switchover", victim, ttl)
             successor(target, victim, effect["victims"][0], every=SUCCESSOR_EVERY_S)

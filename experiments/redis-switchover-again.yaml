@@ -1,7 +1,7 @@
 title: The master of a Redis set hands over twenty times in a row
 description: >-
   Each master hands over as soon as the set has its replica again, as in a week of releases. No write may be lost, and
-  no handover may take longer than the first.
+  no switchover may take longer than the first.
 tags: [redis, sentinel, switchover, one-component, many-switchovers]
 extensions: [{name: chaosblink, method: switchover-again, round_takes_s: 240, rounds: 1}]
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -1,7 +1,7 @@
 title: The Vault leader hands over twenty times in a row
 description: >-
   Each leader hands over as soon as all three servers vote again, as in a week of releases. No write may be lost, and no
-  handover may take longer than the first.
+  switchover may take longer than the first.
 tags: [vault, raft, switchover, one-component, many-switchovers]
 contributions: {reliability: high, availability: high, security: low}
 extensions: [{name: chaosblink, method: switchover-again, round_takes_s: 240, rounds: 1}]

@@ -1,4 +1,4 @@
-"""Compares clients that retry at once with clients that back off, in a hand-over: `python -m measurements.backoff`."""
+"""Compares clients that retry at once with clients that back off, in a switchover: `python -m measurements.backoff`."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ BUSY = (0, 1, 2, 5, 6)
 """Fields of /proc/stat: user, nice, system, and both kinds of interrupts."""
 LAG, FAILED, CPU, ROUND, SURVIVES, KIND = FIGURES = (
     "logins down after PostgreSQL's writes are back",
-    "Locust's requests that fail in PostgreSQL's hand-over",
+    "Locust's requests that fail in PostgreSQL's switchover",
     "the whole machine's CPU during a run",
     "an average round",
     "load that survives the primary's kill",

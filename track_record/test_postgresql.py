@@ -49,7 +49,7 @@ def test_frozen_primary(trial: Trial) -> None:
 
 
 def test_two_promotions(trial: Trial) -> None:
-    """After a hand-over, the other standby's repmgrd finds no rival and promotes it too."""
+    """After a switchover, the other standby's repmgrd finds no rival and promotes it too."""
     trial.misconfigure("postgresql/promote.sh", "if leads_already || ! win_votes;", "if false;")
     trial.misconfigure("postgresql/promote.sh", '$(detach "$INSTANCE $followers")', '"$INSTANCE 0 0"')
     trial.misconfigure("postgresql/hand-over.sh", " FROM repmgr.notify_follow_primary($id)", "")

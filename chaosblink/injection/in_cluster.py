@@ -171,7 +171,7 @@ class HandOver(ByCommand, PodFault):
 
 
 class PodSwitchover:
-    """A hand-over as the description says: by a signal from the node's agent, or by a command in the container."""
+    """A switchover as the description says: by a signal from the node's agent, or by a command in the container."""
 
     def __init__(self, target: KubernetesTarget, ttl: float) -> None:
         self._target = target

@@ -15,7 +15,7 @@ from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import require, until
 
 LED_S = 30.0
-"""Longer than any failure detector needs, in case the leader dies during the hand-over."""
+"""Longer than any failure detector needs, in case the leader dies during the switchover."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""The hand-over that `chaosblink switchover` asks for before maintenance."""
+"""The switchover that `chaosblink switchover` asks for before maintenance."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ HEARD=0 LEFT_OUT=""
 # shellcheck disable=SC2034  # read by start.sh
 DRAIN=0.4 POOLS_CHECK_AFTER=1.05
 
-# Answers "f" on a primary, "t" on a standby, and the successor's number once a hand-over has begun (hand-over.sh of
+# Answers "f" on a primary, "t" on a standby, and the successor's number once a switchover has begun (hand-over.sh of
 # PostgreSQL, which also ends the sleep). A query that sleeps on the server fails immediately when the server ends.
 NEWS="DO \$\$ BEGIN PERFORM pg_sleep($PGPOOL_FOLLOW_INTERVAL); EXCEPTION WHEN query_canceled THEN END \$\$;
   SELECT coalesce(max(split_part(application_name, ' ', 3)), left(pg_is_in_recovery()::text, 1))
@@ -161,7 +161,7 @@ wait_for_primary() {
   # Before the wait, because after it every process that starts here prolongs the outage.
   rm -rf "$DATA/restart" "$DATA/run" # files of a killed PgPool
   mkdir "$DATA/run"
-  [[ -z $PRIMARY ]] || commits "$PRIMARY" || PRIMARY=$(real_primary) # a hand-over may have failed
+  [[ -z $PRIMARY ]] || commits "$PRIMARY" || PRIMARY=$(real_primary) # a switchover may have failed
   until [[ -n $PRIMARY ]] || first_that_commits; do
     PRIMARY=$(real_primary)
     [[ -z $PRIMARY ]] || commits "$PRIMARY" || true

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Promotes this standby for repmgrd or the guard, only with the votes of a majority that has lost its primary.
 #
-# repmgrd may call this while a primary leads: after a planned hand-over its records name no rival, so it wins an election
+# repmgrd may call this while a primary leads: after a switchover its records name no rival, so it wins an election
 # of one. `repmgr standby promote` logs in a dozen times, which takes longer on a busy machine than detecting the failure,
 # and ends without a primary if one login is too slow. pg_ctl needs no login, and the record is retried.
 set -euo pipefail
@@ -19,7 +19,7 @@ record_promotion() {
     COMMIT"
 }
 
-# After a hand-over, the successor's own repmgrd calls this script. The files answer without any login.
+# After a switchover, the successor's own repmgrd calls this script. The files answer without any login.
 leads_already() { [[ -e $PGDATA_DIR/postmaster.pid && ! -e $PGDATA_DIR/standby.signal ]]; }
 
 refuse() {

@@ -228,7 +228,7 @@ sub lead_alone {
     $alone_since //= now();
     return 1 if now() - $alone_since < OBJECTION_S;
     my @heard = views_since(max($alone_since, now() - CONFIRMED_S));
-    if (now() - $alone_since > CONFIRMED_S and most { is_foreign($_) } @heard) {    # after a hand-over, the owner attaches sooner
+    if (now() - $alone_since > CONFIRMED_S and most { is_foreign($_) } @heard) {    # after a switchover, the owner attaches sooner
         step_down();
         return 1;
     }
