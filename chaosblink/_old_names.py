@@ -40,6 +40,7 @@ NAMES = {
         "STARVES_FOR_S Streams.follow_machine Streams.gauge Streams.lighten Streams.outdated Streams.starves "
         "Streams.usage",
     ),
+    "chaosblink.runs.watch": ("adaptation", "Watch.failing"),
 }
 """For a present module, a file in `_retired/`, and the names and members that have gone there."""
 

@@ -14,6 +14,7 @@ from chaosblink import text_files
 from chaosblink._retired.control import Control
 from chaosblink._retired.gauge import Gauge, Usage
 from chaosblink._retired.judgement import LIGHTEST
+from chaosblink.judgement.checkers.windows import LONGEST_NS
 from chaosblink.judgement.recorded_run import RUN, read_object
 from chaosblink.limits import allowed_cores
 from chaosblink.runs.rates import FULL, HALF, QUARTER, Rates, of_run, pace_for
@@ -110,3 +111,12 @@ class Streams:
         for each in self._clients:
             if each is self._logins or (each.name == "locust" and self.rates.arriving and not self.rates.load):
                 Companion.lighten(each)
+
+
+class Watch:
+    """See `runs.watch`."""
+
+    def failing(self: Any, since: float) -> bool:
+        """Return whether an operation that began after `since` (ns) has been bad just now."""
+        bad = (op for client in self._read() for op in client.operations if op.outcome != "ok" and op.start > since)
+        return any(op.end > time.monotonic_ns() - LONGEST_NS for op in bad)

@@ -56,11 +56,6 @@ class Watch:
         """Note that a fault was asked for at `begun`, and that a recovery counts from `since` (ns)."""
         self._begun, self._since = begun, since
 
-    def failing(self, since: float) -> bool:
-        """Return whether an operation that began after `since` (ns) has been bad just now."""
-        bad = (op for client in self._read() for op in client.operations if op.outcome != "ok" and op.start > since)
-        return any(op.end > time.monotonic_ns() - LONGEST_NS for op in bad)
-
     def troubles(self, latency: bool = True) -> list[str]:
         """Return what keeps each client from being in normal service; after a fault, that includes its `latency`."""
         clients, now = self._read(), time.monotonic_ns()
