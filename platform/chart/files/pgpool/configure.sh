@@ -71,7 +71,8 @@ connection_cache = $PGPOOL_CONNECTION_CACHE
 child_life_time = 0
 # Without it, a new client wakes every child.
 serialize_accept = on
-# PgPool only looks up a query's tables to choose a server; here all queries go to the primary.
+# Each new process would look up a query's tables and functions to choose a server; here all queries go to the primary.
+write_function_list = '.*'
 check_temp_table = none
 check_unlogged_table = off
 # PgPool 4.6 locks this cache while it waits for the server, which causes deadlocks: one process waits for a lock in
