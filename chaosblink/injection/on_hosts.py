@@ -10,15 +10,17 @@ import os
 import secrets
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
 from chaosblink import faults
-from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket
+from chaosblink.faults import disks
+from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, whole_number
 from chaosblink.faults.isolate import first_drop
+from chaosblink.faults.links import NOT_CONNECTED
 from chaosblink.faults.switchover import ByCommand
 from chaosblink.injection import after_start, journal
 from chaosblink.injection.at_endpoint import Failover
@@ -367,14 +369,108 @@ class Isolate(_FirewallFault):
         return next(each for each in self._target.instances() if each.name == victim.instance)
 
 
+class _PacketLoss(Isolate):
+    """The rules of a partition, for a random share of the packets."""
+
+    name = "packet-loss"
+
+    def __init__(self, target: HostsTarget, percent: int = 10) -> None:
+        super().__init__(target)
+        self._percent = whole_number("packet-loss: percent", percent, 1, 99)
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        cut: rules.ProcessCut | rules.NetworkCut
+        if victim.place["network"].get("cuts") == "processes":
+            cut = replace(self._process_cut(victim, shell, None), percent=self._percent)
+        else:  # the server keeps its floating address
+            cut = replace(self._network_cut(victim, shell, None), percent=self._percent, outer=())
+        self._load(victim, shell, cut.variables())
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        return _FirewallFault._hit(self, victim, shell)
+
+
+class _Lag(_FirewallFault):
+    """Nothing that a leader sends on its open connections to its followers arrives. All other traffic goes on."""
+
+    name = "lag"
+
+    def __init__(self, target: HostsTarget, followers: Collection[str]) -> None:
+        super().__init__(target)
+        self._followers = followers
+
+    @classmethod
+    def refusal(cls, server: HostedServer) -> str:
+        try:
+            if not (why := server.cannot("isolate")) and server.lifetime():
+                server.network()
+        except PlatformError as error:
+            why = str(error)
+        if not why and not isinstance(server, Container) and not server.shell.succeeds("has ss"):
+            why = f"lag needs ss on {server.host}"
+        return _reworded(why, "isolate", cls.name)
+
+    def victim(self, instance: Instance) -> Victim:
+        found = super().victim(instance)
+        return replace(found, place=found.place | {"network": self._target.server(instance).network()})
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        followers = [self._target.servers[name][1] for name in self._followers]
+        if not (held := reach.connections_between(_server(victim), victim.place["network"], followers)):
+            raise FaultError(f"{victim.instance} {NOT_CONNECTED}")
+        self._load(victim, shell, rules.ConnectionCut(victim.place["token"], held).variables())
+
+
+class _DiskFault(HostedFault):
+    """strace changes the server's system calls. The undo starts a server that has ended because of that."""
+
+    builds_on, script, _suffix = "kill", script("disk"), "disk"
+    _files = ":"
+    """The command that prints the files whose calls are hit; without any, all are."""
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:  # noqa: ARG002
+        shell.run(f'aim && note_dependants && {self._files} >"$(folder)/files"')
+
+    def _undo(self, victim: Victim) -> None:
+        life = _server(victim).lifetime()
+        with nullcontext() if life and life.pid == victim.pid else after_start.helped(self._target, victim):
+            super()._undo(victim)
+            self._target.relocate(victim.instance)
+
+
+class _FullDisk(_DiskFault):
+    name, _files = "full-disk", "data_files"
+
+    def variables(self) -> dict[str, object]:
+        return {"calls": disks.WRITES, "injection": "error=ENOSPC"}
+
+    def _prepare(self, victim: Victim, shell: Shell) -> None:
+        super()._prepare(victim, shell)
+        if not shell.succeeds('[ -s "$(folder)/files" ]'):  # its sockets would fail too
+            raise FaultError(f"{victim.instance} {disks.NO_FILES}")
+
+
+class _SlowDisk(_DiskFault):
+    name = "slow-disk"
+
+    def __init__(self, target: HostsTarget, ms: int = 100) -> None:
+        super().__init__(target)
+        self._ms = whole_number("slow-disk: ms", ms, 1, 5000)
+
+    def variables(self) -> dict[str, object]:
+        return {"calls": disks.FLUSHES, "injection": f"delay_enter={1000 * self._ms}"}
+
+
 class Switchover(ByCommand, HostedFault):
     """The entry's `hand_over` command. It needs no timer, because nothing needs undoing."""
 
     name = "switchover"
 
 
-FAULTS: dict[str, type[HostedFault]] = {each.name: each for each in (Kill, Stop, Pause, Isolate, Switchover)}
-"""The basic faults. A plug-in names its subclass in the entry point `chaosblink.faults`."""
+FAULTS: dict[str, type[HostedFault]] = {
+    each.name: each for each in (Kill, Stop, Pause, Isolate, _PacketLoss, _Lag, _FullDisk, _SlowDisk, Switchover)
+}
+"""The engine's own. A plug-in names its subclass in the entry point `chaosblink.faults`."""
 
 
 class HostsDriver(faults.Driver):
@@ -394,7 +490,7 @@ class HostsDriver(faults.Driver):
     def warnings(self) -> list[str]:
         """Return why any fault of this place is impossible for the stores."""
         stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
-        names = filter(_class_of, dict.fromkeys([*_of_engine(), *faults.names()]))
+        names = filter(_class_of, dict.fromkeys([*FAULTS, *faults.names()]))
         return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
@@ -408,16 +504,8 @@ class HostsDriver(faults.Driver):
         return fault
 
 
-def _of_engine() -> dict[str, type[HostedFault]]:
-    """Return the basic faults and those that build on them, whose modules import this one."""
-    from chaosblink.injection._host_disks import FullDisk, SlowDisk
-    from chaosblink.injection._host_links import Lag, PacketLoss
-
-    return FAULTS | {each.name: each for each in (PacketLoss, Lag, FullDisk, SlowDisk)}
-
-
 def _class_of(name: str) -> type[HostedFault] | None:
-    return _of_engine().get(name) or (faults.class_of(name) if faults.needs(name) is Needs.HOSTS else None)
+    return FAULTS.get(name) or (faults.class_of(name) if faults.needs(name) is Needs.HOSTS else None)
 
 
 def _reworded(why: str, basic: str, name: str) -> str:
