@@ -144,7 +144,7 @@ def _but(answer: Answer, wrong: list[str], verdict: str) -> Answer:
     if not wrong:
         return answer
     worst = min(answer.verdict, verdict, key=ORDER.index)
-    joint = "," if ", but " in answer.measured else ", but"
+    joint = "," if ", but " in answer.measured else ", and" if answer.figures.get("lost") else ", but"
     return replace(answer, measured=f"{answer.measured}{joint} {', '.join(wrong)}", verdict=worst)
 
 

@@ -1,6 +1,6 @@
 name: ${server}-stalled-disk
-event: each flush of ${the_server} takes 5 s
-description: The leader still answers its peers, but hardly completes a write.
+event: the disk of ${the_server} stalls
+description: Each flush takes 5 s. The leader still answers its peers, but hardly completes a write.
 hits: [leader]
 tags: [disk, one-component, leader-returns]
 ends: after-the-failover
