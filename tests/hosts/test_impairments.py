@@ -69,6 +69,7 @@ def test_lag_holds_back_only_the_replication(file, tool, monkeypatch):
         assert link.wait(2, 15_000) == 2
 
 
+@pytest.mark.usefixtures("writing")  # nobody falls behind an idle master
 def test_a_leader_is_not_killed_while_one_follower_keeps_up(file, monkeypatch):
     between = on_hosts.reach.connections_between
     monkeypatch.setattr(on_hosts.reach, "connections_between", lambda *given: between(*given)[:1])
