@@ -77,6 +77,8 @@ jit = off
 shared_preload_libraries = 'repmgr'
 password_encryption = '$PG_AUTHENTICATION'
 authentication_timeout = 5s
+# A crash ends the server, so a standby takes over at once. On a full disk, a recovery in place would only fail again.
+restart_after_crash = off
 # After a crash or a copy, one call instead of an fsync for each of thousands of files.
 recovery_init_sync_method = syncfs
 wal_level = replica
