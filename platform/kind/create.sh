@@ -109,7 +109,7 @@ write_definition() {
   ((${#NODES[@]} > 1)) || text=${text%%  - role: worker*}
   for node in "${NODES[@]}"; do
     mounts=$(mount_of frugal/patches /etc/kubeadm-patches)
-    for unit in kubelet containerd; do
+    for unit in kubelet containerd network-policies; do
       mounts+=", $(mount_of "frugal/$unit.conf" "/etc/systemd/system/$unit.service.d/frugal.conf")"
     done
     [[ $MODE == stock ]] || mounts+=", $(mount_of "nodes/$NAME/$node" /var/lib/containerd)"
