@@ -18,7 +18,7 @@ from chaosblink.clients import stores, workload
 from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.history import MAINTENANCE, Tail
 from chaosblink.injection.journal import TO_USER, mark
-from chaosblink.instances import Instance, PlatformError
+from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.judgement.checkers._maintenance import OUTPUT, changes
 from chaosblink.maintenance import mailbox, output
 from chaosblink.platforms import Target, in_cluster, logs, open_target
@@ -70,12 +70,17 @@ class _Listener:
 
     def listen(self, longest_s: float) -> None:
         """Say that the round is ready, and return when the maintenance has ended or is overdue."""
+        failure = ""
 
         def over() -> bool:
+            nonlocal failure
             if time.monotonic_ns() - self.since > 1e9 * (BEGINS_WITHIN_S if self._offset is None else longest_s):
                 return True
-            self._read()
-            return self._ended
+            try:
+                self._read()
+            except Exception as error:  # `until` would hide it, and go on without these messages
+                failure = f"the maintenance could not be recorded: {type(error).__name__}: {one_line(error)}"
+            return self._ended or bool(failure)
 
         (self._folder / mailbox.READY).touch()
         try:
@@ -86,7 +91,7 @@ class _Listener:
         text = "the maintenance has ended"
         if not self._ended:
             late = f"the maintenance was still running after {longest_s / 60:g} minutes, the limit of a watch"
-            text = "the maintenance did not report its start" if self._offset is None else late
+            text = failure or ("the maintenance did not report its start" if self._offset is None else late)
             mark(MAINTENANCE, {"unfinished": text})
         mark("mark", {"text": f"{text}; checking the servers and the data", TO_USER: True})
 

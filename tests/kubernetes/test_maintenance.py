@@ -103,3 +103,13 @@ def test_the_watch_ends_at_its_limit_even_if_the_clocks_differ(timeline):
         action.result()
     events = [event for event in read_events(timeline) if event.kind == MAINTENANCE]
     assert [key for event in events for key in event.data] == ["before", "begins", "unfinished", "after"]
+
+
+def test_a_damaged_message_ends_the_watch_with_the_reason(timeline):
+    with ThreadPoolExecutor() as pool:
+        action = pool.submit(steps.watch, 60, 1)
+        until((mailbox.IN_POD / mailbox.READY).exists, 30, "the round is ready")
+        (mailbox.IN_POD / mailbox.MESSAGES).write_text("{\n")
+        action.result()
+    [why] = [event.data["unfinished"] for event in read_events(timeline) if "unfinished" in event.data]
+    assert why.startswith("the maintenance could not be recorded: JSONDecodeError")
