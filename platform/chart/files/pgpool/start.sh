@@ -60,7 +60,10 @@ while :; do
   [[ -e $DATA/restart ]] || break
   kill_pgpool
   hold_logins "$POOLS_CHECK_AFTER"
+  ended=$SECONDS
   wait_for_primary
+  # The edges ration logins for some seconds after a hold. If that hold is long over, let those seconds begin now.
+  ((SECONDS - ended < 3)) || hold_logins 0
 done
 log "a process ended"
 stop_all 1
