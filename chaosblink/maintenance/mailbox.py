@@ -29,6 +29,8 @@ RELAY_EVERY_S = 2.0
 CHUNK = 100_000
 """The most bytes that one such command carries."""
 _AWAIT = 'n=0; until [ -e "$1" ]; do [ $((n += 1)) -le 50 ] || exit 0; sleep 0.2; done; echo ready'
+_WRITE = 'dd of="$1" bs=1 seek="$2" count="$3" conv=notrunc && wc -c <"$1"'
+"""Prints how much has arrived, because a busy cluster can close a command's input before it has delivered any."""
 
 Execute = Callable[[list[str], bytes], str | None]
 """Runs a command with this input in the run's pod and returns its output; None unless the pod runs."""
@@ -84,6 +86,6 @@ class _Relay:
         with (self._folder / MESSAGES).open("a+b") as file:
             file.seek(self._sent)
             chunk = file.read(CHUNK)
-        words = ["dd", f"of={IN_POD / MESSAGES}", "bs=1", f"seek={self._sent}", f"count={len(chunk)}", "conv=notrunc"]
-        if chunk and self._execute(words, chunk) is not None:
-            self._sent += len(chunk)
+        words = ["sh", "-c", _WRITE, "dd", str(IN_POD / MESSAGES), str(self._sent), str(len(chunk))]
+        if chunk and (size := self._execute(words, chunk)):
+            self._sent = int(size)

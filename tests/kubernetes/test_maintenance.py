@@ -40,17 +40,21 @@ def timeline(api, tmp_path, monkeypatch):
 
 @pytest.fixture
 def executed(monkeypatch):
-    """Run the pod's commands here, behind a real websocket that loses the answer to the first `dd`."""
+    """Run the pod's commands here, behind a websocket that loses one `dd`'s input and the next one's answer."""
     server, programs, configuration = ExecApi(), [], client.Configuration()
 
     async def answers(socket, request):
         words = request.query.getall("command")
         process = await asyncio.create_subprocess_exec(*words, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         if request.query["stdin"] == "true":
-            process.stdin.write((await socket.receive_bytes())[1:])  # it stays open, as in a pod
+            typed = (await socket.receive_bytes())[1:]
+            if "dd" in programs:
+                process.stdin.write(typed)  # it stays open, as in a pod
+            else:
+                process.stdin.close()
         await socket.send_bytes(STDOUT + await process.stdout.read())
-        programs.append(words[0])
-        if await process.wait() == 0 and programs.count("dd") != 1:
+        programs.append(words[3])
+        if await process.wait() == 0 and programs.count("dd") != 2:
             await socket.send_bytes(STATUS + json.dumps({"status": "Success"}).encode())
 
     def output_of(_api, place, *arguments, **options):
@@ -64,7 +68,7 @@ def executed(monkeypatch):
     server.stop()
 
 
-def test_the_job_records_the_command_once_despite_a_lost_answer(api, timeline, executed, monkeypatch):
+def test_the_job_records_the_command_once_despite_lost_input_and_a_lost_answer(api, timeline, executed, monkeypatch):
     applied, state = [], {"running": {}}
     for module in (job, release_suite):
         monkeypatch.setattr(module, "Applier", lambda _: SimpleNamespace(apply=applied.extend, remove=len))
@@ -74,7 +78,7 @@ def test_the_job_records_the_command_once_despite_a_lost_answer(api, timeline, e
 
     def log(_query):
         steps.watch(60, 1)
-        until(lambda: executed.count("dd") > 1, 30, "the relay has tried again")
+        until(lambda: executed.count("dd") > 2, 30, "the relay has tried again")
         state["terminated"] = state.pop("running") | {"exitCode": 0}
         return ""
 
