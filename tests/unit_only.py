@@ -1,7 +1,7 @@
 """The pytest plugin of `make check`: a unit test starts no other program, so a test that does is skipped.
 
 Servers, browsers and everything else that Debian provides are programs.
-The rule therefore needs no list of tests.
+The rule therefore needs no list of tests. A skip works only in the main thread, so start the first program there.
 """
 
 import multiprocessing.util

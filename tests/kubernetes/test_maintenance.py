@@ -41,6 +41,7 @@ def timeline(api, tmp_path, monkeypatch):
 @pytest.fixture
 def executed(monkeypatch):
     """Run the pod's commands here, behind a websocket that loses one `dd`'s input and the next one's answer."""
+    subprocess.run(["true"], check=True)  # `make check` skips the test here; it cannot do so from another thread
     server, programs, configuration = ExecApi(), [], client.Configuration()
 
     async def answers(socket, request):
