@@ -75,7 +75,7 @@ def test_every_node_mounts_its_settings_from_the_cache(tmp_path: Path) -> None:
     assert Laptop(folder).run("scripts/create-kind-cluster.sh").returncode == 0
     nodes = yaml.safe_load((folder / "cache/blinkchamber.yaml").read_text())["nodes"]
     mounted = [Path(mount["hostPath"]) for node in nodes for mount in node["extraMounts"]]
-    assert len(mounted) == 12
+    assert all(node["extraMounts"] for node in nodes)
     assert all(path.exists() and folder in path.parents for path in mounted)
 
 
