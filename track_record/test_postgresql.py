@@ -71,6 +71,7 @@ def observed_primaries(trial: Trial) -> set[str]:
 def test_demoted_primary(trial: Trial) -> None:
     """PgPool keeps sending writes to a primary that has returned as a standby, although it checks every server."""
     trial.misconfigure("pgpool/start.sh", 'follow "$PRIMARY" &', "sleep infinity &")
+    trial.misconfigure("pgpool/start.sh", 'name_primary "$PRIMARY"', ":")
     trial.misconfigure("pgpool/follow.sh", "else echo down", "else echo up")
     trial.misconfigure("pgpool/configure.sh", "$PGPOOL_HEALTH_CHECK_PERIOD", "5")
     trial.misconfigure("pgpool/configure.sh", "$PGPOOL_SR_CHECK_PERIOD", "5")

@@ -99,7 +99,7 @@ def test_the_wait_for_servers_that_are_all_gone_ends(tmp_path: Path, refusing: i
 
 
 def test_a_primary_that_commits_is_used_without_waiting_for_other_servers(tmp_path: Path) -> None:
-    servers = "accepts() { :; }; commits() { (($1 == 1)) || pause 20; }; PGPOOL_COMMIT_TIMEOUT=20"
+    servers = "accepts() { :; }; commits() { (($1 == 1)) || exec sleep 20; }; PGPOOL_COMMIT_TIMEOUT=20"
     done = bash(tmp_path, 1, f"{servers}; wait_for_primary; echo $PRIMARY $((SECONDS < 20))")
     assert (done.stdout, done.stderr) == ("1 1\n", "")
 
@@ -157,11 +157,10 @@ def test_pgpool_restarts_when_it_cannot_keep_using_its_primary(
     assert (tmp_path / "restart").read_text() == f"{with_whom}:\n"
 
 
-@pytest.mark.parametrize(("role", "right"), [("primary", True), ("standby", False)])
-def test_pgpool_is_asked_which_backend_it_considers_primary(tmp_path: Path, role: str, right: bool) -> None:
-    pcp = f"pcp() {{ echo host port 1 0.5 up up {role} primary; }}; "
-    done = bash(tmp_path, 1, pcp + "taken_for_primary 0 && echo yes || echo no")
-    assert done.stdout == ("yes\n" if right else "no\n"), done.stderr
+def test_pgpool_is_told_only_the_latest_primary(tmp_path: Path) -> None:
+    written = f"source {FILES}/configure.sh; write_backends >$DATA/pgpool.conf"
+    done = bash(tmp_path, 1, f"{written}; name_primary 0; name_primary 1; grep flag $DATA/pgpool.conf")
+    assert done.stdout == "backend_flag0 = 'ALLOW_TO_FAILOVER'\nbackend_flag1 = 'ALWAYS_PRIMARY'\n", done.stderr
 
 
 def test_pgpool_waits_at_the_successor_as_soon_as_a_hand_over_begins(tmp_path: Path) -> None:
@@ -169,6 +168,13 @@ def test_pgpool_waits_at_the_successor_as_soon_as_a_hand_over_begins(tmp_path: P
     assert done.stdout == "3\n3\n"  # the edges hold logins
     assert "backend 0, the primary, hands over to backend 1" in done.stderr
     assert (tmp_path / "restart").read_text() == "1:\n"
+
+
+@pytest.mark.parametrize(("successor", "steps"), [("1", "waits 1.05"), ("", "1.05 waits")])
+def test_logins_are_held_until_a_known_successor_leads(tmp_path: Path, successor: str, steps: str) -> None:
+    waits = "unset SECONDS; SECONDS=0 EDGES=1; wait_for_primary() { echo waits; }"
+    done = bash(tmp_path, 1, f"{waits}; request_restart why {successor}; await_restart")
+    assert done.stdout.split() == steps.split(), done.stderr
 
 
 @pytest.mark.parametrize(("commits", "used"), [("true", "1"), ("false", "0")])

@@ -7,6 +7,15 @@ write_configuration() {
   { write_server_conf; secured; write_failover_conf; write_backends; } >"$DATA/pgpool.conf"
 }
 
+# name_primary NUMBER: otherwise PgPool would log in and ask, before it serves any client. If that login is slow, it
+# treats the primary as a standby for good.
+name_primary() {
+  local lines
+  mapfile -t lines <"$DATA/pgpool.conf"
+  lines=("${lines[@]/ALWAYS_PRIMARY/ALLOW_TO_FAILOVER}")
+  printf '%s\n' "${lines[@]/#backend_flag$1 */"backend_flag$1 = 'ALWAYS_PRIMARY'"}" >"$DATA/pgpool.conf"
+}
+
 # PgPool logs in to PostgreSQL in its clients' names, so it needs their passwords as text; the files are 0600.
 write_passwords() {
   local file user

@@ -9,7 +9,6 @@
 # LEFT_OUT: number of the backend that was frozen at PgPool's last restart.
 HEARD=0 LEFT_OUT=""
 # Seconds for identity's open requests before a planned restart, and the idle time after which its pool tests a connection.
-# shellcheck disable=SC2034  # read by start.sh
 DRAIN=0.4 POOLS_CHECK_AFTER=1.05
 
 # Answers "f" on a primary, "t" on a standby, and the successor's number once a switchover has begun (hand-over.sh of
@@ -20,7 +19,7 @@ NEWS="DO \$\$ BEGIN PERFORM pg_sleep($PGPOOL_FOLLOW_INTERVAL); EXCEPTION WHEN qu
 
 # follow NUMBER: return when PgPool, which uses this backend, must restart; `$DATA/restart` names the next backend.
 follow() {
-  local used=$1 real status due=$((SECONDS + PGPOOL_STUCK_TIMEOUT))
+  local used=$1 real status
   trap - TERM INT
   HEARD=$SECONDS
   watch_primary "$used"
@@ -37,10 +36,6 @@ follow() {
       elif renewed; then
         drain
         request_restart "its certificate was renewed, which it reads only at start" "$used"
-      elif ((SECONDS >= due)); then
-        # PgPool looks for the primary when it starts. Later checks are rare, because each costs three logins.
-        due=$((SECONDS + 60))
-        taken_for_primary "$used" || request_restart "PgPool treats backend $used, the primary, as a standby" "$used"
       fi
       continue
     elif refuses "$used" $((status > 128 ? 1 : 3)); then # clients then wait at the edge instead of failing here
@@ -67,7 +62,7 @@ watch_primary() { open_session "$(conninfo_of "$1") application_name=$INSTANCE-f
 # hold_logins SECONDS: ask the edges to hold new requests to identity from now on (announce.pl). A failure is harmless.
 hold_logins() { (echo "$1" >&"$EDGES") 2>/dev/null || true; }
 
-# Let identity finish its requests. start.sh shortens the hold as soon as PgPool has ended.
+# Let identity finish its requests. `await_restart` shortens the hold.
 drain() {
   hold_logins 3
   pause 0.1
@@ -92,13 +87,6 @@ left_out() {
   local words
   mapfile -t words <"$DATA/run/pgpool_status"
   [[ ${words[$1]:-up} == down ]]
-}
-
-# Fields of an answer: host port status weight status-name its-status role its-role delay replication-state ...
-taken_for_primary() {
-  local role
-  read -r _ _ _ _ _ _ role _ < <(pcp pcp_node_info -n "$1" 2>/dev/null) || return 0 # no answer: check again later
-  [[ $role == primary ]]
 }
 
 # A frozen primary accepts connections but never answers, and PgPool would wait for it forever. A dead primary refuses
@@ -150,6 +138,21 @@ timeline_if_primary() {
   timeline=$(timeout "$patience" psql -XAtqw -d "$(conninfo_of "$1")" -c "SELECT CASE WHEN pg_is_in_recovery() THEN ''
     ELSE substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) END" 2>/dev/null) || return 0
   [[ -z $timeline ]] || echo "$((16#$timeline)) $1"
+}
+
+# `wait_for_primary` after a PgPool has ended, while the edges hold logins.
+await_restart() {
+  local ended=$SECONDS
+  if [[ $(<"$DATA/restart") == :* ]]; then
+    hold_logins "$POOLS_CHECK_AFTER"
+    wait_for_primary
+    # The edges ration logins for some seconds after a hold. If that hold is long over, let those seconds begin now.
+    ((SECONDS - ended < 3)) || hold_logins 0
+  else
+    # The next primary is known, so the hold can outlast the wait. An edge may cut connections while PgPool is away.
+    wait_for_primary
+    hold_logins "$POOLS_CHECK_AFTER"
+  fi
 }
 
 # Returns once there is a primary for the next PgPool; its number is in PRIMARY. If possible, it waits until the primary
@@ -220,10 +223,4 @@ write_status() {
   for number in "${!backends[@]}"; do
     if [[ $number == "$1" ]]; then echo up; else echo down; fi
   done >"$DATA/run/pgpool_status"
-}
-
-pcp() {
-  local command=$1
-  shift
-  timeout 5 "$command" -h "$ADDRESS" -p "$PGPOOL_PCP_PORT" -U pgpool -w "$@"
 }

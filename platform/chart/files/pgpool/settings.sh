@@ -24,8 +24,6 @@ PGPOOL_SEARCH_PRIMARY_TIMEOUT=${PGPOOL_SEARCH_PRIMARY_TIMEOUT:-2}
 PGPOOL_FOLLOW_INTERVAL=${PGPOOL_FOLLOW_INTERVAL:-1}
 # Seconds for which clients must wait while a new primary has no standby yet and cannot acknowledge commits.
 PGPOOL_COMMIT_TIMEOUT=${PGPOOL_COMMIT_TIMEOUT:-5}
-# Seconds after its start until PgPool is restarted if it treats the primary as a standby; later checks are a minute apart.
-PGPOOL_STUCK_TIMEOUT=${PGPOOL_STUCK_TIMEOUT:-5}
 # Seconds without an answer after which a primary that accepts connections counts as frozen.
 PGPOOL_SILENT_TIMEOUT=${PGPOOL_SILENT_TIMEOUT:-5}
 ALLOWED_NETWORK=${ALLOWED_NETWORK:-samenet}

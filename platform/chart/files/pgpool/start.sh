@@ -50,6 +50,7 @@ wait_for_primary
 alone=()
 (($(nice) >= 0)) || alone=(chrt --reset-on-fork --other 0)
 while :; do
+  name_primary "$PRIMARY"
   # Symbols are resolved once, and not again in each child.
   LD_BIND_NOW=1 "${alone[@]}" pgpool -n -f "$DATA/pgpool.conf" -a "$DATA/pool_hba.conf" -F "$DATA/pcp.conf" &
   PGPOOL=$!
@@ -59,11 +60,7 @@ while :; do
   wait -n "$PGPOOL" "$FOLLOWER" || true
   [[ -e $DATA/restart ]] || break
   kill_pgpool
-  hold_logins "$POOLS_CHECK_AFTER"
-  ended=$SECONDS
-  wait_for_primary
-  # The edges ration logins for some seconds after a hold. If that hold is long over, let those seconds begin now.
-  ((SECONDS - ended < 3)) || hold_logins 0
+  await_restart
 done
 log "a process ended"
 stop_all 1
