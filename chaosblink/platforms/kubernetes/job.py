@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import secrets
 import sys
+import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -25,6 +26,7 @@ from chaosblink.waiting import Timeout, require, until
 STARTED_WITHIN_S = 300.0
 """Seconds until the pod's container must run; pulling the image takes most of it."""
 ENDED_WITHIN_S = 120.0
+_RESUME_AFTER_S = 0.2
 Say = Callable[[str], None]
 FILES = names.MOUNTED / "values"
 LARGEST = 900_000
@@ -131,6 +133,7 @@ class Job:
             [state] = require(lambda: [self._state()], STARTED_WITHIN_S, "the cluster's API answers", every=1.0)
             if "running" not in state:
                 return
+            threading.Event().wait(_RESUME_AFTER_S)  # a stream may keep breaking
 
     def _exit_code(self) -> int:
         try:
