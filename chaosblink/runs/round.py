@@ -322,7 +322,8 @@ class RoundUnderWay:
         written = read_operations(self._folder / "history.jsonl") + read_operations(self._folder / PATIENT)
         stock, stock_reads = self._streams.read_stock_writes()
         write_lines(self._folder / STOCK_READS, stock_reads)
-        stock = [op for op in stock if op.start > min((each.start for each in written), default=0)]
+        began = min((op.start for op in written), default=0)
+        stock = [op for op in stock if op.start > began]
         written, reads = written + stock, merged(reads, stock_reads, stock)
         copies = [copy for store in {read.store for read in reads} for copy in durability(written, reads, store)]
         if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
