@@ -28,6 +28,8 @@ from chaosblink.instances import PlatformError
 
 FLUSH_S = 0.2
 """At most this much of a history is lost when the process is killed."""
+_HEAD_START_NS = 200_000_000
+"""For the paths to connect. An operation that fails without a token would delay the first clean window."""
 
 
 async def run(spec: Spec) -> None:
@@ -46,7 +48,7 @@ async def run(spec: Spec) -> None:
         for job in (watch(stopping), watchdog(recorder), _flush(recorder), _tell(recorder), follows)
     ]
     # Spread the starts over 10 ms, so that paths with equal intervals are not always due at the same instant.
-    begin = time.monotonic_ns()
+    begin = time.monotonic_ns() + _HEAD_START_NS
     spread = 10_000_000 // max(1, len(probers))
     async with asyncio.TaskGroup() as group:
         for number, prober in enumerate(probers):

@@ -127,12 +127,13 @@ class Prober:
     async def run(self, first: int, stopping: asyncio.Event) -> None:
         """Issue operations from `first` (monotonic ns) until `stopping` is set, then wait for those still open."""
         preparing = asyncio.create_task(self._path.open())
+        stopped = asyncio.create_task(stopping.wait())
         due = first
         while not stopping.is_set():
             while due <= time.monotonic_ns():
                 self._issue(due)
                 due += round(self._interval_ms * 1e6)
-            await asyncio.sleep(max(_SHORTEST_SLEEP_S, (due - time.monotonic_ns()) / 1e9))
+            await asyncio.wait([stopped], timeout=max(_SHORTEST_SLEEP_S, (due - time.monotonic_ns()) / 1e9))
         preparing.cancel()
         await self._until_all_ended()
         await self._path.close()
