@@ -25,6 +25,7 @@ def call(tmp_path):
     return chaosblink
 
 
+@pytest.mark.long
 def test_a_run_is_reported_compared_signed_and_verified(call, tmp_path):
     old, new = (build(tmp_path / f"run-{seed}", ["vault-leader-kill"], 1, seed=seed) for seed in (1, 2))
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "kim", "-f", tmp_path / "key"], check=True)
@@ -34,6 +35,7 @@ def test_a_run_is_reported_compared_signed_and_verified(call, tmp_path):
     assert "UNCHANGED" in call(0, "verify", new)
 
 
+@pytest.mark.long
 def test_a_local_run_names_the_container(call):
     (line,) = call(2, "run").splitlines()
     assert "needs Linux" in line

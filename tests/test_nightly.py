@@ -129,6 +129,7 @@ def test_a_job_may_not_skip_the_tests_of_its_products(job: str, needs_a_product:
 
 
 @pytest.mark.parametrize(("required", "outcome"), [("tests/described", "error"), ("tests/chart", "skipped")])
+@pytest.mark.long
 def test_the_tests_of_cloudnativepg_fail_without_it_where_they_are_required(
     tmp_path: Path, required: str, outcome: str
 ) -> None:

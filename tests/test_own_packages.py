@@ -1,4 +1,4 @@
-"""Runs the tests of the packages below platform/, each with its own root, in parallel with the other tests.
+"""Runs the tests of the packages below platform/, each with its own root.
 
 `platform/` cannot be on this run's path: it would hide the standard library's module of that name.
 """
@@ -20,7 +20,8 @@ import chaosblink
 PLATFORM = Path(__file__).resolve().parents[1] / "platform"
 
 
-@pytest.mark.parametrize("package", ["identity", pytest.param("eventrelay", marks=pytest.mark.long), "videoapp"])
+@pytest.mark.long
+@pytest.mark.parametrize("package", ["identity", "eventrelay", "videoapp"])
 def test_every_test_of_the_package_passes(package: str) -> None:
     folder = PLATFORM / package
     command = [sys.executable, "-m", "pytest", "-q", f"--rootdir={folder}", str(folder / "tests")]

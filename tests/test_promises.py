@@ -94,6 +94,7 @@ def report(*arguments):
     return done.exit_code, done.output
 
 
+@pytest.mark.long
 def test_a_bound_changed_since_changes_a_verdict_only_when_asked(run, stricter):
     code, said = report(run)
     assert (code, said.split()[0]) == (0, "KEPT")

@@ -164,6 +164,7 @@ def test_a_healthy_platform_has_no_alert(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("expected", "wrong"), WRONG.values(), ids=WRONG)
+@pytest.mark.long
 def test_each_failure_fires_its_alert(tmp_path: Path, expected: set[str], wrong: dict[str, object]) -> None:
     assert fired(tmp_path, HEALTHY | wrong, expected) == ""
 

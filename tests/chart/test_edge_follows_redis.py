@@ -128,6 +128,7 @@ def test_each_sentinel_is_asked_over_one_connection() -> None:
     assert len(set(Stand.askers)) == len(SENTINELS)
 
 
+@pytest.mark.long
 def test_it_outlives_the_renewal_of_ca_and_certificate(entrance: int, tmp_path: Path) -> None:
     until(lambda: _leads_to(entrance) == SECOND, 10, "the edge leads to the master")
     variables = {**os.environ, "DATA": str(tmp_path / "data"), "TLS": str(tmp_path)}

@@ -91,6 +91,7 @@ def test_requests_wait_for_the_time_that_was_last_announced(platform: Platform) 
 
 
 @pytest.mark.parametrize("platform", ["8"], indirect=True)
+@pytest.mark.long
 def test_a_node_gets_fewer_requests_for_some_seconds_after_a_hold(platform: Platform) -> None:
     platform.announce(0.1)
     for limit in (2, 8):

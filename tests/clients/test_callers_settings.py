@@ -115,6 +115,7 @@ def hostile(home: Path, proxy: int) -> dict[str, str]:
     return given | {"HOME": str(home), "PATH": os.environ["PATH"]}
 
 
+@pytest.mark.long
 def test_no_client_of_the_platform_reads_or_sends_the_callers_settings(tmp_path: Path, home: Path) -> None:
     Authority("recorded").issue(tmp_path, ["127.0.0.1"], ["identity.blinkchamber.test", "vault.blinkchamber.test"])
     needed = {name for kind in ALL.values() for name in kind.question.needs} - {CA}

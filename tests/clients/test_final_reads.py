@@ -54,6 +54,7 @@ def route(vault: ScratchVault, secrets: Path) -> VaultRoute:
     return VaultRoute(vault.address, 8200, str(vault.ca_file), str(secrets / "role"), str(secrets / "secret"))
 
 
+@pytest.mark.long
 def test_a_standby_of_vault_shows_its_own_copy(pair: tuple[ScratchVault, ScratchVault], tmp_path: Path) -> None:
     leader = pair[0]
     for identity in IDS:

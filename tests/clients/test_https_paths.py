@@ -183,6 +183,7 @@ def test_locust_writes_one_line_per_request_and_no_secret(
     assert "only-for-this-test" not in ended.stderr + ended.stdout + (tmp_path / "logins.jsonl").read_text()
 
 
+@pytest.mark.long
 def test_the_everyday_mix_does_all_its_operations_and_leaves_no_machine_user(
     spec: Spec, fake: object, certificate: Path, tmp_path: Path
 ) -> None:

@@ -206,6 +206,7 @@ def test_a_redis_replica_is_in_service_only_while_it_follows_this_master(tmp_pat
         assert left_behind(servers, monkeypatch)
 
 
+@pytest.mark.long
 def test_a_vault_standby_is_in_service_once_it_has_applied_the_leaders_log(tmp_path):
     port, raft_port = free_port(), free_port()
     servers, known = described("vault", port)

@@ -107,6 +107,7 @@ def test_each_test_has_its_own_time(found: dict[str, dict[str, Any]]) -> None:
     assert found["vault/every-node-votes"]["seconds"] < 0.3
 
 
+@pytest.mark.long
 def test_workers_give_the_same_verdicts_and_a_dead_worker_does_not_pass(
     found: dict[str, dict[str, Any]], tmp_path: Path
 ) -> None:

@@ -202,6 +202,7 @@ def cache(shop, redis_ha):
     }
 
 
+@pytest.mark.long
 def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
     check, cache, shop, redis_ha, tmp_path, monkeypatch
 ):

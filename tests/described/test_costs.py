@@ -1,6 +1,8 @@
 """The measurement before the first fault, on the real servers of the check's tests."""
 # ruff: noqa: F401, F811 - fixtures of another module
 
+import pytest
+
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.platforms.kubernetes.described import DescribedTarget
@@ -9,6 +11,7 @@ from tests.described.test_check import cache, check, orders, postgresql, redis_h
 from tests.kubernetes.fake_api import CONTEXT
 
 
+@pytest.mark.long
 def test_each_store_is_timed_and_keeps_no_data(check, orders, cache, shop, redis_ha, tmp_path, monkeypatch):
     monkeypatch.setattr("chaosblink.products.redis.writer.ANSWER_WITHIN_S", 30)
     monkeypatch.setattr(costs, "spare_cores", lambda: 4.0)  # a pod takes half rates at most, however idle its node is

@@ -92,6 +92,7 @@ def checked_after(statement, code, check, own, postgresql):
     ],
     ids=lambda text: text[:45],
 )
+@pytest.mark.long
 def test_postgresql_is_refused_before_the_first_write(check, own, postgresql, monkeypatch, statement, cause):
     written = []
     monkeypatch.setattr(Postgresql, "check", lambda *_: written.append("a table"))
@@ -128,6 +129,7 @@ def test_what_does_not_touch_the_scratch_tables_is_no_obstacle(check, own, postg
         ("pool_mode = transaction\nmax_client_conn = 8", 2, "no more connections allowed"),
     ],
 )
+@pytest.mark.long
 def test_a_pooler_must_take_the_clients(check, own, postgresql, shop, monkeypatch, settings, code, said):
     monkeypatch.setattr(postgresql_check, "ANSWER_WITHIN_S", 5 if "no answer" in said else 30)
     entry, port = own[0] | {"schema": "My-shop"}, free_port()  # PgBouncer would refuse it as a search path
@@ -213,6 +215,7 @@ def test_a_delayed_standby_is_named_as_such(check, own, postgresql, monkeypatch)
         assert "(recovery_min_apply_delay is 1h); a round cannot wait for it" in check(2, postgresql=own[0])
 
 
+@pytest.mark.long
 def test_the_server_says_what_a_hanging_write_waits_for(check, own, postgresql, shop, tmp_path):
     check(0, postgresql=own[0])
     target, (sql, port) = target_of(shop, tmp_path), postgresql

@@ -89,6 +89,7 @@ def test_a_lost_session_counts_whatever_the_limits(provider, route, watched, lim
     assert not provider.sessions
 
 
+@pytest.mark.long
 def test_a_session_with_a_short_idle_time_is_renewed(provider, watched):
     provider.idle_s, provider.tells_lifetime, provider.rotates = 8, True, True
     watched.begin()
@@ -112,6 +113,7 @@ def test_a_session_that_has_expired_is_not_lost(provider, watched, limits, said)
 
 
 @pytest.mark.parametrize(("rotates", "said"), [(True, "not run a renewal got no answer"), (False, "fail")])
+@pytest.mark.long
 def test_a_renewal_without_an_answer_explains_a_loss_only_with_rotation(provider, watched, rotates, said):
     vars(provider).update(idle_s=9, tells_lifetime=True, rotates=rotates, renewal_status=504)
     watched.begin()

@@ -90,6 +90,7 @@ def test_helper_modules_and_data_files_travel_with_it(tmp_path, shop):
         (USER.format(name="One", more="def on_start(self): int('hidden')"), "ValueError, in line 6"),
     ],
 )
+@pytest.mark.long
 def test_a_locustfile_that_cannot_work_gets_one_line(tmp_path, shop, text, said):
     [line], _ = tried(tmp_path, shop, text)
     assert said in line

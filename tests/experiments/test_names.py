@@ -118,6 +118,7 @@ def test_two_files_of_one_name_are_refused(tmp_path: Path) -> None:
         experiment.chosen(Options((f"{tmp_path}/a/mine.json", f"{tmp_path}/b/mine.json")), pytest.fail)
 
 
+@pytest.mark.long
 def test_the_command_line_takes_names_without_an_option() -> None:
     chaosblink = Path(sys.executable).parent / "chaosblink"
     done = subprocess.run([chaosblink, "run", "--all", "edge-kill"], capture_output=True, text=True, check=False)

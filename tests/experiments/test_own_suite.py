@@ -82,6 +82,7 @@ def test_our_tests_of_failovers_do_not_judge_the_servers_of_a_platform_file(monk
     assert suites._failovers(session) == []
 
 
+@pytest.mark.long
 def test_pytest_alone_checks_the_promises_in_the_order_of_the_seed() -> None:
     names = ["edge-kill", "pgpool-kill", "vault-leader-kill"]
     command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "suites/test_promises.py", "--seed=1"]

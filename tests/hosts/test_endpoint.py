@@ -51,6 +51,7 @@ def test_a_command_that_kills_the_primary_is_measured_through_the_endpoint(tmp_p
     assert not holds(folder, PASSWORD)
 
 
+@pytest.mark.long
 def test_a_command_without_effect_leaves_every_promise_unknown(pair, tmp_path):
     file = written(tmp_path, {"redis": pair[0] | {"failover": "true", "failover_within": "5s"}})
     done, _, verdicts = one_round(file, "redis-failover")
@@ -82,6 +83,7 @@ def test_a_failover_by_hand_shows_the_writes_that_the_replica_never_got(pair, tm
     assert not replica.keys()
 
 
+@pytest.mark.long
 def test_an_endpoint_that_stays_down_is_an_effect_and_the_journal_has_the_command(pair, tmp_path):
     entry, master, _ = pair
     entry |= {"failover": f"kill {master.pid}", "failover_within": "7s", "back_within": "1s"}

@@ -91,6 +91,7 @@ def with_container(lab):
 
 @pytest.mark.parametrize("tool", ["nft", pytest.param("iptables", marks=pytest.mark.long)])
 @pytest.mark.usefixtures("patient_proof")
+@pytest.mark.long
 def test_a_machine_loses_all_but_its_ssh_login_and_its_disk(lab, tool, monkeypatch):
     for name, address in ((VICTIM, "fd00:7::3/64"), (PEER, "fd00:7::2/64")):
         lab.change(name, f"ip address add {address} dev eth0 nodad", f"ip address delete {address} dev eth0")
@@ -190,6 +191,7 @@ def test_a_partition_that_cuts_ssh_ends_by_itself_long_before_its_time(lab, monk
 
 
 @pytest.mark.usefixtures("patient_proof")
+@pytest.mark.long
 def test_a_peer_that_still_gets_through_is_named(lab, monkeypatch):
     monkeypatch.setattr(on_hosts, "_source_towards", lambda _: lab.machines.addresses[PEER])
     said = f"is not cut off: redis-{PEER} reaches redis-{VICTIM} at {lab.victim}"

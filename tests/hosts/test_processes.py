@@ -47,6 +47,7 @@ def client(instance):
     )
 
 
+@pytest.mark.long
 def test_a_killed_process_that_need_not_stay_down_runs_again_at_once(file):
     with in_use(file) as target, injected(target, "kill", "redis/replica") as effect:
         [victim] = effect.victims
@@ -55,6 +56,7 @@ def test_a_killed_process_that_need_not_stay_down_runs_again_at_once(file):
 
 @needs_root
 @pytest.mark.parametrize("clients", [True, False])
+@pytest.mark.long
 def test_a_partition_cuts_off_one_process_and_no_other(file, servers, clients):
     with in_use(file) as target:
         with injected(target, "isolate", "redis/replica", clients=clients) as effect:

@@ -31,6 +31,7 @@ def test_installing_and_removing_leave_the_machine_as_it_was(machine: Machine) -
     assert not (machine.root / "var/lib/chaosblink").exists()
 
 
+@pytest.mark.long
 def test_programs_need_no_folder_for_temporary_files(machine: Machine) -> None:
     """It may be mounted noexec."""
     machine.environment["TMPDIR"] = "/nonexistent"
@@ -43,6 +44,7 @@ def test_a_dry_run_names_the_packages_and_changes_nothing(machine: Machine) -> N
     assert machine.packages() == set()
 
 
+@pytest.mark.long
 def test_a_cluster_on_kind_needs_nothing_that_displaces_docker(machine: Machine) -> None:
     machine.apt("install", "docker-ce")
     assert machine.install("--kind").returncode == 0
@@ -65,6 +67,7 @@ def test_a_conflict_is_named_and_nothing_is_done(machine: Machine) -> None:
 
 
 @pytest.mark.parametrize("signal", ["INT", "TERM", "KILL"])
+@pytest.mark.long
 def test_an_interrupted_installation_enables_nothing_and_can_be_removed(machine: Machine, signal: str) -> None:
     etc = machine.etc()
     (machine.root / "signal").write_text(signal)
@@ -76,6 +79,7 @@ def test_an_interrupted_installation_enables_nothing_and_can_be_removed(machine:
     assert (machine.packages(), machine.etc()) == (set(), etc)
 
 
+@pytest.mark.long
 def test_a_failed_installation_says_why_and_leaves_nothing(machine: Machine) -> None:
     etc = machine.etc()
     (machine.root / "fail").touch()
@@ -85,6 +89,7 @@ def test_a_failed_installation_says_why_and_leaves_nothing(machine: Machine) -> 
     assert (machine.packages(), machine.etc()) == (set(), etc)
 
 
+@pytest.mark.long
 def test_configuration_that_was_here_before_stays(machine: Machine) -> None:
     machine.apt("install", "haproxy")
     (machine.root / "etc/haproxy.cfg").write_text("mine\n")
@@ -95,6 +100,7 @@ def test_configuration_that_was_here_before_stays(machine: Machine) -> None:
     assert (machine.packages(), machine.etc()) == (set(), etc)
 
 
+@pytest.mark.long
 def test_a_package_that_is_now_needed_elsewhere_is_kept(machine: Machine) -> None:
     machine.install()
     machine.apt("install", "curl", "my-search", "my-firewall")

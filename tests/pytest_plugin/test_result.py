@@ -86,6 +86,7 @@ def test_a_time_that_cannot_be_judged_skips_unless_the_run_is_strict(tmp_path, b
     assert found.lost_writes == []
 
 
+@pytest.mark.long
 def test_inside_a_strict_run_such_a_test_skips_because_the_outcome_decides(tmp_path):
     verdicts = list(result(tmp_path, "late-tick", strict=True).verdicts.values())
     with pytest.raises(pytest.skip.Exception, match="not timed"):

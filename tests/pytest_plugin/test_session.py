@@ -51,6 +51,7 @@ def test_a_failed_test_fails_the_folder_and_keeps_its_secret(tmp_path):
 
 
 @pytest.mark.parametrize(("strict", "word"), [(True, "INCONCLUSIVE"), (False, "BROKEN")])
+@pytest.mark.long
 def test_a_strict_session_fails_for_a_slow_machine_without_blaming_the_platform(tmp_path, strict, word):
     shared, file = ran(tmp_path, None), tmp_path / "runs/0/run.json"
     file.write_text(json.dumps(json.loads(file.read_text()) | {"options": {"strict": strict}}))
@@ -59,6 +60,7 @@ def test_a_strict_session_fails_for_a_slow_machine_without_blaming_the_platform(
     assert (decide(folder).code, decide(folder).word) == (1, word)
 
 
+@pytest.mark.long
 def test_runs_of_different_commits_stay_separate(tmp_path):
     shared, file = ran(tmp_path, None, None), tmp_path / "runs/1/run.json"
     file.write_text(json.dumps(json.loads(file.read_text()) | {"commit": "another"}))
@@ -67,6 +69,7 @@ def test_runs_of_different_commits_stay_separate(tmp_path):
     assert sorted(each.name for each in (tmp_path / "runs").iterdir()) == ["0", "1"]
 
 
+@pytest.mark.long
 def test_the_page_shows_a_failed_attempt_and_an_expected_failure(tmp_path):
     expected = report("skipped", "assert 50 == 0", wasxfail="replication is asynchronous")
     expected.nodeid = "test_it.py::test_other"
@@ -90,6 +93,7 @@ def test_new_addresses_are_the_same_platform_but_new_bounds_and_versions_are_not
     assert of("a", 1) not in (of("a", 1, "20s"), of("a", 1, versions={"vault": "9"}))
 
 
+@pytest.mark.long
 def test_each_kind_of_platform_gets_a_report_with_its_own_tests(tmp_path):
     shared, folders = ran(tmp_path, None, None), [tmp_path / f"runs/{number}-pytest" for number in (0, 1)]
     file = shared / "command-1" / command._RESULT

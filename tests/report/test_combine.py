@@ -72,6 +72,7 @@ def test_shards_become_one_run_that_can_be_signed() -> None:
 
 
 @pytest.mark.parametrize("target", ["local", "kubernetes/shop", "containers/shop"])
+@pytest.mark.long
 def test_a_combined_run_is_named_after_its_place(target: str) -> None:
     for shard in (ONE, TWO):
         change(shard / "run.json", target=target)
@@ -80,6 +81,7 @@ def test_a_combined_run_is_named_after_its_place(target: str) -> None:
     assert run.name.endswith(f"-{target.removesuffix('/shop')}-combined")
 
 
+@pytest.mark.long
 def test_shards_with_only_the_promises_of_their_own_experiments_keep_them_all() -> None:
     """Runs of a platform file store no others."""
     for run, name in ((ONE, VAULT), (TWO, REDIS)):
@@ -108,6 +110,7 @@ def test_an_interrupted_shard_fails_the_run_despite_its_stored_verdicts() -> Non
     assert words(ALL, REDIS) == {"unknown"}
 
 
+@pytest.mark.long
 def test_an_experiment_is_not_run_only_if_no_shard_ran_it() -> None:
     change(ONE / "plan.json", not_run={REDIS: "redis is not deployed", "node-kill": "needs a cluster"})
     change(TWO / "plan.json", not_run={"node-kill": "needs a cluster"})
@@ -176,6 +179,7 @@ def test_a_run_of_the_first_release_keeps_the_bounds_of_its_verdicts(earlier_run
 
 
 @pytest.mark.parametrize("where", ["", " --target kind", " --context shop --platform 'my servers.yaml'"])
+@pytest.mark.long
 def test_the_command_for_a_missing_experiment_names_the_platform_of_the_others(where: str) -> None:
     [planned] = stored(ONE / "plan.json")["rounds"]
     change(ONE / "plan.json", rounds=[planned | {"command": f"chaosblink run {VAULT} --round 1 --seed 11{where}"}])

@@ -139,6 +139,7 @@ def test_a_delayed_outage_that_ends_with_the_fault_is_not_unexplained(at_once):
     assert "unexplained" not in sentence
 
 
+@pytest.mark.long
 def test_a_comparison_lists_the_live_settings_that_changed(tmp_path):
     def taken(name, replication, configuration):
         run = build(tmp_path / name, ["postgresql-primary-kill"], rounds=1)

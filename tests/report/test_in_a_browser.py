@@ -110,6 +110,7 @@ def _measured(text: str, folder: Path, width: int) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("width", [390, 1280, 1920])
+@pytest.mark.long
 def test_nothing_on_the_page_is_cut_off(run: Path, tmp_path: Path, width: int) -> None:
     told = _measured((run / "index.html").read_text(encoding="utf-8"), tmp_path, width)
     needed, offered = told["width"]
@@ -120,6 +121,7 @@ def test_nothing_on_the_page_is_cut_off(run: Path, tmp_path: Path, width: int) -
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
+@pytest.mark.long
 def test_all_text_has_enough_contrast(run: Path, tmp_path: Path, scheme: str) -> None:
     text = (run / "index.html").read_text(encoding="utf-8")
     assert "(prefers-color-scheme: dark)" in text
@@ -136,6 +138,7 @@ def test_a_fault_on_the_first_page_leads_to_its_open_details(run: Path) -> None:
 
 
 @pytest.mark.parametrize(("broken", "waived"), [(0, 0), (20, 8)])
+@pytest.mark.long
 def test_the_summary_fits_on_two_printed_pages_before_the_details(
     run: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, broken: int, waived: int
 ) -> None:

@@ -48,6 +48,7 @@ def test_six_kept_faults_take_a_row_each_and_skipped_tests_are_listed(run, shown
         assert "(no bucket): test_a.py::test_backup" in " ".join(text.split())
 
 
+@pytest.mark.long
 def test_verbose_adds_the_details_for_one_command(run):
     for options in (["--verbose"], []):
         done = CliRunner().invoke(main, ["report", str(run), *options])

@@ -112,6 +112,7 @@ def test_a_broken_run_says_so_first_and_how_to_repeat_it(slow: Path) -> None:
     assert "open" not in folds[-1]
 
 
+@pytest.mark.long
 def test_a_client_that_has_not_begun_yet_counts_nowhere(good: Path, tmp_path: Path) -> None:
     run = tmp_path / "run"
     shutil.copytree(good, run)
@@ -152,6 +153,7 @@ def test_the_longest_round_is_shown_in_full_even_if_its_clients_were_late(good: 
         ),
     ],
 )
+@pytest.mark.long
 def test_why_a_round_ended_early_is_shown(
     name: str, told: dict[str, Any], reason: str, good: Path, tmp_path: Path
 ) -> None:

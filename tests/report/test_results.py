@@ -43,6 +43,7 @@ def three_default_experiments(monkeypatch):
     monkeypatch.setattr(results, "tagged", lambda tag: DEFAULT if tag == "default" else set())
 
 
+@pytest.mark.long
 def test_a_target_has_one_table_that_counts_every_run_once(runs, tmp_path):
     done, page = written(tmp_path, runs, runs / "first")
     assert done.exit_code == 0, done.output

@@ -59,6 +59,7 @@ def test_a_verbose_run_prints_every_step_and_every_promise(monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("variable", ["FORCE_COLOR", "TTY_COMPATIBLE", "CLICOLOR_FORCE"])
+@pytest.mark.long
 def test_a_pipe_with_forced_colours_has_the_same_lines(variable: str) -> None:
     command = [sys.executable, "-c", RUN]
     plain = subprocess.run(command, capture_output=True, text=True, check=True).stdout

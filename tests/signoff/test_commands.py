@@ -271,6 +271,7 @@ def test_a_run_of_an_earlier_release_is_compared_and_signed(earlier_run, tmp_pat
     assert files.digests(copy) == before
 
 
+@pytest.mark.long
 def test_a_report_holds_one_round_while_it_reads_the_next(runs, monkeypatch):
     first = runs / "later" / EXPERIMENT / "round-01"
     for number in range(2, 6):
@@ -309,6 +310,7 @@ def test_a_pipeline_can_demand_the_subject_the_experiments_and_their_rounds(runs
     assert "differ in subject" in call(2, "combine", run, runs / "signed", "--into", runs / "all")
 
 
+@pytest.mark.long
 def test_a_part_of_the_experiments_is_compared_only_on_request(runs):
     both = build(runs / "both", [EXPERIMENT, "redis-master-kill"], 1)
     assert "lacks redis-master-kill" in call(2, "compare", both, runs / "signed")
@@ -352,6 +354,7 @@ def test_other_promises_spare_no_waiver(runs, keys):
     assert "Judged by other promises" in call(0, "verify", run)
 
 
+@pytest.mark.long
 def test_combining_keeps_tighter_promises(runs):
     run = runs / "later"
     call(1, "report", run, "--promises", only(run, "vault-writes-back", bound=1))
@@ -359,6 +362,7 @@ def test_combining_keeps_tighter_promises(runs):
     assert "different promises" in call(2, "combine", run, runs / "signed", "--into", runs / "mixed")
 
 
+@pytest.mark.long
 def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
     run = runs / "broken"
     edit(run / "run.json", lambda facts: facts.update(wall="2999-01-01T03:00:00+00:00"))

@@ -83,6 +83,7 @@ def grows(writer: Writer) -> None:
 
 
 @pytest.mark.parametrize("number", [0, 2])
+@pytest.mark.long
 def test_a_killed_replica_costs_no_write_and_is_rebuilt(volume: Volume, writer: Writer, number: int) -> None:
     grows(writer)
     volume.replicas[number].kill()
@@ -110,6 +111,7 @@ def test_an_old_replica_never_serves_old_data(volume: Volume, writer: Writer) ->
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can cut a connection")
+@pytest.mark.long
 def test_a_hung_replica_is_detached_after_eight_seconds(volume: Volume, writer: Writer) -> None:
     grows(writer)
     volume.replicas[1].signal(signal.SIGSTOP)

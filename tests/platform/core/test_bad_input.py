@@ -55,6 +55,7 @@ def test_values_of_a_platform_that_is_up_do_not_change(cli: Cli, platform: str) 
     assert "--set" in refused(cli("run", "--name", platform, "--set", "edge.replicaCount=1"))
 
 
+@pytest.mark.long
 def test_a_platform_whose_supervisor_died_can_still_be_removed(cli: Cli, tmp_path: Path) -> None:
     """Half dead: what is left of a `chaosblink up` that was killed. Made by hand, without servers."""
     from blinkchamber.local.layout import Layout, load_values

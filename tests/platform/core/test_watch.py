@@ -39,6 +39,7 @@ def test_in_a_pipe_it_prints_each_change_and_ends_cleanly(cli: Cli, platform: st
     assert said.strip().splitlines()[-1].startswith("logins: ")
 
 
+@pytest.mark.long
 def test_on_a_terminal_it_draws_a_table(platform: str) -> None:
     ours, theirs = pty.openpty()
     command = [CHAOSBLINK, "watch", "--name", platform, "--seconds", "4"]
