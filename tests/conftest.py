@@ -1,5 +1,6 @@
 """What all tests share: plain output whatever a CI job sets, rare garbage collection, and a recorded run."""
 
+import ast
 import gc
 import os
 import socketserver
@@ -33,6 +34,20 @@ def earlier_run(tmp_path):
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12's Python 3.11.2 has no filters
         archive.extractall(tmp_path / "earlier")
     return tmp_path / "earlier" / "run"
+
+
+def _parse(*arguments, parse=ast.parse, **options):
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        return parse(*arguments, **options)
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+# Python 3.11.7 raises SystemError if a collection during a parse runs a finalizer that parses too, as a traceback does.
+ast.parse = _parse
 
 
 def _handle_error(_server, _request, _client):
