@@ -137,7 +137,7 @@ GIVEN_BY_THE_PLATFORM = """
     VAULT_PRODUCT CLIENTS_FILE
 """
 OF_THE_SCRIPT_ITSELF = {"LEADER", "POSTGRES", "SESSION_PID"}
-WITHOUT_EFFECT = {"PGPOOL_STUCK_TIMEOUT"}
+WITHOUT_EFFECT = {"postgresql-ha.pgpool.env": {"PGPOOL_STUCK_TIMEOUT"}}
 """Still accepted, because earlier releases read them."""
 
 
@@ -150,7 +150,8 @@ def test_the_schema_names_the_variables_that_the_start_scripts_read(place):
     read = set(re.findall(r"\$\{([A-Z][A-Z0-9_]+):[-=?]", text))
     read |= set(re.findall(r'read\.\w+\("([A-Z_]+)"', text))
     known = {key.rpartition(".")[2] for key in defaults() if key.rpartition(".")[0] == place}
-    assert known - WITHOUT_EFFECT == read - set(GIVEN_BY_THE_PLATFORM.split()) - OF_THE_SCRIPT_ITSELF
+    read |= WITHOUT_EFFECT.get(place, set())
+    assert known == read - set(GIVEN_BY_THE_PLATFORM.split()) - OF_THE_SCRIPT_ITSELF
 
 
 def from_file(folder, text):

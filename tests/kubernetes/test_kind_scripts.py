@@ -76,6 +76,7 @@ def test_every_node_mounts_its_settings_from_the_cache(tmp_path: Path) -> None:
     nodes = yaml.safe_load((folder / "cache/blinkchamber.yaml").read_text())["nodes"]
     mounted = [Path(mount["hostPath"]) for node in nodes for mount in node["extraMounts"]]
     assert all(node["extraMounts"] for node in nodes)
+    assert len(mounted) == 16
     assert all(path.exists() and folder in path.parents for path in mounted)
 
 
