@@ -7,7 +7,9 @@ import textwrap
 from collections import Counter
 from itertools import accumulate
 
-from chaosblink.report.summary import Broken, Fault, Summary, _first_reasons, _lost_data, _questions, reasons
+from chaosblink.report._broken import _first_reasons
+from chaosblink.report._fault_row import _lost_data, _questions
+from chaosblink.report.summary import Broken, Fault, Summary, reasons
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, Row
 from chaosblink.signoff.comparison import WORSE, Comparison
 from chaosblink.signoff.signature import Decision, Waiver

@@ -16,8 +16,10 @@ from rich.text import Text
 
 from chaosblink.environment import MAILBOX
 from chaosblink.judgement.verdicts import Verdict
+from chaosblink.report._broken import _first_reasons
+from chaosblink.report._fault_row import _questions
 from chaosblink.report.answers import NO_FAILURE, Answer, seconds
-from chaosblink.report.summary import Broken, Fault, Summary, _first_reasons, _questions, alike, all_reasons, headline
+from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
 from chaosblink.terminal import is_verbose
 

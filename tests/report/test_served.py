@@ -10,8 +10,8 @@ import pytest
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report import answers, served
+from chaosblink.report._fault_row import _overlaps
 from chaosblink.report.figures import figures
-from chaosblink.report.summary import _overlaps
 
 SECOND, MS = 10**9, 10**6
 T0 = 100 * SECOND
