@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The engine as people install it for their own servers: a wheel, by uv, without BlinkChamber and outside the checkout.
-# It must stay small and pass its tests there (tests/engine_tests.py); those that judge times are left to `make test`.
+# It must stay small and pass its tests there (tests/support/engine_tests.py); those that judge times are left to `make test`.
 #
 #   engine-alone.sh [OPTION...]    options of pytest
 #
@@ -42,8 +42,8 @@ for module in pkgutil.walk_packages(chaosblink.__path__, "chaosblink."):
     if not module.name.endswith("__main__"):
         importlib.import_module(module.name)
 PYTHON
-mapfile -t files < <(python tests/engine_tests.py)
-((${#files[@]})) || fail "tests/engine_tests.py names no tests"
+mapfile -t files < <(python tests/support/engine_tests.py)
+((${#files[@]})) || fail "tests/support/engine_tests.py names no tests"
 # The markers are registered by the whole product's suites/plugin.py.
 python -m pytest "${files[@]}" --import-mode=importlib -q -rfE -W ignore::pytest.PytestUnknownMarkWarning \
   -m "not measures_time and not changes_checkout and not kind and not long" -n 3 --dist loadfile --timeout 600 --durations 15 "$@"

@@ -253,4 +253,4 @@ jobs:
       - name: Every product must be there, so a skipped test fails
         run: >-
           sudo --preserve-env=CI,CHAOSBLINK_CNPG_MANIFEST
-          CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" CHAOSBLINK_NO_SKIPS=tests/described make test-your-platform
+          CHAOSBLINK_CHARTS="$RUNNER_TEMP/charts" CHAOSBLINK_NO_SKIPS=tests/platforms/described make test-your-platform

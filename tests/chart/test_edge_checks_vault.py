@@ -16,7 +16,7 @@ import pytest
 from chaosblink.waiting import until
 from tests.chart.running_edge import running_edge
 from tests.chart.test_edge_login import Server
-from tests.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
 
 NODES = {"vault-0": "127.77.4.1", "vault-1": "127.77.4.2"}
 PATIENT_HAPROXY = """#!/bin/sh

@@ -14,7 +14,7 @@ import pytest
 
 from chaosblink.waiting import until
 from tests.chart.running_edge import running_edge
-from tests.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
 
 PLACES = {"identity": ("127.77.3.1", 8080), "login": ("127.77.3.2", 3000), "videoapp": ("127.77.3.3", 8082)}
 

@@ -18,7 +18,7 @@ import pytest
 from blinkchamber.local.certificates import Authority
 from blinkchamber.locations import CHART
 from tests.chart.conftest import Render, env, pod_templates
-from tests.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
 
 FILES = CHART / "files"
 

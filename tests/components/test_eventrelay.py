@@ -15,7 +15,7 @@ from blinkchamber.components.eventrelay import DELIVERY_MS, RESTART_MS
 from chaosblink import components
 from chaosblink.platforms import Instance, PlatformError
 from tests.faults.process_target import ProcessTarget
-from tests.kubernetes.fake_api import STOPS_WITHIN_S
+from tests.platforms.kubernetes.fake_api import STOPS_WITHIN_S
 
 SETTINGS = {"lease_ms": 3000, "ask_ms": 500, "poll_ms": 250, "batch_ms": 1000}
 Make = Callable[..., components.Component]

@@ -7,7 +7,7 @@ import pytest
 from chaosblink.report import _clues
 from chaosblink.report.explanation import Spent
 from chaosblink.report.figures import figures
-from tests.synthetic_history import T0, a_round, around
+from tests.support.synthetic_history import T0, a_round, around
 
 STAGE = Spent("leader", 0, 50_000, "until a standby led", unexplained=True)
 

@@ -13,7 +13,7 @@ from click.testing import CliRunner, Result
 from chaosblink.cli import main
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.signoff.files import digests
-from tests.synthetic_run import build
+from tests.support.synthetic_run import build
 
 VAULT, REDIS = "vault-leader-kill", "redis-master-kill"
 

@@ -14,7 +14,7 @@ from chaosblink.report._untried import about_lag
 from chaosblink.report.figures import figures
 from chaosblink.report.likely_settings import advice_for, evidence_of
 from chaosblink.runs import evidence
-from tests.synthetic_history import MS, SECOND, T0, a_round, around, role
+from tests.support.synthetic_history import MS, SECOND, T0, a_round, around, role
 
 OLD, NEW = "postgresql-0", "postgresql-1"
 CLOCK = {"wall": "2030-01-01T13:00:00+01:00", "monotonic_ns": T0}

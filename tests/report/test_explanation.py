@@ -15,8 +15,8 @@ from chaosblink.report.explanation import NOT_READ, PRICE, explained
 from chaosblink.report.figures import figures
 from chaosblink.report.terminal import markdown
 from chaosblink.signoff.comparison import compare
-from tests.synthetic_history import MS, SECOND, T0, a_round, around, role
-from tests.synthetic_run import build
+from tests.support.synthetic_history import MS, SECOND, T0, a_round, around, role
+from tests.support.synthetic_run import build
 
 TTL = Wait(LEADER, 7000, 10_000, "The key lasts 10 s", ("ttl",), only_if_sudden=True)
 CHECKS = Wait(PROXY, 0, 30_000, "It checks every 30 s", ("period",), from_fault=True, proxy="the pooler")

@@ -23,9 +23,9 @@ from chaosblink.report.publish import publish
 from chaosblink.report.strip import BOUND_AT, strip
 from chaosblink.report.terminal import markdown, print_summary
 from chaosblink.report.verdict_view import folds
-from tests.rendered_page import read
-from tests.synthetic_evidence import EVIDENCE, build
-from tests.synthetic_scenarios import MS, SECOND
+from tests.support.rendered_page import read
+from tests.support.synthetic_evidence import EVIDENCE, build
+from tests.support.synthetic_scenarios import MS, SECOND
 
 PROMISES = {promise.id: promise for promise in load()}
 T0 = 100 * SECOND

@@ -23,7 +23,7 @@ from chaosblink.report.publish import mirror, publish, render
 from chaosblink.report.summary import read
 from chaosblink.report.verdict_view import title
 from chaosblink.signoff.signature import Decision, Waiver
-from tests.synthetic_run import build
+from tests.support.synthetic_run import build
 
 BROWSER = shutil.which("chromium") or shutil.which("google-chrome") or ""
 pytestmark = pytest.mark.skipif(

@@ -15,7 +15,7 @@ from blinkchamber.load import load_page
 from blinkchamber.load.steps import Operation, Step, knee
 from chaosblink.cli import main
 from chaosblink.text_files import FileError
-from tests.rendered_page import read
+from tests.support.rendered_page import read
 
 CAPACITY, IDLE_MS = 400.0, 10.0
 HOSTILE = "<script>alert('x')</script>"

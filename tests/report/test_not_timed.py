@@ -23,8 +23,8 @@ from chaosblink.report.summary import _timed_again, read
 from chaosblink.signoff import trend
 from chaosblink.signoff.comparison import compare
 from chaosblink.signoff.signature import Decision, Waiver
-from tests.synthetic_run import build
-from tests.synthetic_scenarios import SECOND
+from tests.support.synthetic_run import build
+from tests.support.synthetic_scenarios import SECOND
 
 
 @pytest.fixture(scope="module")

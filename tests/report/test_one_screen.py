@@ -12,9 +12,9 @@ from chaosblink.report import _stated_load, summary
 from chaosblink.report.answers import logins
 from chaosblink.report.publish import mirror, publish, render
 from chaosblink.report.terminal import print_summary
-from tests.rendered_page import read
-from tests.synthetic_history import a_round
-from tests.synthetic_run import build
+from tests.support.rendered_page import read
+from tests.support.synthetic_history import a_round
+from tests.support.synthetic_run import build
 
 
 @pytest.fixture(scope="module")

@@ -16,8 +16,8 @@ from chaosblink.report import junit, render
 from chaosblink.report.outcome import headline
 from chaosblink.report.publish import publish, writable
 from chaosblink.report.verdict_view import NO_FIGURE, amount, scale
-from tests.rendered_page import read
-from tests.synthetic_run import build
+from tests.support.rendered_page import read
+from tests.support.synthetic_run import build
 
 EXPERIMENT = "redis-master-kill"
 HOSTILE = "<script>alert('x')</script>\"&"
@@ -210,7 +210,7 @@ def test_junit_has_one_case_per_verdict(slow: Path) -> None:
     verdicts = verdicts_of(slow)
     suites = ElementTree.parse(junit(slow)).getroot()
     cases = list(suites.iter("testcase"))
-    names = yaml.safe_load((Path(__file__).parents[1] / "released_case_names.yaml").read_text(encoding="utf-8"))
+    names = yaml.safe_load((Path(__file__).parents[1] / "data/released_case_names.yaml").read_text(encoding="utf-8"))
     released = [names["local"].get(verdict["promise"], verdict["sentence"]) for verdict in verdicts[:-1]]
     assert [case.get("name") for case in cases] == [*released, HOSTILE]
     assert {case.get("classname") for case in cases} == {EXPERIMENT}

@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from measurements import results
-from tests.synthetic_evidence import build
+from tests.support.synthetic_evidence import build
 
 PAGE = "".join(
     f"Prose on {name}.\n<!-- results: {name} -->\nold {name}\n<!-- /results -->\n" for name in ("local", "kubernetes")

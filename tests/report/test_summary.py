@@ -19,7 +19,7 @@ from chaosblink.report.publish import print_table, publish
 from chaosblink.report.summary import Fault, Summary, read
 from chaosblink.report.terminal import markdown, plain, print_summary
 from chaosblink.report.verdict_view import title
-from tests.synthetic_run import build
+from tests.support.synthetic_run import build
 
 PROMISES = {promise.id: promise for promise in load()}
 HOSTILE = "<img src=x>|[a](javascript:b)`*_\n# c"

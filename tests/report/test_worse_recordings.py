@@ -17,8 +17,8 @@ from chaosblink.report import circumstances
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.known import Known
 from chaosblink.report.outcome import BROKEN, decide, not_confirmed
-from tests import synthetic_run
-from tests.synthetic_scenarios import SCENARIOS, SECOND
+from tests.support import synthetic_run
+from tests.support.synthetic_scenarios import SCENARIOS, SECOND
 
 KILL, DATA = "vault-leader-kill", "nothing-acknowledged-is-lost"
 TIMES = ("vault-writes-back", "vault-applications-back")

@@ -22,8 +22,8 @@ from chaosblink.report import circumstances, highest_load, known, signing
 from chaosblink.report.publish import publish
 from chaosblink.runs import run_folder
 from chaosblink.signoff import files, signature, trend
-from tests.rendered_page import read
-from tests.synthetic_run import build
+from tests.support.rendered_page import read
+from tests.support.synthetic_run import build
 
 EXPERIMENT = "vault-leader-kill"
 HISTORY = f"{EXPERIMENT}/round-01/history.jsonl"

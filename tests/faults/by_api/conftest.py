@@ -12,9 +12,9 @@ from blinkchamber.cluster.target import ReleaseTarget
 from chaosblink.injection import guardian
 from chaosblink.platforms.kubernetes import listing
 from chaosblink.platforms.kubernetes.api import of_context
-from tests.kubernetes import fake_api
-from tests.kubernetes.fake_cluster import FakeCluster
-from tests.kubernetes.fake_deployment import FakeDeployment
+from tests.platforms.kubernetes import fake_api
+from tests.platforms.kubernetes.fake_cluster import FakeCluster
+from tests.platforms.kubernetes.fake_deployment import FakeDeployment
 
 CONTEXT = "kind-somewhere"
 

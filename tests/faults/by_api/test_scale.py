@@ -20,7 +20,7 @@ from chaosblink.judgement.checkers.proof import proven
 from chaosblink.platforms.kubernetes.api import of_context
 from chaosblink.waiting import Timeout, until
 from tests.faults.by_api.conftest import CONTEXT
-from tests.kubernetes.fake_deployment import FakeDeployment
+from tests.platforms.kubernetes.fake_deployment import FakeDeployment
 
 
 def ten_polls(condition: Callable[[], Any], _within: float, what: str, every: float) -> Any:

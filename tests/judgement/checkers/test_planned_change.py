@@ -1,0 +1,82 @@
+"""A planned change of leader is compared with the crash that the same run measured."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from chaosblink.history import Event, write_lines
+from chaosblink.judgement.checkers import planned_change
+from chaosblink.judgement.checkers.rounds import load
+from chaosblink.judgement.slowness import WATCHED
+from tests.support.synthetic_history import T0, around
+from tests.support.synthetic_scenarios import MS, SECOND
+
+CRASH, PLANNED = "redis-master-kill", "redis-switchover"
+PATH = "redis-1/persistent"
+
+
+@pytest.fixture
+def compared(tmp_path):
+    """Write the outages (s) of a run's rounds and return the finding on its planned change."""
+
+    def judge(late_tick=0, stall=0, work_us=900, **away):
+        for name, seconds in {CRASH: away.get("crash", ()), PLANNED: away["planned"]}.items():
+            for number, outage in enumerate(seconds, 1):
+                folder = tmp_path / name / f"round-{number:02d}"
+                folder.mkdir(parents=True)
+                (folder / "round.json").write_text(
+                    json.dumps({"component": "redis", "paths": {PATH: {}}, WATCHED: True})
+                )
+                write_lines(folder / "history.jsonl", around([("fail", outage), ("ok", 5)], PATH))
+                ticks = [Event(T0, "tick", {"late": late_tick})]
+                ticks += [Event(T0 + 2 * SECOND, "tick", {"late": stall})] if name == PLANNED else []
+                ticks += [Event(T0 + at * SECOND, "machine", {"work_us": work_us}) for at in range(-3, 9)]
+                write_lines(folder / "timeline.jsonl", [Event(T0, "fault", {"event": "bitten"}), *ticks])
+        recorded = load(tmp_path / PLANNED / "round-01")
+        return planned_change.cheaper_than(recorded, 50, paths=["redis-{set}/persistent"], crash=CRASH)
+
+    return judge
+
+
+def test_medians_are_compared(compared):
+    found = compared(crash=[4, 6, 20], planned=[2, 4])
+    assert (found.verdict, found.measured) == ("pass", 50.0)
+    assert found.why == "3.0 s (median), 50 % of the 6.0 s of redis-master-kill"
+
+
+def test_a_planned_change_that_costs_more_than_half_a_crash_fails(compared):
+    found = compared(crash=[4], planned=[3])
+    assert found.verdict == "fail"
+    assert found.why.endswith("(allowed: 50 % or 1.5 s)")
+
+
+@pytest.mark.parametrize(("stall", "verdict"), [(1100 * MS, "not timed"), (900 * MS, "fail")])
+def test_a_stall_of_the_clients_excuses_its_own_length(compared, stall, verdict):
+    assert compared(crash=[4], planned=[3], stall=stall).verdict == verdict
+
+
+@pytest.mark.parametrize(("work_us", "verdict"), [(1800, "fail"), (3400, "not timed")])
+def test_the_share_of_a_crash_is_not_timed_on_a_slow_machine(compared, work_us, verdict):
+    assert compared(work_us=work_us, crash=[4], planned=[3.5]).verdict == verdict
+
+
+def test_up_to_one_and_a_half_seconds_pass_however_quick_the_crash_is(compared):
+    assert compared(crash=[1], planned=[1.4]).verdict == "pass"
+
+
+def test_without_the_crash_nothing_is_compared(compared):
+    found = compared(planned=[1])
+    assert (found.verdict, found.why) == (
+        "not run",
+        "nothing to compare with: redis-master-kill is not part of the run",
+    )
+
+
+def test_a_slow_machine_excuses_no_more_than_twice_the_allowed_share(compared):
+    assert compared(work_us=3400, crash=[4], planned=[4.2]).verdict == "fail"
+
+
+def test_late_clients_before_the_crash_do_not_prevent_the_comparison(compared):
+    assert compared(crash=[4], planned=[1.8], late_tick=SECOND).verdict == "pass"

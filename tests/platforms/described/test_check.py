@@ -1,0 +1,323 @@
+"""The check before the first fault, against real servers on loopback that a fake API lists as pods."""
+
+import asyncio
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack
+from dataclasses import replace
+from pathlib import Path
+
+import httpx
+import psycopg
+import pytest
+import redis
+import yaml
+from click.testing import CliRunner
+
+from blinkchamber.local import preflight
+from chaosblink.cli import main
+from chaosblink.clients import applications, workload
+from chaosblink.clients.connections import Attempt
+from chaosblink.companions.companion import Companion
+from chaosblink.components import https, tls
+from chaosblink.components.server import Known, Page
+from chaosblink.environment import DESCRIPTION
+from chaosblink.history import PATIENT, read_operations
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import lease, names
+from chaosblink.platforms.kubernetes.api import of_context
+from chaosblink.platforms.kubernetes.described import DescribedTarget
+from chaosblink.products.postgresql import store as postgresql_store
+from chaosblink.products.redis.store import Redis
+from chaosblink.products.redis.writer import RedisPath
+from chaosblink.products.vault.server import Vault
+from chaosblink.runs import from_file, refusals, scratch
+from chaosblink.runs import preflight as tried
+from chaosblink.waiting import until
+from tests.clients.conftest import _as_postgres
+from tests.hosts.claims import free_port
+from tests.platforms.described.guide import blocks
+from tests.platforms.described.shop import box
+from tests.platforms.kubernetes.fake_api import CONTEXT
+
+LEADER, FOLLOWER, SERVICE = "127.0.0.11", "127.0.0.12", "127.0.0.13"
+ACL = "user app on >theirs ~chaos:* +role +info +rpush +lrange +del"
+
+
+def start(stack, command):
+    process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+    stack.callback(process.terminate)
+
+
+@pytest.fixture
+def check(shop, monkeypatch, tmp_path):
+    """Return a function that runs the command on some entries as the suite's pod would."""
+    for variable in (tls.TRUSTED_CA, tls.BY_ADDRESS, tls.CLIENT_CERTIFICATE):
+        monkeypatch.setenv(variable, "")
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target.connect", lambda _: of_context(CONTEXT))
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._opened", {})
+    monkeypatch.setattr(names, "KEPT", tmp_path)
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setenv(DESCRIPTION, str(shop.file))
+    shop.file.with_name("granted").touch()
+    monkeypatch.setattr(names, "in_pod", lambda: True)
+    monkeypatch.setattr(lease, "held", lambda *_: ExitStack())
+    monkeypatch.setattr(tried, "STEADY_WITHIN_S", 0.01)
+    status = {"hostIP": "127.0.0.1", "conditions": [{"type": "Ready", "status": "True"}]}
+    shop.api.objects["/api/v1/namespaces/chaosblink/pods"] = {
+        "items": [{"spec": {"nodeName": "worker"}, "status": status}]
+    }
+
+    def checked(code, command="check", **entries):
+        shutil.rmtree(tmp_path / "accounts", ignore_errors=True)
+        shop.file.write_text(yaml.safe_dump({kind: {"namespace": "shop"} | entry for kind, entry in entries.items()}))
+        result = CliRunner().invoke(main, [*command.split(), "--context", CONTEXT, "--platform", str(shop.file)])
+        assert result.exit_code == code, result.output
+        return result.output
+
+    return checked
+
+
+@pytest.fixture(scope="module")
+def postgresql():
+    """A primary and a standby on one port; yields a function that runs SQL on the primary, and the port."""
+    folder, port = Path(tempfile.mkdtemp()), free_port()
+    if os.getuid() == 0:
+        shutil.chown(folder, "postgres")
+
+    def sql(statement, host=LEADER):
+        with psycopg.connect(host=host, port=port, user="clerk", dbname="postgres", autocommit=True) as link:
+            cursor = link.execute(statement)
+            return cursor.fetchall() if cursor.description else None
+
+    def serve(name, address):
+        settings = [f"--port={port}", f"--listen_addresses={address}", "--unix_socket_directories=", "--fsync=off"]
+        settings.append("--wal_level=logical")
+        start(stack, _as_postgres(["postgres", "-D", folder / name, *settings]))
+        until(lambda: sql("SELECT 1", address), 60, "PostgreSQL answers")
+
+    with ExitStack() as stack:
+        stack.callback(shutil.rmtree, folder)
+        subprocess.run(
+            _as_postgres(["initdb", "-D", folder / "a", "-U", "clerk", "-A", "trust", "-N"]), check=True, cwd=folder
+        )
+        rules = "host all guest 127.0.0.0/8 scram-sha-256\nhost all,replication all 127.0.0.0/8 trust\n"
+        (folder / "a/pg_hba.conf").write_text(rules)
+        serve("a", LEADER)
+        copy = ["pg_basebackup", "-D", folder / "b", "-h", LEADER, "-p", str(port), "-U", "clerk", "-RN", "-c", "fast"]
+        subprocess.run(_as_postgres(copy), check=True)
+        serve("b", FOLLOWER)
+        until(lambda: sql("SELECT 1 FROM pg_stat_wal_receiver", FOLLOWER), 60, "the standby follows")
+        yield sql, port
+
+
+@pytest.fixture
+def orders(shop, postgresql):
+    sql, port = postgresql
+    for name, address in (("rw", LEADER), ("ro", FOLLOWER)):
+        shop.pod(f"orders-{name}", "StatefulSet orders", {"orders": ""}, box("db"), address=address)
+        shop.service(name, None, {port: port}, address)
+    shop.secret("app", "password", user="clerk")
+    entry = {"selector": "orders", "port": port, "service": f"rw:{port}", "secret": "app", "dbname": "postgres"}
+    yield entry | {"keys": {"username": "user"}}
+    assert sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") == []
+
+
+def test_a_working_postgresql_tells_how_it_replicates(check, orders):
+    assert "2 in service; writes reach the leader and can be removed (replication asynchronous," in check(
+        0, postgresql=orders
+    )
+
+
+def test_a_service_that_leads_to_a_standby_is_found(check, orders):
+    said = check(2, postgresql=orders | {"service": orders["service"].replace("rw", "ro")})
+    assert said.endswith("other servers than orders-rw; name the Service of the primary or of its pooler\n")
+
+
+def test_each_problem_is_one_line_with_its_remedy(check, orders, shop):
+    shop.pods[1]["spec"]["nodeName"] = "new"
+    agent, database = check(2, postgresql=orders | {"dbname": "absent"}).splitlines()
+    assert agent.endswith("no agent is ready on new; run `chaosblink allow` again")
+    assert database.endswith("and 1 more; set dbname")
+
+
+def test_a_commit_that_waits_for_a_missing_standby_is_cancelled(check, orders, postgresql, monkeypatch):
+    sql, _ = postgresql
+    monkeypatch.setattr(postgresql_store, "COMMIT_WITHIN_S", 0.3)
+    try:
+        sql("ALTER SYSTEM SET synchronous_standby_names = 'gone'")
+        sql("SELECT pg_reload_conf()")
+        until(lambda: sql("SHOW synchronous_standby_names") == [("gone",)], 30, "the setting holds")
+        sql("CHECKPOINT")  # commits wait only once the checkpointer has read the setting
+        assert "check that synchronous_standby_names" in check(2, postgresql=orders)
+    finally:
+        sql("ALTER SYSTEM RESET synchronous_standby_names")
+        sql("SELECT pg_reload_conf()")
+
+
+@pytest.fixture(scope="module")
+def redis_ha(tmp_path_factory):
+    """A master and a Sentinel that demand client certificates. The Sentinel names the master by a second address."""
+    folder, ports = tmp_path_factory.mktemp("redis"), (free_port(), free_port())
+    crt, key = folder / "tls.crt", folder / "tls.key"
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=cache"
+    subprocess.run([*request.split(), "-keyout", key, "-out", crt], check=True, capture_output=True)
+    both = f"port 0\ndir {folder}\ntls-cert-file {crt}\ntls-key-file {key}\ntls-ca-cert-file {crt}\ntls-replication yes"
+    server = f'bind {LEADER} {SERVICE}\nsave ""\nrequirepass own\n{ACL}\n{ACL.replace("app", "keeper")} -del'
+    watcher = f"bind {LEADER}\nsentinel monitor mymaster {SERVICE} {ports[0]} 1\nsentinel auth-pass mymaster own"
+    watcher += "\nsentinel down-after-milliseconds mymaster 60000\nuser default off\nuser asker on >theirs +@all"
+    secured = {
+        "ssl": True,
+        "ssl_cert_reqs": "none",
+        "ssl_check_hostname": False,
+        "ssl_certfile": crt,
+        "ssl_keyfile": key,
+    }
+    master = redis.Redis(LEADER, ports[0], password="own", **secured)
+    with ExitStack() as stack:
+        for port, text, more in zip(ports, (server, watcher), ([], ["--sentinel"]), strict=True):
+            (folder / f"{port}.conf").write_text(f"{both}\ntls-port {port}\n{text}\n")
+            start(stack, ["redis-server", folder / f"{port}.conf", *more])
+        for link in (master, redis.Redis(LEADER, ports[1], username="asker", password="theirs", **secured)):
+            until(link.ping, 60, "it answers")
+        yield master, ports, {"crt": crt.read_text(), "key": key.read_text()}
+
+
+@pytest.fixture
+def cache(shop, redis_ha):
+    master, ports, files = redis_ha
+    master.flushall()
+    shop.pod("cache-0", "StatefulSet cache", {"cache": ""}, box("redis"), address=LEADER)
+    shop.secret("cache", password="theirs")
+    shop.secret("tls", **files)
+    keys = {"ca.crt": "tls/crt", "tls.crt": "tls/crt", "tls.key": "tls/key"}
+    own = {"selector": "cache", "secret": "cache"}
+    return {
+        "redis": own | {"port": ports[0], "username": "app", "keys": keys},
+        "sentinel": own | {"port": ports[1], "username": "asker"},
+    }
+
+
+@pytest.mark.long
+def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
+    check, cache, shop, redis_ha, tmp_path, monkeypatch
+):
+    monkeypatch.setattr("chaosblink.products.redis.writer.ANSWER_WITHIN_S", 30)
+    assert "down-after-milliseconds 60000" in check(0, **cache)
+    assert redis_ha[0].dbsize() == 0
+    target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+    told = workload.clients(target, "run", tmp_path, workload.focus_paths("redis", 1))
+    told = replace(told, instances=[*told.instances, *Redis(told, "redis-1").aliases()])
+    assert [path.path for path in workload.allowed(told, told.paths)] == ["redis-1/persistent", "redis-1/fresh"]
+    applications.clients_of(told)["redis-1/redis-py+Sentinel"](told)()
+    attempt = Attempt("1", 0, 0, 0)
+
+    async def write():
+        path = RedisPath(told, told.paths[0])
+        await path.operate(attempt)
+        await path.close()
+
+    asyncio.run(write())
+    assert (attempt.server, redis_ha[0].dbsize(), len(told.of("redis"))) == ("cache-0", 2, 1)
+    assert (scratch.remove(target, [told]), redis_ha[0].dbsize()) == ([], 0)
+
+
+@pytest.mark.parametrize(
+    ("kind", "change", "remedy"),
+    [
+        ("redis", {"keys": {"ca.crt": "tls/crt"}}, "tls.crt and tls.key"),
+        ("redis", {"username": "stranger"}, "correct the account in its Secret"),
+        ("redis", {"username": "keeper"}, "RPUSH, LRANGE and DEL on chaos:*"),
+        ("sentinel", {"username": "stranger"}, "correct the account in its Secret"),
+        ("sentinel", {"master": "other"}, "set sentinel.master to mymaster"),
+    ],
+)
+def test_a_wrong_redis_entry_gets_its_remedy_and_leaves_no_key(check, cache, redis_ha, kind, change, remedy):
+    [line] = check(2, **cache | {kind: cache[kind] | change}).partition("chaosblink: ")[2].splitlines()
+    assert line.endswith(remedy)
+    assert redis_ha[0].dbsize() == 0
+
+
+def test_valkey_is_reported_with_its_own_version(monkeypatch):
+    class Valkey(ExitStack):
+        def info(self, _section):
+            return {"redis_version": "7.2.4", "valkey_version": "8.1.3"}
+
+    monkeypatch.setattr(Redis, "_connect", lambda *_: Valkey())
+    assert object.__new__(Redis).version(None) == "Valkey 8.1.3"
+
+
+@pytest.mark.parametrize(("told", "attached"), [({"leader_address": "http://a:8200"}, True), ({}, False)])
+def test_openbao_may_leave_out_what_is_false_or_empty(told, attached):
+    answer = Vault.read(Page(200, json.dumps(told).encode()), None, Known(str, str, lambda _: []))
+    assert (answer.role, answer.attached) == ("standby", attached)
+
+
+def test_an_ipv6_address_is_in_brackets():
+    assert str(https.plain("fd00::1", 8200).base_url) == "http://[fd00::1]:8200"
+
+
+def test_vault_is_written_through_its_service_and_cleaned(check, shop, tmp_path):
+    port = free_port()
+    bao = httpx.Client(base_url=f"http://127.0.0.1:{port}/v1", timeout=60, trust_env=False)
+    settings = {
+        "storage": {"raft": {"path": str(tmp_path), "performance_multiplier": "1"}},
+        "listener": {"tcp": {"address": f"127.0.0.1:{port}", "cluster_address": "127.0.0.1:0", "tls_disable": True}},
+        "api_addr": f"http://127.0.0.1:{port}",
+        "cluster_addr": f"https://127.0.0.1:{free_port()}",
+    }
+    (tmp_path / "bao.json").write_text(json.dumps(settings))
+    with ExitStack() as stack:
+        start(stack, [preflight.bao(), "server", "-config", tmp_path / "bao.json"])
+        until(lambda: bao.get("/sys/seal-status"), 60, "it answers")
+        made = bao.post("/sys/init", json={"secret_shares": 1, "secret_threshold": 1}).json()
+        bao.post("/sys/unseal", json={"key": made["keys"][0]})
+        bao.headers["X-Vault-Token"] = made["root_token"]
+        until(lambda: bao.post("/sys/mounts/kv", json={"type": "kv-v2"}).is_success, 60, "it leads")
+        until(lambda: bao.get("/kv/config").is_success, 60, "the engine is ready")
+        bao.post("/sys/policy/chaos", json={"policy": blocks("hcl")})
+        shop.secret(
+            "vault", token=bao.post("/auth/token/create", json={"policies": ["chaos"]}).json()["auth"]["client_token"]
+        )
+        shop.pod("vault-0", "StatefulSet vault", {"vault": ""}, box("vault"), address="127.0.0.1")
+        shop.service("active", None, {port: port}, "127.0.0.1")
+        entry = {"selector": "vault", "port": port, "service": f"active:{port}", "secret": "vault"}
+        assert "(storage raft, seal shamir, voters not readable" in check(0, vault=entry | {"mount": "kv"})
+        target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+        told = workload.clients(target, "run", tmp_path, [])
+        write = applications.clients_of(told)["vault/hvac"](told)
+        assert (write(), write(), scratch.remove(target, [told]))[2] == []
+        assert bao.request("LIST", "/kv/metadata/").status_code == 404
+        assert check(2, vault=entry).endswith("and check mount\n")
+
+
+def test_a_run_starts_with_the_check_and_records_the_settings(check, orders, shop, monkeypatch):
+    runs = []
+    monkeypatch.setattr(from_file, "on", lambda target, chosen, *_: runs.append((chosen, target)) or 0)
+    shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
+    assert "set dbname" in check(2, "run", postgresql=orders | {"dbname": "absent"})
+    check(0, "run --rounds 1", postgresql=orders)
+    [([chosen], target)] = runs
+    assert (chosen.name, refusals.on(chosen, target)) == ("postgresql-primary-kill", "")
+    assert target.facts()["settings"]["postgresql"]["replication"] == "asynchronous"
+    assert target.facts()["versions"]["postgresql"]
+
+
+def test_patient_writers_and_stock_clients_use_only_the_scratch_tables(check, orders, shop, tmp_path):
+    check(0, postgresql=orders)
+    target = DescribedTarget(of_context(CONTEXT), "shop", platform_file.read(shop.file), tmp_path)
+    focus = workload.focus_paths("postgresql", 1)
+    patient = workload.patient_paths(workload.clients(target, "run", tmp_path, []), focus)
+    told = workload.clients(target, "run", tmp_path, focus + patient)
+    command = [sys.executable, "-m", "chaosblink.clients", str(told.write(tmp_path / "workload.json"))]
+    with Companion("clients", command, tmp_path / "log") as writers:
+        until(lambda: all(writers.succeeded(path.path) for path in patient), 90, "the patient writers work")
+    with Companion("stock", [*command[:2], "chaosblink.clients.applications", command[3]], tmp_path / "log") as stock:
+        until(lambda: all(map(stock.succeeded, applications.clients_of(told))), 90, "the stock clients work")
+    acknowledged = {(op.path, op.server) for op in read_operations(tmp_path / PATIENT) if op.outcome == "ok"}
+    assert scratch.remove(target, [told]) == []
+    assert acknowledged == {("postgresql/patient", "orders-rw"), ("postgresql/patient-direct", "orders-rw")}

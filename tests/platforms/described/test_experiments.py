@@ -1,0 +1,173 @@
+"""The experiments of a platform file, and the promises that each one gets."""
+
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from chaoslib.experiment import ensure_experiment_is_valid
+
+from chaosblink import plugins
+from chaosblink.judgement import promises
+from chaosblink.methods import Description
+from chaosblink.platforms import platform_file
+from chaosblink.platforms.kubernetes import job
+from chaosblink.platforms.kubernetes.described import refusal
+from chaosblink.runs import file_choice, for_platform, from_file, storm_plan
+from chaosblink.runs.options import Options
+from tests.platforms.described.guide import ROOT, blocks
+from tests.platforms.described.test_file import SHOP, written
+
+IDENTITY = "\nidentity: {namespace: shop, selector: a, service: 'a:80', secret: user, issuer: 'http://id.test'}"
+EVERY = {"fault-bites", "fault-is-gone", "recording-counts", "normal-service"}
+
+
+def promised(folder, text, *names, copies=5, **options):
+    """Return the promises of a run by their ids, as they are read from its folder."""
+    parts = platform_file.read(written(folder, text))
+    chosen = file_choice.experiments(parts, Options(names, **options))
+    found = for_platform.promised(chosen, Description(parts.content), {"postgresql": copies})
+    promises.store(folder, found)
+    return {each.id: each for each in promises.of_run(folder)}
+
+
+def test_by_default_only_leaders_are_killed_and_nothing_else_is_listed(tmp_path):
+    found = promised(tmp_path, SHOP)
+    assert {name for each in found.values() for name in each.experiments} == {"postgresql-primary-kill"}
+    assert found.keys() - EVERY == {
+        *(f"postgresql-{what}-within" for what in ("writes", "applications", "redundant")),
+        *("nothing-acknowledged-is-lost", "one-leader-acknowledges", "one-failover", "recovers-by-itself"),
+        *("postgresql-reads-never-go-back", "postgresql-transfers-keep-their-total"),
+    }
+    assert found["postgresql-writes-within"].bound == 7000
+    assert found["nothing-acknowledged-is-lost"].arguments["copies"] == {"postgresql": 5}
+
+
+def test_the_released_names_of_test_cases_stay(tmp_path):
+    names = {each.id: each.case_name for each in promised(tmp_path, SHOP + IDENTITY).values()}
+    assert names["postgresql-writes-within"] == "Writes succeed again in time after the PostgreSQL primary is killed"
+    assert names["identity-logins-within"] == "Logins succeed again in time after an identity node is killed"
+    assert (
+        names["identity-redundant-within"] == "Every server is back in service in time after an identity node is killed"
+    )
+
+
+@pytest.mark.parametrize(
+    ("in_file", "variables", "whom"),
+    [
+        ("true", (), "its peers and its clients"),
+        ("false", ("clients=true",), "its peers and its clients"),
+        ("true", ("clients=false",), "all but the clients"),
+    ],
+)
+def test_a_partition_says_whether_the_clients_are_cut_off(tmp_path, in_file, variables, whom):
+    name = "postgresql-primary-isolate"
+    text = f"{SHOP}\nexperiments: {{{name}: {{configuration: {{clients: {in_file}}}}}}}"
+    found = promised(tmp_path, text, name, variables=variables)
+    assert found["postgresql-writes-within-after-primary-isolate"].sentence.endswith(whom)
+    [chosen] = file_choice.experiments(
+        platform_file.read(tmp_path / "shop.yaml"), Options((name,), variables=variables)
+    )
+    assert chosen.title == chosen.content["title"] == f"The PostgreSQL primary is cut off from {whom}"
+
+
+def test_the_promise_about_losses_is_a_sentence_for_an_experiment_file_too(tmp_path):
+    parts = platform_file.read(written(tmp_path, f"{SHOP}\nexperiments: {{postgresql-primary-kill: {{may_lose: 2s}}}}"))
+    [kill] = file_choice.experiments(parts, Options())
+    found = for_platform.promised([replace(kill, file=Path("mine.yaml"))], Description(parts.content), {})
+    assert any(each.sentence.startswith("When the fault hits, only writes") for each in found)
+
+
+def test_a_killed_leader_stays_down_until_another_leads_and_the_back_off_does_not_count(tmp_path):
+    [kill] = file_choice.experiments(platform_file.read(written(tmp_path, SHOP)), Options())
+    steps = {step["provider"]["func"]: step["provider"]["arguments"] for step in kill.content["method"]}
+    assert list(steps) == ["kill", "fails_over", "clients_are_served", "revert", "becomes_redundant"]
+    assert (steps["kill"]["stays_down"], steps["fails_over"]["within"]) == (True, 7)
+    redundant = promised(tmp_path, SHOP)["postgresql-redundant-within"]
+    assert redundant.arguments == {"since": "heal"}
+    assert redundant.sentence == "Every server is back in service within {bound} after we undo the fault"
+
+
+def test_a_restart_inside_a_partition_is_judged_for_two_leaders(tmp_path):
+    name = "postgresql-primary-restart-isolated"
+    found = promised(tmp_path, SHOP, name)
+    assert found.keys() > {"one-leader-acknowledges", "nothing-acknowledged-is-lost", "one-failover-while-held"}
+    [chosen] = file_choice.experiments(platform_file.read(tmp_path / "shop.yaml"), Options((name,)))
+    steps = {step["provider"]["func"]: step["provider"].get("arguments") for step in chosen.content["method"]}
+    assert list(steps) == ["isolate", "fails_over", "runs_again", "clients_are_served", "revert", "becomes_redundant"]
+    assert (steps["isolate"]["restart"], steps["isolate"]["clients"]) == (True, False)
+
+
+def test_every_experiment_of_the_guides_file_is_valid_and_judged_by_its_data_and_its_outage(tmp_path):
+    found = promised(tmp_path, blocks("yaml"), everything=True)
+    for each in file_choice.experiments(platform_file.read(tmp_path / "shop.yaml"), Options(everything=True)):
+        ensure_experiment_is_valid(each.content)
+        checkers = {one.checker for one in found.values() if each.name in one.experiments}
+        assert checkers >= {"proof", "residue", "recording", "sessions"}, each.name
+        assert checkers & {"durability", "bounded_loss"}, each.name
+        assert checkers & {"outage", "each_outage", "after_heal", "storm_logins"}, each.name
+
+
+def test_a_path_of_the_users_own_has_its_own_bound(tmp_path):
+    text = f"{SHOP}\npaths: {{cart: {{url: 'http://web/', back_within: 1m}}}}\nlocustfile: load.py"
+    own = {each.component: (each.bound, *each.arguments.get("paths", ())) for each in promised(tmp_path, text).values()}
+    assert (own["cart"], own["locustfile"]) == ((60000, "http-cart/read"), (7000, "http-locustfile/read"))
+
+
+def test_the_list_says_what_can_run_and_why_the_rest_cannot(tmp_path):
+    rows = dict(line.split(maxsplit=1) for line in from_file.table(written(tmp_path, SHOP)).splitlines())
+    assert rows["postgresql-primary-kill"] == "The PostgreSQL primary is killed (default)"
+    assert rows["postgresql-rolling-restart"].endswith("(needs allow --also pod-delete)")
+    assert not [name for name in rows if name.startswith(("vault-", "redis-"))]
+    said, _, absent = [*rows.values()][-1].partition(": ")
+    assert said == "more are for components that the platform file lacks"
+    assert {"redis", "vault"} <= {*absent.split(", ")}
+    assert rows["postgresql-standby-disk-loss"] == "disk-loss needs a platform that BlinkChaos has deployed"
+
+
+def test_a_fault_without_its_right_says_so():
+    assert refusal("drain", ["pod-delete"]) == "drain needs more rights: chaosblink allow --also drain"
+    assert not refusal("rolling-restart", ["pod-delete"])
+
+
+def test_a_storm_through_one_store_has_one_fault_at_a_time():
+    waves = storm_plan.draw(1, 120, {}, storm_plan.victims_among(["postgresql", "pooler", "identity"]))
+    assert [[drawn.victim.partition("/")[0] for drawn in wave.faults] for wave in waves] == [["postgresql"]] * 4
+
+
+@pytest.fixture
+def etcd(tmp_path, monkeypatch):
+    """The example as an installed package."""
+    (about := tmp_path / "chaosblink_etcd-1.dist-info").mkdir()
+    (about / "METADATA").write_text("Name: chaosblink-etcd\n")
+    (about / "entry_points.txt").write_text("[chaosblink.stores]\netcd = chaosblink_etcd:Etcd\nbad = absent:Store\n")
+    monkeypatch.setattr(sys, "path", [str(tmp_path), str(ROOT / "examples/etcd"), *sys.path])
+    plugins.forget()
+    yield "etcd: {namespace: etcd, selector: app=etcd, service: 'etcd:2379'}"
+    plugins.forget()
+
+
+def test_another_packages_store_gets_experiments_and_promises_and_travels_with_the_run(etcd, tmp_path):
+    found = promised(tmp_path, etcd, "etcd-leader-kill", "etcd-leader-freeze")
+    assert found.keys() > {"etcd-writes-within", "etcd-writes-within-after-leader-freeze", "one-failover-while-held"}
+    assert "one-leader-acknowledges" not in found
+    assert "chaosblink_etcd.py" in job._stores(platform_file.read(tmp_path / "shop.yaml"))
+
+
+def test_a_store_that_cannot_be_loaded_is_named(etcd, tmp_path):
+    with pytest.raises(plugins.PlatformError, match=r"the store bad \(absent:Store\) cannot be loaded"):
+        platform_file.read(written(tmp_path, etcd.replace("etcd:", "bad:", 1)))
+
+
+def test_the_example_has_under_150_lines():
+    files = [file for file in Path(ROOT, "examples/etcd").iterdir() if file.is_file()]
+    assert sum(len(file.read_text().splitlines()) for file in files) < 150
+
+
+def test_a_promise_about_lost_writes_says_whose_writes_cannot_be_looked_for():
+    content = {"postgresql": {}, "paths": {"order": {"method": "POST"}, "home": {}}, "locustfile": "users.py"}
+    description = Description(content)
+    kill = for_platform.experiments(description, ["postgresql"])["postgresql-primary-kill"]
+    [lost] = [each for each in for_platform.promised([kill], description, {}) if each.checker == "durability"]
+    assert lost.sentence.endswith("this covers the suite's own writers, but not the path order, the locustfile")
+    assert lost.case_name.startswith("No acknowledged write is lost, no refused one appears")

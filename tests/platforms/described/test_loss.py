@@ -1,0 +1,96 @@
+"""A loss that the file tolerates, and the setting that the report names for a failure."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from chaosblink.history import FinalRead, Operation, write_lines
+from chaosblink.judgement import promises as stored
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.rounds import load
+from chaosblink.report.likely_settings import sentences
+from chaosblink.report.publish import print_table, publish
+from tests.platforms.described.test_experiments import promised
+from tests.platforms.described.test_file import SHOP
+from tests.support.synthetic_history import MS, T0, a_round
+from tests.support.synthetic_run import build
+
+KILL = "postgresql-primary-kill"
+ASYNCHRONOUS = {"replication": "asynchronous", "synchronous_standby_names": "empty", "synchronous_commit": "on"}
+
+
+def judged(folder, more, lost_ms, held=("kept",)):
+    """Return the rows of the promises about loss, if a write is acknowledged `lost_ms` before the kill."""
+    promised(folder, SHOP.replace("back_within: 7s", more), KILL, copies=1)
+    ends = {"kept": T0 - 9000 * MS, "last": T0 - lost_ms * MS}
+    writes = [Operation("postgresql/fresh", "insert", name, end - 2, end - 1, end, "ok") for name, end in ends.items()]
+    recorded = a_round(writes, reads=[FinalRead("postgresql", "postgresql-1", "primary", 9, list(held))])
+    about = [one for one in stored.of_run(folder) if KILL in one.experiments and "-los" in one.id]
+    found = {one.id: checker(one.checker)(recorded, one.bound, **one.arguments) for one in about}
+    return [
+        {"experiment": KILL, "promise": name, "verdict": each.verdict, "why": each.why, "measured": {}}
+        for name, each in found.items()
+    ]
+
+
+@pytest.mark.parametrize(
+    ("more", "lost_ms", "promise", "verdict"),
+    [
+        ("", 61, "nothing-acknowledged-is-lost", "fail"),
+        ("may_lose: 1s", 61, "postgresql-loss-is-bounded", "pass"),
+        ("may_lose: 1s", 1001, "postgresql-loss-is-bounded", "fail"),
+    ],
+)
+def test_only_a_loss_beyond_the_files_bound_fails_and_names_the_setting(tmp_path, more, lost_ms, promise, verdict):
+    [row] = judged(tmp_path, more, lost_ms)
+    assert (row["promise"], row["verdict"]) == (promise, verdict)
+    said = sentences({"postgresql": ASYNCHRONOUS}, [row])
+    assert ["synchronous_standby_names is empty" in each for each in said] == [True] * (verdict == "fail")
+    assert not sentences({"postgresql": {"replication": "synchronous"}}, [row])
+
+
+def test_with_patroni_the_setting_is_synchronous_mode(tmp_path):
+    rows = judged(tmp_path, "", 61)
+    assert "synchronous_mode" in sentences({"postgresql": ASYNCHRONOUS | {"managed by": "Patroni"}}, rows)[0]
+    assert "synchronous_mode" not in sentences({"postgresql": ASYNCHRONOUS}, rows)[0]
+
+
+@pytest.mark.parametrize("more", ["", "may_lose: 1s"])
+def test_a_duplicate_fails_and_is_not_blamed_on_replication(tmp_path, more):
+    [row] = judged(tmp_path, more, 61, ("kept", "last", "last"))
+    assert row["verdict"] == "fail"
+    assert not sentences({"postgresql": ASYNCHRONOUS}, [row])
+
+
+def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_path, capsys):
+    run = build(tmp_path, [KILL], rounds=1)
+    facts = json.loads((run / "run.json").read_text())
+    (run / "run.json").write_text(json.dumps(facts | {"settings": {"postgresql": ASYNCHRONOUS}}))
+    recorded = load(run / KILL / "round-01")
+    times = [recorded.hit_at + ms * MS for ms in (-3, -2, -1)]
+    lost = Operation("postgresql/fresh", "insert", "gone", *times, "ok")
+    refused = replace(lost, id="refused", end=recorded.hit_at + MS, outcome="fail", said="<b>no")
+    write_lines(recorded.folder / "history.jsonl", [lost, refused])
+    page = publish(run).read_text()
+    print_table(run)
+    assert json.loads((run / "summary.json").read_text())["faults"][0]["broken"][0]["lost_data"]
+    assert "Settings, read from the servers" in page
+    assert "&lt;b&gt;no" in page
+    for shown in (page, (run / "summary.md").read_text().replace("\\", ""), " ".join(capsys.readouterr().out.split())):
+        assert "Lost: 1 write to postgresql" in shown
+        assert "commits wait for no standby: synchronous_standby_names is empty." in shown
+
+
+@pytest.mark.parametrize(
+    ("fault", "appendonly", "cause"),
+    [
+        ("redis-master-restart", "no", "appendonly is no"),
+        ("redis-master-restart", "yes", "before a replica has them"),
+        ("redis-master-kill", "no", "before a replica has them"),
+    ],
+)
+def test_a_master_that_returns_empty_is_not_blamed_on_replication(fault, appendonly, cause):
+    row = {"experiment": fault, "promise": "x", "verdict": "fail", "why": "a (master): 446 lost", "measured": {}}
+    [said] = sentences({"redis": {"replication": "asynchronous", "appendonly": appendonly}}, [row])
+    assert cause in said

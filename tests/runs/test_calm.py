@@ -1,0 +1,106 @@
+"""A round waits until every client is in normal service, before its fault and after it."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from chaosblink.history import OWN_LOAD, write_lines
+from chaosblink.runs import streams, watch
+from chaosblink.runs.round import timed_from_its_end
+from tests.support.synthetic_history import T0, history
+from tests.support.synthetic_scenarios import MS, SECOND
+
+PATH = "vault/persistent"
+
+
+class Recording:
+    """Files that grow, a clock that follows them, and the watch that reads them."""
+
+    def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.now, self.file, self.load = T0, folder / "history.jsonl", folder / "logins.jsonl"
+        monkeypatch.setattr(watch, "time", SimpleNamespace(monotonic_ns=lambda: self.now))
+        self.watch = watch.Watch([], folder / "applications.jsonl", self.load)
+        self.watch.expect({PATH: {"interval_ms": 100, "deadline_ms": 2000}}, self.file)
+
+    def goes_on(self, *pattern, ms=2) -> list[str]:
+        operations = history(pattern, PATH, 100, self.now)
+        write_lines(self.file, [replace(op, end=op.start + ms * MS, reason="refused") for op in operations])
+        self.now += round(sum(seconds for _, seconds in pattern) * SECOND)
+        return self.watch.troubles()
+
+
+@pytest.fixture
+def recording(tmp_path, monkeypatch) -> Recording:
+    return Recording(tmp_path, monkeypatch)
+
+
+def test_a_path_needs_a_whole_window(recording):
+    assert recording.watch.troubles() == [f"{PATH} gets no answer"]
+    assert recording.goes_on(("ok", 4.9)) == [f"{PATH} has had only 49 good operations in a row"]
+    assert recording.goes_on(("ok", 0.1)) == []
+
+
+def test_one_failure_starts_the_window_again(recording):
+    said = recording.goes_on(("ok", 9), ("fail", 0.1), ("ok", 4.9))
+    assert said == [f"1 of the last 50 operations of {PATH} were bad: 1 x refused"]
+    assert recording.goes_on(("ok", 0.1)) == []
+
+
+def test_a_path_whose_operations_hang_is_not_served(recording):
+    recording.goes_on(("ok", 6))
+    recording.now += 4 * SECOND
+    assert recording.watch.troubles() == [f"{PATH} gets no answer"]
+
+
+def test_after_a_fault_a_path_must_be_as_quick_as_before(recording):
+    recording.goes_on(("ok", 6))
+    recording.watch.hit(recording.now, recording.now)
+    assert recording.goes_on(("ok", 2)), "successes from before the fault do not count"
+    assert "stayed slow" in recording.goes_on(("ok", 6), ms=90)[0]
+    assert recording.goes_on(("ok", 6)) == []
+
+
+def test_a_rare_request_that_failed_must_succeed_again(recording):
+    requests = [replace(op, request="GET /") for op in history([("ok", 20)], OWN_LOAD, 500)]
+    failed = replace(requests[1], request="POST /pay", outcome="fail", reason="HTTP 500")
+    write_lines(recording.file, [*requests, failed])
+    [said] = recording.goes_on(("ok", 20))
+    assert said == "the locustfile (POST /pay) has not succeeded since it failed: 1 x HTTP 500 (POST /pay)"
+
+
+def test_a_line_that_is_half_written_is_read_later(tmp_path):
+    file = tmp_path / "lines"
+    file.write_text('{"old": 1}\n')
+    tail = watch.Tail(file)
+    file.write_text('{"old": 1}\n{"a": 1}\n{"b"')
+    assert [*tail.new_lines()] == [{"a": 1}]
+    file.write_text('{"old": 1}\n{"a": 1}\n{"b": 2}\n')
+    assert [*tail.new_lines()] == [{"b": 2}]
+
+
+def test_a_platform_that_is_unwell_gets_no_fault(recording, tmp_path):
+    recording.goes_on(("ok", 6), ("fail", 1))
+    experiment = SimpleNamespace(component="vault", name="vault-leader-kill")
+    clients = streams.Streams(SimpleNamespace(services=dict), tmp_path, experiment)
+    clients.watch = recording.watch
+    with pytest.raises(watch.Unwell, match=f"no fault was injected.* of {PATH} were bad: 10 x refused"):
+        clients.until_ready(SimpleNamespace(ended=False, check=lambda: None), within=0.01)
+
+
+def test_logins_between_two_experiments_are_kept_for_the_second(tmp_path):
+    file, stopped = tmp_path / "history.jsonl", []
+    file.write_text("".join(json.dumps({"due": due, "end": due + 5}) + "\n" for due in (80, 98, 120)))
+    interlude = streams.Interlude()
+    interlude.begin(SimpleNamespace(stop=lambda: stopped.append(True)), file, since=100)
+    assert [line["due"] for line in interlude.end()] == [98, 120]
+    assert (interlude.end(), stopped) == ([], [True])
+
+
+def test_only_a_fault_that_is_held_needs_its_window_after_its_end(tmp_path: Path) -> None:
+    assert timed_from_its_end(tmp_path, "redis-master-freeze")
+    assert not timed_from_its_end(tmp_path, "redis-master-kill")

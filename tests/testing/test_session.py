@@ -1,0 +1,102 @@
+"""A session's runs become one folder, whose verdict is the session's exit code."""
+
+import json
+import subprocess
+import sys
+from dataclasses import replace
+from xml.etree import ElementTree
+
+import pytest
+
+from chaosblink.judgement import own_tests
+from chaosblink.judgement.recorded_run import read_run
+from chaosblink.report._joining import platform_id
+from chaosblink.report.outcome import decide
+from chaosblink.report.publish import kept
+from chaosblink.testing import command, conclusion
+from tests.support import synthetic_run
+
+
+def ran(folder, *breakages):
+    """Return the shared folder of a session that has run the same experiment once for each breakage."""
+    for number, broken in enumerate(breakages):
+        run = synthetic_run.build(folder / f"runs/{number}", ["vault-leader-kill"], rounds=1, broken=broken)
+        (place := folder / f"shared/command-{number}").mkdir(parents=True)
+        (place / command._RESULT).write_text(json.dumps({"format": 1, "folder": str(run), "platform_id": ""}))
+    return folder / "shared"
+
+
+def report(outcome, message=None, **more):
+    return pytest.TestReport("test_it.py::test_it", ("test_it.py", 1, ""), {}, outcome, message, "call", **more)
+
+
+@pytest.mark.parametrize(("second", "code"), [(None, 0), ("lost", 1)])
+def test_a_broken_promise_fails_the_session_and_its_junit_although_every_test_passed(tmp_path, second, code):
+    ran(tmp_path, None, second)
+    (tmp_path / "test_it.py").write_text("import shutil\ndef test_it(chaos): shutil.move('shared', chaos._shared)")
+    words = [sys.executable, "-m", "pytest", "--junitxml=junit.xml"]
+    assert subprocess.run(words, cwd=tmp_path, timeout=300).returncode == code
+    failed = [each.get("name") for each in ElementTree.parse(tmp_path / "junit.xml").findall(".//failure/..")]
+    assert failed == ["vault-leader-kill/nothing-acknowledged-is-lost"] * code
+    [folder] = (tmp_path / "runs").iterdir()
+    assert [(each.number, each.problems) for each in read_run(folder).experiments[0].rounds] == [(1, {}), (2, {})]
+
+
+def test_a_failed_test_fails_the_folder_and_keeps_its_secret(tmp_path):
+    conclusion.conclude(ran(tmp_path, None), [report("failed", "no answer from redis://me:s3cret@shop")], 1)
+    [folder] = (tmp_path / "runs").iterdir()
+    assert [each.message for each in own_tests.read(folder)] == ["no answer from redis://[left out]@shop"]
+    assert not kept(folder)
+    assert not (tmp_path / "shared").exists()
+
+
+@pytest.mark.parametrize(("strict", "word"), [(True, "INCONCLUSIVE"), (False, "BROKEN")])
+@pytest.mark.long
+def test_a_strict_session_fails_for_a_slow_machine_without_blaming_the_platform(tmp_path, strict, word):
+    shared, file = ran(tmp_path, None), tmp_path / "runs/0/run.json"
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"options": {"strict": strict}}))
+    conclusion.conclude(shared, [report("failed", "AssertionError: not timed: the machine was slow")], 1)
+    [folder] = (tmp_path / "runs").iterdir()
+    assert (decide(folder).code, decide(folder).word) == (1, word)
+
+
+@pytest.mark.long
+def test_runs_of_different_commits_stay_separate(tmp_path):
+    shared, file = ran(tmp_path, None, None), tmp_path / "runs/1/run.json"
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"commit": "another"}))
+    code, text = conclusion.conclude(shared, [], 0)
+    assert (code, "differ in commit" in text) == (2, True)
+    assert sorted(each.name for each in (tmp_path / "runs").iterdir()) == ["0", "1"]
+
+
+@pytest.mark.long
+def test_the_page_shows_a_failed_attempt_and_an_expected_failure(tmp_path):
+    expected = report("skipped", "assert 50 == 0", wasxfail="replication is asynchronous")
+    expected.nodeid = "test_it.py::test_other"
+    reports = [report("rerun", "order 4711 is gone"), report("passed"), expected]
+    assert conclusion.conclude(ran(tmp_path, None), reports, 0)[0] == 0
+    [page] = tmp_path.glob("runs/*/index.html")
+    assert "failed, and was run again: order 4711 is gone" in page.read_text()
+    assert "expected to fail: replication is asynchronous (assert 50 == 0)" in page.read_text()
+
+
+def test_new_addresses_are_the_same_platform_but_new_bounds_and_versions_are_not(tmp_path):
+    ran(tmp_path, None)
+    run = read_run(tmp_path / "runs/0")
+
+    def of(name, port, bound="10s", **facts):
+        entry = {"containers": [f"{name}-1", f"{name}-2"], "service": f"127.0.0.1:{port}", "back_within": bound}
+        facts |= {"target": f"containers/{name}", "values": {"vault": entry}}
+        return platform_id(replace(run, facts=run.facts | facts))
+
+    assert of("a", 1) == of("b", 2)
+    assert of("a", 1) not in (of("a", 1, "20s"), of("a", 1, versions={"vault": "9"}))
+
+
+@pytest.mark.long
+def test_each_kind_of_platform_gets_a_report_with_its_own_tests(tmp_path):
+    shared, folders = ran(tmp_path, None, None), [tmp_path / f"runs/{number}-pytest" for number in (0, 1)]
+    file = shared / "command-1" / command._RESULT
+    file.write_text(json.dumps(json.loads(file.read_text()) | {"platform_id": "another"}))
+    assert conclusion.conclude(shared, [report("passed", chaos_folders=[str(folders[1])])], 0)[0] == 0
+    assert [(kept(each), len(own_tests.read(each))) for each in folders] == [(True, 0), (True, 1)]
