@@ -14,6 +14,9 @@ from chaosblink.faults.effect import FaultError
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.injection import driver, on_hosts, timed
 from chaosblink.injection.stages import peers_of
+from chaosblink.platforms.hosts import reach
+from chaosblink.platforms.hosts.server import HostedServer
+from chaosblink.platforms.hosts.shell import script
 from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
@@ -35,7 +38,7 @@ def master_of(target):
 
 
 def use(tool, monkeypatch):
-    monkeypatch.setattr(on_hosts.HostedServer, "firewall_tool", lambda _: tool)
+    monkeypatch.setattr(HostedServer, "firewall_tool", lambda _: tool)
 
 
 @pytest.fixture
@@ -71,8 +74,8 @@ def test_lag_holds_back_only_the_replication(file, tool, monkeypatch):
 
 @pytest.mark.usefixtures("writing")  # nobody falls behind an idle master
 def test_a_leader_is_not_killed_while_one_follower_keeps_up(file, monkeypatch):
-    between = on_hosts.reach.connections_between
-    monkeypatch.setattr(on_hosts.reach, "connections_between", lambda *given: between(*given)[:1])
+    between = reach.connections_between
+    monkeypatch.setattr(reach, "connections_between", lambda *given: between(*given)[:1])
     with in_use(file) as target:
         master, _ = master_of(target)
         life = target.lifetime(master)
@@ -98,7 +101,7 @@ def test_check_names_what_a_disk_fault_lacks(file):
     done = chaosblink("check", "--platform", file)
     assert "warning: full-disk of r1 needs a server that keeps a file open for writing" in done.stdout, done.stderr
     with in_use(file) as target, target.servers["redis-r1"][1].connect() as shell:
-        assert shell.run(f"{on_hosts.script('disk')}\nPATH=/nowhere lacks_disk") == "strace on its host"
+        assert shell.run(f"{script('disk')}\nPATH=/nowhere lacks_disk") == "strace on its host"
 
 
 def test_a_slow_disk_delays_flushes(file, writing):
