@@ -22,6 +22,7 @@ from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
 from chaosblink.report import circumstances, outcome
 from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
 from chaosblink.report.known import Known
+from chaosblink.report.verdict_view import ORDER, word_of
 from chaosblink.signoff.snapshot import NO_VERSION, started
 
 SHARDS = "shards"
@@ -54,7 +55,7 @@ def read_shards(folders: Sequence[Path]) -> list[Shard]:
     for number, shard in enumerate(shards):
         for other in shards[:number]:
             _check_alike(other.run, shard.run)
-        for name in {*shard.ran, *(f"the test {verdict['promise']}" for verdict in shard.conformance)}:
+        for name in shard.ran or {f"the test {verdict['promise']}" for verdict in shard.conformance}:
             if seen.setdefault(name, shard) is not shard:
                 both = f"{seen[name].run.folder} and {shard.run.folder}"
                 raise PlatformError(f"{both} both have {name}: leave out one of them")
@@ -73,7 +74,7 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     for shard in shards:
         for name in shard.ran:
             _copy(shard.run.folder / name, folder / name)
-    conformance = [verdict for shard in shards for verdict in shard.conformance]
+    conformance = _worst_of_each_test(shards)
     if conformance or SUITES in absent:
         _dump(folder / CONFORMANCE, conformance)
     if left := [each for shard in shards for each in left_behind(shard.run)]:
@@ -90,6 +91,15 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
     for test in (test for shard in shards for test in own_tests.read(shard.run.folder)):
         own_tests.record(folder, test.name, test.result, test.message, test.experiment, test.seconds)
     _join_circumstances(shards, folder)
+
+
+def _worst_of_each_test(shards: Sequence[Shard]) -> list[dict[str, Any]]:
+    """Return each conformance test once: a chaos run may have run the same suites as another shard."""
+    found: dict[str, dict[str, Any]] = {}
+    for verdict in (verdict for shard in shards for verdict in shard.conformance):
+        both = found.get(verdict["promise"], verdict), verdict
+        found[verdict["promise"]] = min(both, key=lambda each: ORDER.index(word_of(each)))
+    return list(found.values())
 
 
 def _join_circumstances(shards: Sequence[Shard], folder: Path) -> None:

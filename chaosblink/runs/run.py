@@ -75,16 +75,18 @@ def on(
     options: Options,
     progress: Progress,
     earlier: Earlier,
+    afterwards: Callable[[Path], None] | None = None,
 ) -> int:
     """Run experiments on any platform that is up, and return the exit code of `run`.
 
     With `options.confirm`, a failed experiment runs again and the second run decides. Lost data, and a late time in a
-    strict run, get no second run.
+    strict run, get no second run. `afterwards` may add verdicts to the first run's folder, once the faults are undone
+    and the platform is no longer held.
     """
     if options.find_load:
         return load_search.search(target, chosen, options, progress, partial(_once, target, chosen))
     folder = run_folder.place(target.kind)
-    code = _once(target, chosen, options, folder, earlier)
+    code = _once(target, chosen, options, folder, earlier, afterwards)
     if not options.confirm or code != BROKEN or decide(folder).beyond:
         return code
     if broken := reruns.to_repeat(folder, known=decide(folder).let_pass, compared=bool(earlier.baseline)):
@@ -109,6 +111,7 @@ def _once(
     options: Options,
     folder: Path,
     earlier: Earlier | None = None,
+    afterwards: Callable[[Path], None] | None = None,
 ) -> int:
     """Run the rounds of each experiment, judge them and write the report, even if the run is interrupted."""
     terminal = Terminal({each.name: each.title for each in chosen})
@@ -117,6 +120,10 @@ def _once(
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
             _try_suites(session)
+        if afterwards and not read_run(folder).plan.get(verdicts.STOPPED):
+            terminal.close()
+            with circumstances.under_way(folder):
+                afterwards(folder)
     finally:
         terminal.close()
         if run_folder.begun(folder):

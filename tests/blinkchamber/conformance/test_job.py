@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from blinkchamber.conformance import job
 from blinkchamber.locations import SUITES
+from blinkchamber.runs import _suite_results
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 
 TRIED = """
@@ -74,7 +74,7 @@ def test_a_repeat_in_one_folder_hides_no_failure(tmp_path: Path, capsys: pytest.
     first = {"a": "fail", "b": "unknown", "c": "pass", "d": "unknown", "e": "pass"}
     for words in (first, {"a": "pass", "b": "pass", "c": "fail", "d": "not run"}):
         found = [Verdict("", name, name, "", 0, None, "", {}, word, "", [], "") for name, word in words.items()]
-        job._store(tmp_path, found)
+        _suite_results.store(tmp_path, found)
     stored = json.loads((tmp_path / CONFORMANCE).read_text())
     assert {each["promise"]: each["verdict"] for each in stored} == first | {"b": "pass", "c": "fail"}
     assert capsys.readouterr().out == "An earlier failure in this folder still counts: a\n"

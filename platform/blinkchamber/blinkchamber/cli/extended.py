@@ -23,6 +23,7 @@ from chaosblink.platforms import TARGET, PlatformError, open_target
 SUBJECTS = {
     "Common options": ("--keep",),
     "Which platform": ("--target",),
+    "Suites in the same report": ("--conformance", "--include"),
     "Values of a new platform": ("--values", "--set", "--set-string"),
 }
 """The options that `run` gains."""
@@ -55,23 +56,46 @@ def _place() -> str:
 @_extends(run_commands.run, subjects=SUBJECTS)
 @name_option
 @click.option("--keep", is_flag=True, help="Leave the platform up afterwards.")
+@click.option(
+    "--conformance/--no-conformance",
+    default=None,
+    help="Locally: run the conformance suites after the faults [default: unless you choose the faults].",
+)
+@click.option(
+    "--include",
+    multiple=True,
+    type=click.Choice(["conformance", "procedures"]),
+    metavar="COMMAND",
+    help="In a cluster: move the latest result of `conformance` or `procedures` into this report (repeatable).",
+)
 @values_options
-def run(keep: bool, overrides: tuple[str, ...], **choices: Any) -> None:
+def run(
+    keep: bool,
+    overrides: tuple[str, ...],
+    conformance: bool | None = None,
+    include: tuple[str, ...] = (),
+    **choices: Any,
+) -> None:
     """Without --platform, it uses the running BlinkChamber, or else starts one and removes it at the end."""
     if choices["file"] and (keep or overrides):
         raise PlatformError("--platform installs nothing: leave out --keep, --set and --values")
     if choices["file"] or _place() not in PLACES:
+        if conformance or include:
+            raise PlatformError("--conformance and --include add BlinkChamber's suites: leave them out")
         _engine(run_commands.run, **choices)
         return
     if choices["listing"]:
         click.echo(run_commands.installed_table())
         return
+    from blinkchamber.conformance import _after_faults
     from blinkchamber.runs.run import run as run_chaos
 
     options, earlier = run_commands.read_choices(choices)
     if (options.variables or options.var_files) and _place() != "local":
         raise PlatformError(run_commands.NO_VARIABLES)
-    sys.exit(run_chaos(choices["name"], options, keep, overrides, progress(), earlier))
+    say = progress()
+    suites = _after_faults.step(choices["name"], options, conformance, say)
+    sys.exit(run_chaos(choices["name"], options, keep, overrides, say, earlier, suites, include))
 
 
 @_extends(_watch.watch, context_settings=_watch.watch.context_settings)

@@ -8,7 +8,6 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import asdict
 from pathlib import Path
 
 import click
@@ -19,9 +18,9 @@ from blinkchamber.conformance.exposure import writings, writings_at_hand
 from blinkchamber.conformance.verdict_list import ONLY_AGAIN, VerdictList, by_pytest
 from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
+from blinkchamber.runs import _suite_results
 from blinkchamber.runs.platform_life import at_hand
 from blinkchamber.runs.suites import INTERRUPTED, try_files
-from chaosblink import text_files
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms import PlatformError, Target, open_target
@@ -84,10 +83,12 @@ def run_conformance(
     chosen, workers = suites(names), WORKERS if workers is None else workers
     if cluster := cluster_life.of(name):
         command = ["conformance", f"--workers={workers}", *(f"--suite={each}" for each in names)]
+        _suite_results.remember(name, "conformance", None)
         code, folders = cluster.run([*command, *(["--confirm"] if confirm else [])], overrides, keep, progress)
         for found in (folder / CONFORMANCE for folder in folders):
+            _suite_results.remember(name, "conformance", found.parent)
             if into and found.exists():
-                _store(into, _stored(found))
+                _suite_results.store(into, _results.stored(found))
                 click.echo(f"report: {publish(into)}")
                 code = code or decide(into).code
         return code
@@ -123,6 +124,7 @@ def run_procedures(name: str, only: str) -> int:
     """
     if not cluster_life.of(name):
         raise PlatformError("the procedures use kubectl: name a cluster with --context NAME or --target kind")
+    _suite_results.remember(name, "procedures", None)
     cluster.program()
     target, files = open_target(name), sorted((SUITES / "procedures").glob("test_*.py"))
     with shared(target), target.hold():
@@ -157,6 +159,27 @@ def _try(
         run_folder.create(target, {"seed": None, kind: True}, folder=folder)
         # an empty plan shows that no round is missing
         (folder / "plan.json").write_text(json.dumps({"seed": None, "rounds": []}))
+    verdicts = _record(target, folder, files, options, command, secrets)
+    if not into:
+        facts = json.loads((folder / "run.json").read_text()) | {"duration_s": round(time.monotonic() - began, 1)}
+        (folder / "run.json").write_text(json.dumps(facts, indent=1))
+        if kind == "procedures":
+            _suite_results.remember(target.name, kind, folder)
+    page = publish(folder)
+    _print(verdicts)
+    click.echo(f"report: {page}")
+    return decide(folder).code
+
+
+def _record(
+    target: Target,
+    folder: Path,
+    files: Iterable[Path],
+    options: Iterable[str],
+    command: str = "",
+    secrets: Callable[[Target], dict[bytes, str]] = writings,
+) -> list[Verdict]:
+    """Run test files, and store their verdicts in a run's folder."""
     listed = VerdictList()
     # plugin.py sets the order. xdist's loadgroup never ends if a dead worker is replaced, so it is not, and the tests
     # that did not run are unknown.
@@ -168,36 +191,9 @@ def _try(
     ]
     code = try_files(files, [*shared_options, "-q", "--tb=no", "-rN", "--no-header", *options], [listed])
     verdicts = listed.verdicts(secrets(target), lambda test: command or _again(target, test))
-    _store(folder, verdicts)
-    if not into:
-        facts = json.loads((folder / "run.json").read_text()) | {"duration_s": round(time.monotonic() - began, 1)}
-        (folder / "run.json").write_text(json.dumps(facts, indent=1))
+    _suite_results.store(folder, verdicts)
     _store_ending(folder, code, {verdict.verdict for verdict in verdicts})
-    page = publish(folder)
-    _print(verdicts)
-    click.echo(f"report: {page}")
-    return decide(folder).code
-
-
-def _stored(file: Path) -> list[Verdict]:
-    try:
-        return [Verdict(**entry) for entry in text_files.read_json(file)] if file.exists() else []
-    except TypeError:
-        raise PlatformError(f"{file} is no list of verdicts: remove it, or leave out --into") from None
-
-
-def _store(folder: Path, verdicts: list[Verdict]) -> None:
-    """Add verdicts to those in a folder. An earlier failure stays, and a skipped test replaces nothing."""
-    judged = {each.promise: each.verdict for each in verdicts if each.verdict != "not run"}
-    kept = [each for each in _stored(folder / CONFORMANCE) if each.verdict == "fail" or each.promise not in judged]
-    for each in kept:
-        if each.verdict == "fail" and judged.get(each.promise) != "fail":
-            click.echo(f"An earlier failure in this folder still counts: {each.sentence}")
-    taken = {each.promise for each in kept}
-    together = [*kept, *(each for each in verdicts if each.promise not in taken)]
-    text_files.write_text(
-        folder / CONFORMANCE, json.dumps([*map(asdict, together)], indent=1, ensure_ascii=False) + "\n"
-    )
+    return verdicts
 
 
 def _store_ending(folder: Path, code: int, words: set[str]) -> None:

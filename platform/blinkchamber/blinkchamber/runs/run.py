@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+import click
 
 from blinkchamber.cluster import cluster_life
+from blinkchamber.runs import _suite_results
 from blinkchamber.runs.platform_life import at_hand
-from chaosblink.platforms import PlatformError
+from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.report.earlier import Earlier
+from chaosblink.report.outcome import decide
+from chaosblink.report.publish import print_table, publish
 from chaosblink.runs import resolver
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
@@ -23,20 +31,48 @@ def run(
     overrides: tuple[str, ...],
     progress: Progress,
     earlier: Earlier | None = None,
+    afterwards: Callable[[Target, Path], None] | None = None,
+    include: tuple[str, ...] = (),
 ) -> int:
-    """Run the chosen experiments on a platform that is up, or is brought up for them; the exit code is `on`'s."""
+    """Run the chosen experiments on a platform that is up, or is brought up for them; the exit code is `on`'s.
+
+    `afterwards` gets a local run's folder after its faults. In a cluster, `include` names the commands whose latest
+    results join the report.
+    """
     options, earlier = options.settled(), earlier or Earlier()
     check_options(options, earlier)
+    if include and options.find_load:
+        raise PlatformError("--find-load makes several runs: leave out --include")
+    if include and not cluster_life.of(name):
+        raise PlatformError("--include needs a cluster: on a local platform, use --conformance")
     chosen = resolver.choose(options, complain=progress).experiments
     if cluster := cluster_life.of(name):
         if options.storm and (why := resolver.in_place("kubernetes", chosen).get(chosen[0].name)):
             raise PlatformError(f"{why}: use --target local")
-        return brought_back(*cluster.run(_command(chosen, options), overrides, keep, progress), earlier)
+        results = _suite_results.latest(name, include)
+        for command in (command for command, folder in results.items() if not folder):
+            progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
+        code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
+        if results and folders:
+            return _report_with(results, folders, earlier, progress) or code
+        return brought_back(code, folders, earlier)
     if options.experiments and not names.in_pod() and (refused := resolver.in_place("local", chosen)):
         first, why = next(iter(refused.items()))
         raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
     with at_hand(name, overrides, keep, progress) as target:
-        return on(target, chosen, options, progress, earlier)
+        return on(target, chosen, options, progress, earlier, partial(afterwards, target) if afterwards else None)
+
+
+def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: Earlier, progress: Progress) -> int:
+    """Write the report of a cluster's run again with these results, print it, and return its exit code."""
+    first, *repeats = sorted(folders)
+    progress(f"adding {' and '.join(results)} to the report")
+    _suite_results.move_into(first, results)
+    page = publish(first, earlier)
+    brought_back(0, repeats, replace(earlier, baseline=None))
+    print_table(first)
+    click.echo(f"report: {page}")
+    return decide(first).code
 
 
 def _command(chosen: list[Experiment], options: Options) -> list[str]:

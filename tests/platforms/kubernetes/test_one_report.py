@@ -1,0 +1,105 @@
+"""The commands of `make kind` end with one report. Prepared folders stand in for those that the Jobs write."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+from configparser import ConfigParser
+from contextlib import nullcontext
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from blinkchamber.cluster import cluster_life
+from blinkchamber.conformance import _after_faults, job
+from blinkchamber.runs import _suite_results
+from chaosblink.cli import main
+from chaosblink.judgement.verdicts import Verdict, read_verdicts
+from chaosblink.locations import ROOT
+from chaosblink.runs import run_folder
+from chaosblink.runs.options import Options
+from tests.platforms.kubernetes.fake_api import CONTEXT
+from tests.support import synthetic_run
+
+
+@pytest.fixture
+def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
+    """The verdict of each command's only test."""
+    words = {"conformance": "pass", "procedures": "pass"}
+    plain = SimpleNamespace(
+        name=target.name, kind=target.kind, state=target.state, settings={}, facts=dict, hold=nullcontext
+    )
+
+    def record(command: str, folder: Path) -> list[Verdict]:
+        found = [
+            Verdict("conformance", command, f"Test of {command}", "", None, None, "", {}, words[command], "", [], "")
+        ]
+        _suite_results.store(folder, found)
+        return found
+
+    def in_a_job(_cluster: Any, _api: Any, command: list[str], *_: Any) -> tuple[int, list[Path]]:
+        assert "--include" not in command
+        folder = tmp_path / "runs" / command[0]
+        if command[0] == "run":
+            synthetic_run.build(folder, ["vault-leader-kill"], rounds=1)
+        else:
+            record(command[0], run_folder.create(plain, {"seed": None}, folder=folder))
+        return 0, [folder]
+
+    monkeypatch.setattr(run_folder, "RUNS", tmp_path / "runs")
+    monkeypatch.setattr(cluster_life.Cluster, "_run", in_a_job)
+    monkeypatch.setattr(cluster_life, "node_driver", lambda *_: nullcontext(""))
+    monkeypatch.setattr(job.cluster, "program", str)
+    monkeypatch.setattr(job, "open_target", lambda _: plain)
+    monkeypatch.setattr(job, "_record", lambda _, folder, *__: record("procedures", folder))
+    return words
+
+
+def tox(environment: str, *commands: str) -> Any:
+    """Run these commands of a tox environment on the fake cluster, and return the last one's result."""
+    settings = ConfigParser()
+    settings.read(ROOT / "tox.ini")
+    text = settings[f"testenv:{environment}"]["commands"].replace("--target kind", f"--context {CONTEXT}")
+    lines = [shlex.split(line)[1:] for line in text.replace("{posargs}", "vault-leader-kill").strip().splitlines()]
+    return [CliRunner().invoke(main, line, catch_exceptions=False) for line in lines if line[0] in commands][-1]
+
+
+@pytest.mark.parametrize(("environment", "evictions", "code"), [("kind", "fail", 1), ("kind-short", None, 0)])
+def test_the_only_report_has_every_result(words, tmp_path, environment, evictions, code):
+    words["procedures"] = evictions
+    done = tox(environment, "conformance", "procedures", "run")
+    [folder] = (tmp_path / "runs").iterdir()
+    assert (done.exit_code, done.stdout.splitlines()[-1]) == (code, f"report: {folder / 'index.html'}")
+    found = {each.promise: each.verdict for each in read_verdicts(folder)}
+    assert (found["vault-writes-back"], found["conformance"], found.get("procedures")) == ("pass", "pass", evictions)
+    assert "Test of conformance" in (folder / "index.html").read_text()
+
+
+@pytest.mark.usefixtures("words")
+def test_a_result_that_is_missing_or_old_fails_the_run(target, tmp_path):
+    tox("kind", "conformance")
+    os.utime(target.state / "latest-conformance", (0, 0), follow_symlinks=False)
+    assert tox("kind", "run").exit_code == 1
+    summary = json.loads((tmp_path / "runs/run/summary.json").read_text())
+    assert [each["promise"] for each in summary["broken"]] == ["conformance-included", "procedures-included"]
+
+
+@pytest.mark.parametrize(
+    ("place", "options", "wanted", "follows"),
+    [
+        ("local", Options(), None, True),
+        ("local", Options(everything=True), None, True),
+        ("local", Options(), False, False),
+        ("local", Options(("edge-kill",)), None, False),
+        ("local", Options(("edge-kill",)), True, True),
+        ("local", Options(storm=60), None, False),
+        ("kind", Options(), None, False),
+    ],
+)
+def test_the_suites_follow_only_a_whole_local_run_by_default(monkeypatch, place, options, wanted, follows):
+    monkeypatch.setenv("CHAOSBLINK_TARGET", place)
+    assert bool(_after_faults.step("x", options, wanted, print)) == follows
