@@ -133,6 +133,10 @@ class Server:
     """Whether a storm may set its clock ahead. Not if its clock orders events or ends leases."""
     deadline_ms: int = 2000
     """Time for one operation of these clients."""
+    rules_module: str = ""
+    """The name of the module with its conformance rules."""
+    rules_off: ClassVar[Mapping[str, str]] = {}
+    """The rules that do not fit these servers, each with the reason."""
 
     def __init_subclass__(cls) -> None:
         cls.title = cls.title or cls.name

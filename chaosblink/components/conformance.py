@@ -1,0 +1,129 @@
+"""Applies the conformance rules to a platform's servers, all at the same time and without a write."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+from types import ModuleType
+from typing import Any
+
+from chaosblink import components, plugins
+from chaosblink.components.questions import PATIENCE_S, Answer
+from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, Present, Rule, Servers, _Calls
+from chaosblink.components.server import Server
+from chaosblink.instances import Instance, PlatformError, one_line
+from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, TAKEOVER, UNKNOWN, RuleResult
+
+RULES_OFF = "rules_off"
+"""The key of a platform file that maps rules to the reasons for turning them off."""
+WITHIN_S = 2 * PATIENCE_S + 1
+"""Seconds for all answers: one timeout for the servers' roles, and one for the rules' own questions."""
+_JUDGING_S = 0.5
+"""Further seconds in which a rule may judge the answers that it has."""
+
+
+def rules_of(kind: type[Server]) -> list[Rule]:
+    """Return a component's own rules, and those that the entry points `chaosblink.rules` add."""
+    found = []
+    if kind.name in components.describable() and (kind.entry.has_data or kind.store_behind):
+        found.append(_in_service_rule(kind))
+    own = {kind.name: importlib.import_module(kind.rules_module)} if kind.rules_module else {}
+    for name, source in (*own.items(), *plugins.every("rules").items()):
+        members = vars(source).values() if isinstance(source, ModuleType) else [source]
+        rules = [each for each in members if isinstance(each, Rule)]
+        if not rules or any(each.component not in components.KNOWN for each in rules):
+            raise PlatformError(f"the rules of {name} cannot be used: each needs @rule and a name like COMPONENT-TOPIC")
+        found += [each for each in rules if each.component == kind.name]
+    return list({each.name: each for each in found}.values())
+
+
+def apply_rules(
+    target: Any, kinds: Collection[str] | None = None, before: Iterable[RuleResult] = (), within_s: float = WITHIN_S
+) -> list[RuleResult]:
+    """Return the result of each rule that applies to a target's components, or to those among `kinds`.
+
+    Whatever was `present` in the results from `before` a fault must still be there.
+    """
+    deployed = [components.of(target, name) for name in target.components() if kinds is None or name in kinds]
+    rules = [(each, component) for component in deployed for each in rules_of(type(component))]
+    off: Mapping[str, str] = {name: why for each in deployed for name, why in each.rules_off.items()}
+    off = {**off, **target.settings.get(RULES_OFF, {})}
+    had = {each.rule: each.present for each in before}
+    importlib.import_module("chaosblink.components.asking")  # so that loading it does not count as a server's time
+    target.services()
+    calls = _Calls(within_s)
+
+    def judge(rule: Rule, component: Server) -> RuleResult | None:
+        if rule.name in off:
+            return _result(rule, OFF, off[rule.name])
+        entry = target.parts[component.name].written if hasattr(target, "parts") else {}
+        sets = calls.result(calls.start(_roles, component, calls))
+        return _judged(rule, [Servers(component, answers, entry, calls) for answers in sets], had.get(rule.name, ()))
+
+    results = []
+    for rule, future in [(rule, calls.start(judge, rule, component)) for rule, component in rules]:
+        try:
+            results.append(calls.result(future, _JUDGING_S))
+        except Exception as error:  # a plug-in's component may raise anything
+            results.append(_result(rule, UNKNOWN, one_line(error)))
+    return [each for each in results if each]
+
+
+def _roles(component: Server, calls: _Calls) -> list[dict[Instance, Answer]]:
+    """Return each server's answer, for each set of servers that has its own leader."""
+    asked = {one: calls.start(component._answer_or_own_role, one) for one in component.instances()}
+    return [{one: asked[one].result() for one in members} for members in component._by_set(list(asked)).values()]
+
+
+def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult | None:
+    """Return a rule's result for all sets together; None if it applies to none."""
+    said: list[str | Finding | Present] = []
+    applies = len(sets)
+    for servers in sets:
+        try:
+            said.extend(rule.check(servers))  # it keeps what was yielded before an error
+        except NotApplicable:
+            applies -= 1
+        except Exception as error:  # a plug-in's rule may raise anything
+            servers.gaps.append(error)
+    gaps = [gap for servers in sets for gap in servers.gaps]
+    present = tuple(dict.fromkeys(each.what for each in said if isinstance(each, Present)))
+    wrong = [each if isinstance(each, Finding) else Finding(each) for each in said if not isinstance(each, Present)]
+    wrong += [Finding(f"{what} is gone") for what in had if what not in present and not gaps]
+    if wrong:
+        result = _result(rule, FAIL, _joined(each.why for each in wrong), _joined(x.fix or rule.fix for x in wrong))
+    elif errors := [gap for gap in gaps if not isinstance(gap, NotChecked)]:
+        result = _result(rule, UNKNOWN, _joined(map(one_line, errors)))
+    elif refusals := [gap for gap in gaps if isinstance(gap, NotChecked)]:
+        result = _result(rule, NOT_CHECKED, _joined(map(str, refusals)), _joined(each.grant for each in refusals))
+    elif applies:
+        result = _result(rule, PASS)
+    else:
+        return None
+    return replace(result, present=present)
+
+
+def _result(rule: Rule, status: str, why: str = "", fix: str = "") -> RuleResult:
+    effect = rule.effect if status == FAIL else ""
+    return RuleResult(rule.name, rule.component, rule.question, rule.title, status, why, effect, fix, rule.experiment)
+
+
+def _joined(texts: Iterable[str]) -> str:
+    return "; ".join(dict.fromkeys(filter(None, texts)))
+
+
+def _in_service_rule(kind: type[Server]) -> Rule:
+    """Return the rule that every store has, and everything in front of a store."""
+    store = components.KNOWN[components.store_for(kind.name)]
+    title = f"Every {kind.title} server is in service{', and one leads' if kind.leading else ''}"
+    effect, fix = "the next failure may stop the service", "repair it, or correct the platform file"
+    experiment = f"{store.name}-{store.leading or 'server'}-kill"
+    return Rule(f"{kind.name}-in-service", TAKEOVER, title, effect, fix, experiment, _in_service)
+
+
+def _in_service(servers: Servers) -> Found:
+    yield from (f"{one.name} {answer.trouble}" for one, answer in servers.answers.items() if answer.trouble)
+    all_answer = all(answer.role for answer in servers.answers.values())
+    if servers.component.leading and len(servers.leaders) != 1 and (servers.leaders or all_answer):
+        yield f"{len(servers.leaders)} servers lead"

@@ -1,0 +1,165 @@
+"""What a conformance rule is, and what it sees of the servers (docs/extending.md). A rule only reads."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+
+from chaosblink.instances import ENDPOINT, Instance, one_line
+from chaosblink.judgement.rule_results import LOSS as LOSS
+from chaosblink.judgement.rule_results import SILENT as SILENT
+from chaosblink.judgement.rule_results import SUCCESSOR as SUCCESSOR
+from chaosblink.judgement.rule_results import TAKEOVER as TAKEOVER
+
+if TYPE_CHECKING:
+    from chaosblink.components.questions import Answer
+
+T = TypeVar("T")
+Reader = Callable[[Any, Instance], T]
+"""Asks one server, given its component. Rules that use the same reader share its answer."""
+
+
+class Finding(NamedTuple):
+    """Something that is wrong, and needs another remedy than the rule's usual one."""
+
+    why: str
+    fix: str = ""
+
+
+class Present(NamedTuple):
+    """Something that the servers have now, such as `the audit device file/`. The rule fails if a fault removes it."""
+
+    what: str
+
+
+Found = Iterable[str | Finding | Present]
+"""What a rule yields; a plain text says what is wrong."""
+
+
+class NotChecked(Exception):
+    """The account or the place does not allow a question; `grant` says what would."""
+
+    def __init__(self, why: str, grant: str = "") -> None:
+        super().__init__(why)
+        self.grant = grant
+
+
+class NotApplicable(Exception):
+    """The servers do not use what the rule is about, so it is left out."""
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """A condition for a good failover. `RuleResult` explains the texts."""
+
+    name: str
+    """It begins with the component's name and a hyphen."""
+    question: str
+    title: str
+    effect: str
+    fix: str
+    experiment: str
+    check: Callable[[Servers], Found]
+
+    @property
+    def component(self) -> str:
+        return self.name.partition("-")[0]
+
+
+def rule(
+    name: str, question: str, title: str, *, effect: str, fix: str, experiment: str
+) -> Callable[[Callable[[Servers], Found]], Rule]:
+    """Turn a function that yields what is wrong into a rule."""
+    return lambda check: Rule(name, question, title, effect, fix, experiment, check)
+
+
+class _Calls:
+    """Runs each distinct call once, in a daemon thread, so that a hung server cannot hold up the command."""
+
+    def __init__(self, within_s: float) -> None:
+        self._deadline = time.monotonic() + within_s
+        self._lock = threading.Lock()
+        self._started: dict[tuple[Any, ...], Future[Any]] = {}
+
+    def start(self, function: Callable[..., T], *arguments: Any) -> Future[T]:
+        def call() -> None:
+            try:
+                future.set_result(function(*arguments))
+            except Exception as error:  # client libraries raise their own types
+                future.set_exception(error)
+
+        future: Future[T] = Future()
+        with self._lock:
+            if (first := self._started.setdefault((function, *arguments), future)) is future:
+                threading.Thread(target=call, daemon=True).start()
+        return first
+
+    def result(self, future: Future[T], extra_s: float = 0) -> T:
+        try:
+            return future.result(max(0, self._deadline + extra_s - time.monotonic()))
+        except TimeoutError:
+            raise TimeoutError("no answer in time") from None
+
+
+@dataclass(eq=False)
+class Servers:
+    """One leader with its followers, or all servers of a component without a leader, as one rule sees them."""
+
+    component: Any
+    """Their `Server`, with its clients and its `service`."""
+    answers: dict[Instance, Answer]
+    entry: dict[str, Any]
+    """Their entry in the platform file; empty without a file."""
+    _calls: _Calls
+    gaps: list[Exception] = field(default_factory=list)
+    """Why some servers could not be read. With a gap, a rule may fail but cannot pass."""
+
+    @property
+    def is_endpoint(self) -> bool:
+        """Whether only the leader can be asked, as in a managed service."""
+        return bool(self.component.service.has(ENDPOINT))
+
+    @property
+    def leaders(self) -> list[Instance]:
+        return [one for one, answer in self.answers.items() if answer.role and answer.role == self.component.leading]
+
+    @property
+    def leader(self) -> Instance:
+        """The only leader; without one, the rule's result is unknown."""
+        if len(self.leaders) != 1:
+            raise LookupError(f"{len(self.leaders)} servers lead")
+        return self.leaders[0]
+
+    @property
+    def followers(self) -> list[Instance]:
+        """All servers but the leader; behind an endpoint, the rule is not checked."""
+        if self.is_endpoint:
+            raise NotChecked("an endpoint shows only the leader", "name the servers in the platform file, if you can")
+        return [one for one in self.answers if one != self.leader]
+
+    def read(self, reader: Reader[T], server: Instance) -> T:
+        """Return what one server says, or raise the reader's error."""
+        if server in self.answers and not self.answers[server].role:
+            raise ConnectionError(f"{server.name} does not answer")
+        try:
+            return self._calls.result(self._calls.start(reader, self.component, server))
+        except (NotChecked, NotApplicable):
+            raise
+        except Exception as error:  # client libraries raise their own types
+            raise ConnectionError(f"{server.name}: {one_line(error)}") from error
+
+    def each(self, reader: Reader[T], servers: Iterable[Instance] | None = None) -> dict[str, T]:
+        """Ask these servers, by default all, at the same time. Return the answers by name, and note the `gaps`."""
+        asked, found = list(self.answers if servers is None else servers), {}
+        for server in (one for one in asked if one not in self.answers or self.answers[one].role):
+            self._calls.start(reader, self.component, server)
+        for server in asked:
+            try:
+                found[server.name] = self.read(reader, server)
+            except (NotChecked, ConnectionError) as error:
+                self.gaps.append(error)
+        return found
