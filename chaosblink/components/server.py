@@ -11,6 +11,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Protocol
 
+from chaosblink.components._disk import Disk
 from chaosblink.components.advice import Advice
 from chaosblink.components.entry import CA as CA
 from chaosblink.components.entry import Entry
@@ -129,6 +130,8 @@ class Server:
     """The component that decides about its failovers; empty if its own servers do."""
     leader_runs_ahead: bool = True
     """Whether the leader's `position` moves on while its followers receive nothing. With Raft, it does not."""
+    disk: type[Disk] = Disk
+    """How a full disk reaches it, and how an undo sees that it works again."""
     takes_clock_jumps: bool = False
     """Whether a storm may set its clock ahead. Not if its clock orders events or ends leases."""
     deadline_ms: int = 2000

@@ -14,6 +14,7 @@ from chaosblink.components.signs import Signs
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, LISTED, Instance, PlatformError, name_at, one_line
+from chaosblink.products.postgresql._disk import PostgresqlDisk
 from chaosblink.products.postgresql.description import ADVICE, SIGNS, PoolerEntry, PostgresqlEntry
 
 if TYPE_CHECKING:
@@ -64,6 +65,7 @@ class Postgresql(Server):
     title = "PostgreSQL"
     port = 5432
     entry = PostgresqlEntry
+    disk = PostgresqlDisk
     question = Sql(
         b"SELECT pg_is_in_recovery() AS standby, (pg_stat_get_wal_receiver()).pid IS NOT NULL AS attached, "
         + f"{IDENTITY} AS identity".encode(),

@@ -15,6 +15,7 @@ from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service
+from chaosblink.products.redis._disk import RedisDisk
 from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
 from chaosblink.products.redis.waits import of_sentinels
 
@@ -77,6 +78,7 @@ class Redis(_RedisOrSentinel):
     title = "Redis"
     port = 6379
     entry = RedisEntry
+    disk = RedisDisk
     question = Commands((("ROLE",),), otherwise=(REPLICATION,))
     leading = "master"
     working = ("master", "replica")
