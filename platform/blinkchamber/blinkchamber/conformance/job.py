@@ -88,7 +88,7 @@ def run_conformance(
         for found in (folder / CONFORMANCE for folder in folders):
             _suite_results.remember(name, "conformance", found.parent)
             if into and found.exists():
-                _suite_results.store(into, _results.stored(found))
+                _suite_results.store(into, _suite_results.stored(found))
                 click.echo(f"report: {publish(into)}")
                 code = code or decide(into).code
         return code
