@@ -6,6 +6,8 @@ ends. The steady state, the hold, the revert and the wait for redundancy are add
 
 from __future__ import annotations
 
+import json
+import zlib
 from collections.abc import Iterator
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
@@ -14,7 +16,7 @@ from typing import Any
 
 from chaoslib import substitute
 
-from chaosblink import components, plugins, yaml_files
+from chaosblink import components, plugins, scalars, yaml_files
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.kinds import METHODS, extension
@@ -51,6 +53,8 @@ SPARE_S, LONGEST_TTL_S = 60, 3600
 """What a fault's time to live adds to its steps, and the longest one that agents accept."""
 CONTRIBUTIONS = {"reliability": "high", "availability": "high"}
 CONTROL = {"type": "python", "module": "chaosblink.controls"}
+_WRITTEN_OUT, _CHECKSUM = ("steady-state-hypothesis", "method", "rollbacks"), "written_out"
+"""The parts that a default experiment's file shows of its shared method, and the extension with their checksum."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,8 +120,10 @@ def completed(content: Content, description: Description | None = None) -> Conte
     """Return an experiment with all its steps; one that names no `method` and no way it `ends` is complete already."""
     if not {"method", "ends"} & extension(content).keys():
         return content
+    content = _without_written_out(content)
     use = _Use(content, description or installed_description())
-    own = {key: value for key, value in extension(content).items() if key not in ("method", "ends", *READERS)}
+    used_up = ("method", "ends", _CHECKSUM, *READERS)
+    own = {key: value for key, value in extension(content).items() if key not in used_up}
     own = {"round_takes_s": use.longest_s, **own, "event": use.event, "redis_wait": use.settings.redis_wait}
     whole = {
         "contributions": CONTRIBUTIONS,
@@ -133,9 +139,31 @@ def completed(content: Content, description: Description | None = None) -> Conte
 
 def complete(experiment: Content, configuration: Content) -> None:
     """Complete in place the experiment that the Chaos Toolkit has loaded, with its configuration."""
-    experiment.update(completed(experiment))
+    whole = dict(completed(experiment))
+    experiment.clear()
+    experiment.update(whole)
     for name, value in experiment.get("configuration", {}).items():
         configuration.setdefault(name, value)
+
+
+def _without_written_out(content: Content) -> Content:
+    """Drop the steps that were written out for one platform; PlatformError if that would discard a user's changes.
+
+    The rollback is left to our control, which never undoes the faults of another run that holds the platform.
+    """
+    if not {"method", _CHECKSUM} <= extension(content).keys():
+        return content
+    if extension(content)[_CHECKSUM] != _checksum(content):
+        raise PlatformError(
+            "its steps, hypothesis or rollbacks were changed, but it still names a shared method: "
+            "remove `method` from its `extensions`, or edit the output of `chaosblink show` instead"
+        )
+    return {key: value for key, value in content.items() if key not in _WRITTEN_OUT}
+
+
+def _checksum(content: Content) -> str:
+    parts = scalars.meant({key: content.get(key) for key in _WRITTEN_OUT})
+    return f"{zlib.crc32(json.dumps(parts, sort_keys=True, default=str).encode()):08x}"
 
 
 class _Use:
