@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
@@ -38,7 +37,9 @@ class Options:
 
     def settled(self) -> Options:
         """Return the same options with a seed, and with the known failures themselves in place of their file."""
-        seeded = self if self.seed is not None else replace(self, seed=random.randrange(10**6))
+        from chaosblink.runs import _seeds  # `--help` does not need its imports
+
+        seeded = self if self.seed is not None else replace(self, seed=_seeds.drawn(self.experiments))
         if not self.known:
             return seeded
         from chaosblink.report import known  # `--help` does not need its imports

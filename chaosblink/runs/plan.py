@@ -13,12 +13,13 @@ import click
 
 from chaosblink.judgement.verdicts import STOPPED
 from chaosblink.platforms.kubernetes.names import MOUNTED
+from chaosblink.runs import _seeds
 from chaosblink.runs._maintenance import Maintenance
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run_folder import SECRET
 
-SETS = 3
+SETS = _seeds.SETS
 """The number of sets through which the rounds rotate if an experiment names no set."""
 LONGEST_DELAY_MS = 1000
 """Each round waits up to this long before it injects, so that faults do not fall in step with periodic checks."""
@@ -72,7 +73,6 @@ def make(experiments: Iterable[Experiment], options: Options, platform: str = ""
 
 def _planned(experiment: Experiment, number: int, options: Options, platform: str) -> PlannedRound:
     name, seed = experiment.name, options.seed
-    first_set = random.Random(f"{seed}/{name}").randrange(SETS)
     chance = random.Random(f"{seed}/{name}/{number}")
     again = Options((experiment.argument,), seed=seed, only_round=number, weakened=options.weakened, load=options.load)
     again = replace(again, variables=options.variables, var_files=tuple(map(_for_user, options.var_files)))
@@ -87,7 +87,7 @@ def _planned(experiment: Experiment, number: int, options: Options, platform: st
         round=number,
         folder=f"{name}/round-{number:02d}",
         seed=chance.randrange(2**31),
-        set=experiment.set_number or (first_set + number - 1) % SETS + 1,
+        set=experiment.set_number or _seeds.set_of(seed, name, number),
         delay_ms=chance.randrange(LONGEST_DELAY_MS),
         command=command,
     )

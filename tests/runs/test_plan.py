@@ -60,3 +60,15 @@ def test_a_round_is_repeated_with_the_values_of_a_platform_that_is_removed(given
     with run.make_context("run", given.split()):
         [planned] = plan.make([experiment.find("vault-leader-kill")], Options(rounds=1, seed=7))
     assert planned.command == f"chaosblink run --experiment vault-leader-kill --round 1 --seed 7{repeated}"
+
+
+@pytest.mark.parametrize("named", [(), ("redis-master-freeze", "experiments/redis-switchover.yaml")])
+def test_with_a_new_seed_even_one_round_hits_the_set_of_the_cache(named: tuple[str, ...]) -> None:
+    chosen = [each for each in experiment.chosen(Options(named), pytest.fail) if each.component == "redis"]
+    for _ in range(5):
+        assert [p.set for p in plan.make(chosen, Options(named, rounds=1).settled())] == [1, 1]
+
+
+def test_the_seed_of_a_stored_run_still_hits_the_same_sets() -> None:
+    planned = plan.make([experiment.find("redis-master-kill")], Options(seed=181118).settled())
+    assert [p.set for p in planned] == [3, 1, 2]
