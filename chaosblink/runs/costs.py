@@ -43,6 +43,9 @@ TIMED_OUT = 0.99
 """The share of its deadline after which a failed operation has timed out; a timer may fire a millisecond early."""
 _ROOM, _ROOM_FOR_QUICK_PROBES = 0.1, 0.6
 """The cores that the usual load must leave idle, and the cores of the reference machine that a quicker pace must."""
+_SCARCE = 0.2
+"""Timeouts in a trial are blamed on the machine if its cores were idle for less than this share of the time."""
+_NO_CPU, _TIMEOUTS = "this machine is short of CPU", "operations timed out although this machine had idle CPU"
 
 
 def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
@@ -56,11 +59,18 @@ def measured_rates(target: Target, progress: Callable[[str], None]) -> Rates:
     found = replace(found, takes_arrivals=extras.of(target).takes_arrivals(spare or 0))
     in_a_small_cluster = names.in_pod() and (spare or 0) < rates.ROUND_CORES  # Kubernetes needs a core in a failover
     if found.takes_arrivals and (in_a_small_cluster or not found.arriving):
-        found = replace(found, lower_load=rates.LOWER_LOADS[0])
+        why = _NO_CPU if in_a_small_cluster else f"a login takes over {rates.CHEAP_LOGIN_MS:g} ms without any load"
+        found = replace(found, lower_load=rates.LOWER_LOADS[0], lowered_because=why)
     if not found.arriving or "pace" in found.given or WORKER_PODS in os.environ:  # pods do not share /tmp
         return found
-    *tried, lowest = _candidates(found)
-    return next((each for each in tried if _is_carried(target, each, progress)), lowest)
+    for lower in _candidates(found)[1:]:
+        why = _obstacle(target, found, progress)
+        # A platform that times out by itself must not earn less than the usual load.
+        if not why or (why == _TIMEOUTS and lower.lower_load != found.lower_load):
+            break
+        stays_low = found.lower_load and lower.lower_load == found.lower_load
+        found = replace(lower, lowered_because=found.lowered_because if stays_low else why)
+    return found
 
 
 def _candidates(highest: Rates) -> list[Rates]:
@@ -69,8 +79,8 @@ def _candidates(highest: Rates) -> list[Rates]:
     return paced + [replace(paced[-1], lower_load=load) for load in rates.LOWER_LOADS if load < highest.arriving]
 
 
-def _is_carried(target: Target, load: Rates, progress: Callable[[str], None]) -> bool:
-    """Send a load for a few seconds, and return whether it was served in time with CPU left for a failover."""
+def _obstacle(target: Target, load: Rates, progress: Callable[[str], None]) -> str:
+    """Try a load, and return why it is too much; empty if it was served in time with CPU left for a failover."""
     progress(f"  trying {load.stated}")
     with trial(target, progress) as spec:
         folder = Path(spec.folder)
@@ -83,16 +93,18 @@ def _is_carried(target: Target, load: Rates, progress: Callable[[str], None]) ->
         ):
             with suppress(Timeout):  # the first round reports a platform that does not answer
                 until(lambda: people.ended or (requests.exists() and requests.stat().st_size), STARTS_WITHIN, "a login")
-            began = time.monotonic_ns()
+            began, cores = time.monotonic_ns(), machine.IdleSampler()
             idle, slowness = _idle_cores(2 * IDLE_SAMPLES)
+            idle_share = cores.sample()  # unlike `idle`, it notices a container's CPU limit
             probers.check()
             people.check()
         operations = [op for op in read_operations(folder / "history.jsonl") if op.start > began]
     limits = {path.path: path.deadline_ms for path in told.paths}
-    in_time = all(_ms(op) < limits.get(op.path, inf) * TIMED_OUT for op in operations)
+    if any(_ms(op) >= limits.get(op.path, inf) * TIMED_OUT for op in operations):
+        return _NO_CPU if idle_share < _SCARCE else _TIMEOUTS
     if load.pace != rates.QUARTER:
-        return in_time and idle / slowness >= _ROOM_FOR_QUICK_PROBES
-    return in_time and (bool(load.lower_load) or idle >= _ROOM)
+        return "" if idle / slowness >= _ROOM_FOR_QUICK_PROBES else _NO_CPU
+    return "" if load.lower_load or idle >= _ROOM else _NO_CPU
 
 
 def spare_cores() -> float:

@@ -30,7 +30,6 @@ ROUND_CORES = 1.0
 """The cores of the reference machine that a round at full pace needs beyond the idle platform."""
 SPARE_CORES = {FULL: 2 * ROUND_CORES, HALF: 0.8 * ROUND_CORES, QUARTER: 0.0}
 """The spare cores from which a pace is worth trying. They leave room for cores that become half as fast."""
-_SHARES = {FULL: "full", HALF: "halved", QUARTER: "quartered"}
 THINK_S = 1.0
 """The mean pause of Locust's users, unless the prober's logins are further apart."""
 DEFAULT_LOADS = {16: 176.0, 8: 88.0, 2: 44.0, 0: 22.0}
@@ -40,7 +39,10 @@ CHEAP_LOGIN_MS = 300.0
 """A slower login, as with a strong password hash, leaves no room for the usual load."""
 LEAST_LOAD, MOST_LOAD, MOST_ON_PATHS = 2, 5000, 1000
 """The limits of `--load` in requests a second. One process sends the requests of all `paths`."""
-NOTHING_TO_LOAD = "a load needs logins or an application: add `identity` or `paths` to the platform file"
+NOTHING_TO_LOAD = (
+    "a load needs logins or an application: add `identity` or `paths` to the platform file"
+    " (--load does not apply to a locustfile)"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +80,9 @@ class Rates:
     takes_arrivals: bool = False
     """Whether the platform gets one of `DEFAULT_LOADS` if the user sets none."""
     lower_load: float = 0.0
-    """One of `LOWER_LOADS` instead, if the machine cannot carry the usual load."""
+    """One of `LOWER_LOADS` instead of the usual load."""
+    lowered_because: str = ""
+    """Why the load or the pace is lower than the spare cores suggest."""
 
     @property
     def loaded(self) -> list[str]:
@@ -142,6 +146,7 @@ class Rates:
         """Return the rates for another pace. Those that the user has set stay as they are."""
         paced = _rates(self.paths, pace, self.spare_cores, self.given)
         paced = replace(paced, changes=self.changes, takes_arrivals=self.takes_arrivals, lower_load=self.lower_load)
+        paced = replace(paced, lowered_because=self.lowered_because)
         return paced.under(self.load, self.capacity) if self.load else paced
 
     @property
@@ -155,6 +160,14 @@ class Rates:
             load += f"; Locust has {self._users}"
         return " ".join(f"{sentence}." for sentence in (load, *self._reasons()))
 
+    @property
+    def _why_paced(self) -> str:
+        if self.spare_cores is None:
+            return "the servers' spare CPU is unknown"
+        if self.pace > pace_for(self.spare_cores) and self.lowered_because:
+            return self.lowered_because
+        return f"this machine has only {self.spare_cores:g} cores to spare"
+
     def _reasons(self) -> Iterator[str]:
         if self.capacity:
             yield f"The capacity is {self.capacity:.0f} requests a second"
@@ -162,14 +175,10 @@ class Rates:
             yield f"Set in `{RATES}`: {', '.join(self.given)}"
         yield from self.changes
         if self.lower_load and self.arriving and not self.load:
-            yield f"This machine cannot carry the usual {DEFAULT_LOADS[0]:g} requests a second"
+            why = self.lowered_because and f", because {self.lowered_because}"
+            yield f"The load is below the usual {DEFAULT_LOADS[0]:g} requests a second{why}"
         if self.pace != FULL and "pace" not in self.given and not self.changes:
-            why = (
-                "because the servers' spare CPU is unknown"
-                if self.spare_cores is None
-                else f"with {self.spare_cores:g} cores to spare"
-            )
-            yield f"Rates are {_SHARES.get(self.pace, 'lowered')} {why}"
+            yield f"We probe less often, because {self._why_paced}"
         if failed := [path for path, rate in self.paths.items() if rate.cost_ms is None]:
             yield f"The cost of {', '.join(failed)} is unknown, because every attempt failed"
         lowered = [

@@ -49,21 +49,21 @@ def test_a_quiet_machine_keeps_the_usual_rates() -> None:
 @pytest.mark.parametrize(
     ("spare_cores", "why"),
     [
-        (0.9, "with 0.9 cores to spare"),
-        (1.9, "with 1.9 cores to spare"),
+        (0.9, "because this machine has only 0.9 cores to spare"),
+        (1.9, "because this machine has only 1.9 cores to spare"),
         (None, "because the servers' spare CPU is unknown"),
     ],
 )
 def test_busy_cores_and_clusters_get_half_the_load(spare_cores: float | None, why: str) -> None:
     chosen = rates.chosen(USUAL, spare_cores, {})
     assert (factors(chosen), chosen.users) == ({path.path: 2 for path in PATHS}, 1)
-    assert f"Rates are halved {why}." in chosen.summary
+    assert f"We probe less often, {why}." in chosen.summary
 
 
 def test_a_machine_without_spare_cores_gets_a_quarter_of_the_load() -> None:
     chosen = rates.chosen(USUAL, 0.2, {})
     assert {factors(chosen)[path] for path in ("login", "postgresql/fresh", "redis-2/persistent")} == {4}
-    assert "Rates are quartered with 0.2 cores to spare." in chosen.summary
+    assert "We probe less often, because this machine has only 0.2 cores to spare." in chosen.summary
 
 
 def test_a_quarter_spares_patient_paths_and_those_that_could_no_longer_time_an_outage() -> None:
@@ -98,17 +98,34 @@ def test_rates_are_lowered_with_a_reason_and_never_raised(tmp_path: Path) -> Non
 def test_a_run_gets_the_first_load_that_its_machine_carries(spare, settings, carried_at, tried, chosen, monkeypatch):
     seen = []
 
-    def is_carried(_target, load, _progress):
+    def obstacle(_target, load, _progress):
         seen.append((load.pace, load.arriving))
-        return len(seen) == carried_at
+        return "" if len(seen) == carried_at else costs._NO_CPU
 
-    for name, stand_in in {"spare_cores": lambda: spare, "costs": lambda *_: USUAL, "_is_carried": is_carried}.items():
+    found = measured(monkeypatch, spare, obstacle, settings)
+    assert (seen, (found.pace, found.arriving)) == (tried, chosen)
+    assert ("usual 22 requests a second, because this machine is short" in found.summary) == (found.arriving < 22)
+
+
+def measured(monkeypatch, spare, obstacle, settings, took=USUAL):
+    for name, stand_in in {"spare_cores": lambda: spare, "costs": lambda *_: took, "_obstacle": obstacle}.items():
         monkeypatch.setattr(costs, name, stand_in)
     extras = SimpleNamespace(takes_arrivals=bool)
     target = SimpleNamespace(instances=lambda: [1], whereabouts=bool, settings=settings, extras=lambda: extras)
-    found = costs.measured_rates(target, print)
-    assert (seen, (found.pace, found.arriving)) == (tried, chosen)
-    assert ("cannot carry the usual 22" in found.summary) == (found.arriving < 22)
+    return costs.measured_rates(target, print)
+
+
+def test_timeouts_beside_idle_cores_do_not_lower_the_usual_load(monkeypatch):
+    found = measured(monkeypatch, 3, lambda *_: costs._TIMEOUTS, {})
+    assert found.arriving == 22
+    assert "because operations timed out although this machine had idle CPU" in found.summary
+
+
+def test_slow_logins_are_not_blamed_on_the_machine(monkeypatch):
+    found = measured(monkeypatch, 3, lambda *_: "", {}, USUAL | {"login": Cost(200, 400)})
+    assert found.arriving == 10
+    assert "because a login takes over 300 ms" in found.summary
+    assert "machine" not in found.summary
 
 
 def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
