@@ -6,7 +6,6 @@ break its pipe.
 
 from __future__ import annotations
 
-import fcntl
 import os
 import re
 import select
@@ -14,12 +13,10 @@ import shlex
 import shutil
 import signal
 import subprocess
-import termios
 import threading
 import time
-import tty
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from math import inf
 from pathlib import Path
 from types import FrameType
@@ -27,6 +24,7 @@ from types import FrameType
 from chaosblink import environment
 from chaosblink.instances import PlatformError
 from chaosblink.maintenance import mailbox
+from chaosblink.maintenance._terminal import Terminal
 from chaosblink.maintenance.output import Lines, Transcript
 from chaosblink.platforms.holding import HOLDER
 from chaosblink.waiting import until
@@ -72,7 +70,7 @@ class Command:
         usual = signal.getsignal(signal.SIGINT)
 
         def interrupt(number: int, frame: FrameType | None) -> None:
-            if callable(usual) and not self._runs:  # the terminal sends Ctrl-C to the command too, and it decides
+            if callable(usual) and not self._runs:  # Ctrl-C reaches the command, and it decides
                 usual(number, frame)
 
         if callable(usual):
@@ -108,12 +106,19 @@ class Command:
         """Run the command, and return how it failed and when it ended."""
         # With HOLDER, the command may use our own commands, such as `switchover`, on the platform that the run holds.
         variables = environment.CALLERS | {name: os.environ[name] for name in (HOLDER,) if name in os.environ}
-        with ExitStack() as copies:
+        with ExitStack() as kept, ExitStack() as copies:
             try:
                 with ExitStack() as handed_on:
                     streams = [1] if os.path.sameopenfile(1, 2) else [1, 2]  # one pipe keeps the lines in order
-                    tapped = [_tap(stream, handed_on, copies) for stream in streams]
-                    process = subprocess.Popen(self._words, env=variables, stdout=tapped[0][0], stderr=tapped[-1][0])
+                    real = next(filter(os.isatty, streams), None)
+                    terminal = kept.enter_context(closing(Terminal(real))) if real else None
+                    tapped = [_tap(each, terminal if each == real else None, handed_on, copies) for each in streams]
+                    out, err = tapped[0][0], tapped[-1][0]
+                    if terminal:
+                        process = terminal.start(self._words, variables, out, err)
+                        kept.enter_context(terminal.attached(process))
+                    else:
+                        process = subprocess.Popen(self._words, env=variables, stdout=out, stderr=err)
             except OSError as error:
                 return f"could not be started: {error.strerror}", time.monotonic_ns()
             self.started, ended = True, 0
@@ -140,16 +145,13 @@ class Command:
         return ended
 
 
-def _tap(stream: int, handed_on: ExitStack, copies: ExitStack) -> tuple[int, int]:
+def _tap(stream: int, terminal: Terminal | None, handed_on: ExitStack, copies: ExitStack) -> tuple[int, int]:
     """Return a descriptor that leads to one of our streams, and one from which a copy of its data can be read."""
-    source, inlet = os.openpty() if os.isatty(stream) else os.pipe()
+    source, inlet = (os.dup(terminal.master), terminal.slave) if terminal else os.pipe()
     copy, copy_inlet = os.pipe()
     copies.callback(os.close, copy)
     for descriptor in (source, inlet, copy_inlet):
         handed_on.callback(os.close, descriptor)
-    if os.isatty(inlet):
-        tty.setraw(inlet)  # the user's terminal translates the line ends
-        fcntl.ioctl(inlet, termios.TIOCSWINSZ, fcntl.ioctl(stream, termios.TIOCGWINSZ, bytes(8)))
     tee = subprocess.Popen(
         ["sh", "-c", _TEE, "sh", str(copy_inlet)],
         stdin=source,

@@ -18,17 +18,19 @@ BURST, PER_SECOND, LAST = 500, 2, 20
 """The lines that are recorded at once, then each second, and in any case at the end."""
 _ESCAPES = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*|[ -/]*[0-~])|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 _KEY_BORDER = re.compile(rb"-----(BEGIN|END) [A-Z ]*PRIVATE KEY")
+_FULL_SCREEN = re.compile(rb"(\x1b\[\?(?:47|1047|1049)h).*?(\x1b\[\?(?:47|1047|1049)l|\Z)", re.DOTALL)
+"""What an editor or a pager shows on the terminal's alternate screen, which may be a file of secrets."""
 
 
 class Lines:
-    """Splits one stream into lines, and drops those of private keys."""
+    """Splits one stream into lines, and drops those of private keys and of full-screen programs."""
 
     def __init__(self) -> None:
         self._rest, self._in_key = b"", False
 
     def feed(self, data: bytes) -> list[bytes]:
         """Return the lines that this data completes."""
-        *lines, rest = (self._rest + data).split(b"\n")
+        *lines, rest = _FULL_SCREEN.sub(_hidden, self._rest + data).split(b"\n")
         self._rest = rest[-LONGEST - 2 :]
         return [kept for line in lines if (kept := self._kept(line)).strip()]
 
@@ -38,6 +40,11 @@ class Lines:
             return LEFT_OUT.encode() if b"BEGIN" in borders else b""
         line = b"" if self._in_key else line.rstrip(b"\r").rpartition(b"\r")[2]  # a progress bar's last state
         return line if len(line) <= LONGEST else b"[a long line is left out]"
+
+
+def _hidden(screen: re.Match[bytes]) -> bytes:
+    """Drop a screen. While it is open, keep its start, and what may be the beginning of its end."""
+    return b"" if screen[2] else screen[1] + screen[0].removeprefix(screen[1])[-7:].replace(b"\n", b" ")
 
 
 class Transcript:

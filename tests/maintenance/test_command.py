@@ -63,7 +63,7 @@ def test_a_prompt_shows_at_once_on_a_terminal(tmp_path):
         assert terminal.read(100) == b"sure? "
         terminal.write(b"yes\n")
         assert run.wait(60) == 0
-    assert sent(tmp_path, "line") == ["sure? yes"]
+    assert sent(tmp_path, "line") == ["sure? yes", "yes"]
 
 
 @pytest.mark.parametrize("killed", [True, False])
@@ -102,6 +102,15 @@ def test_lines_are_plain_and_hold_no_private_key(tmp_path):
     for data in (b"\x1b[32mok\x1b[0m\r\n1%\r100%\n\xff\n", *key, b"x" * 9000, b"\nend\n"):
         transcript.add(lines.feed(data))
     assert sent(tmp_path, "line") == ["ok", "100%", "\ufffd", "[left out]", "[a long line is left out]", "end"]
+
+
+@pytest.mark.parametrize("size", [1, 5, 100])
+def test_an_editors_screen_is_not_recorded(size):
+    lines, data = output.Lines(), b"before\n\x1b[?1049htiger\r\nlily\n\x1b[?1049lafter\n\x1b[?47hrose\n"
+    assert [line for at in range(0, len(data), size) for line in lines.feed(data[at : at + size])] == [
+        b"before",
+        b"after",
+    ]
 
 
 def test_a_flood_keeps_its_beginning_and_its_end(tmp_path):
