@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable, Iterator
 from datetime import datetime
@@ -117,6 +118,12 @@ def sign(
     metavar="N",
     help="Require N rounds of each expected experiment, or else of all.",
 )
+@click.option(
+    "--load",
+    type=click.IntRange(1),
+    metavar="N",
+    help="Require at least N requests a second in each expected experiment, or else in all.",
+)
 @clear_errors
 def verify(
     run: Path,
@@ -125,6 +132,7 @@ def verify(
     subject: str | None = None,
     expect: tuple[str, ...] = (),
     rounds: int | None = None,
+    load: int | None = None,
 ) -> None:
     """Check a run's signature, and list every file that was changed, added or removed since.
 
@@ -163,6 +171,7 @@ def verify(
     }
     found = [text for text, applies in objections.items() if applies]
     found += _unmet(scope or signature.Scope([], {}, {}), subject, expect, rounds)
+    found += _too_light(scope or signature.Scope([], {}, {}), expect, load) if load else ()
     unchanged = "BASELINE ONLY: decision and figures are as signed" if absent else "UNCHANGED since it was signed"
     _print(*found or [unchanged], *_differences(differences))
     if absent:
@@ -205,6 +214,19 @@ def _unmet(scope: Scope, subject: str | None, expected: tuple[str, ...], rounds:
     for name, count in scope.rounds.items():
         if rounds and count < rounds and (name in expected or not expected):
             yield f"TOO FEW ROUNDS: {name} has {count} of {rounds}"
+
+
+def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[str]:
+    """Yield a line for each experiment that had a round with fewer requests a second."""
+    loads = {name: said for name, said in scope.loads.items() if name in expected} or scope.loads
+    if not loads:
+        yield "TOO LITTLE LOAD: the signature names none"
+    for name, said in loads.items():
+        lowest = min(map(float, re.findall(r"([0-9.]+) (?:requests|probes) a second", said)), default=0)
+        if lowest < least:
+            yield f"TOO LITTLE LOAD: {name} had {lowest:g} of {least} requests a second"
+        elif name in scope.unproven_loads:
+            yield f"TOO LITTLE LOAD: the recording of {name} does not show that its load was sent"
 
 
 def _waivers(decision: Decision) -> Iterator[str]:

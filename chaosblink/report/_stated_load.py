@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from typing import Any
 
-from chaosblink.history import OWN_LOAD, OWN_PATH, store_of
+from chaosblink.history import LOCUST, OWN_LOAD, OWN_PATH, store_of
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.canvas import is_number
 from chaosblink.report.offered import stated
 
 
-def of_run(rounds: Sequence[tuple[Round, Counter[str]]]) -> str:
-    """Return the load of these rounds and their people, with the faults and the paths for which it holds."""
+def of_run(rounds: Sequence[tuple[Round, Counter[str]]], achieved: Sequence[Mapping[str, float]] = ()) -> str:
+    """Return the load of these rounds and their people, where it holds, and what each round really `sent`."""
     by_load: dict[str, list[tuple[Round, Counter[str]]]] = {}
     for recorded, counts in rounds:
         by_load.setdefault(str(recorded.settings.get("load") or ""), []).append((recorded, counts))
@@ -22,7 +23,25 @@ def of_run(rounds: Sequence[tuple[Round, Counter[str]]]) -> str:
         mine = [recorded for recorded, _ in alike]
         where = f" in {names(list(dict.fromkeys(each.experiment for each in mine)))}" if len(by_load) > 1 else ""
         said += [stated([load and load + where], [counts for _, counts in alike]), _of_paths(mine) if load else ""]
-    return " ".join(filter(None, said))
+    return " ".join(filter(None, [*said, _really_sent(achieved)]))
+
+
+def sent(recorded: Round) -> dict[str, float]:
+    """Return the requests a second of Locust, of the user's paths together, and of the user's locustfile."""
+    found: dict[str, float] = {}
+    for path, client in recorded.clients.items():
+        source = "to your paths" if path.startswith(OWN_PATH) else ""
+        source = {LOCUST: "by Locust", OWN_LOAD: "by your locustfile"}.get(path, source)
+        starts = [op.start for op in client.operations if not op.reason.startswith("not-sent")]
+        if source and starts and starts[-1] > starts[0]:
+            found[source] = found.get(source, 0) + (len(starts) - 1) / (starts[-1] - starts[0]) * 1e9
+    return found
+
+
+def _really_sent(rounds: Sequence[Mapping[str, float]]) -> str:
+    sources = dict.fromkeys(source for each in rounds for source in each)
+    parts = [f"{_between([each[source] for each in rounds if source in each])} {source}" for source in sources]
+    return f"Requests really sent each second: {', '.join(parts)}." if parts else ""
 
 
 def _of_paths(rounds: Sequence[Round]) -> str:
@@ -57,3 +76,14 @@ def _intervals(recorded: Round) -> dict[str, float]:
     paths = recorded.settings.get("paths")
     found = {path: each.get("interval_ms") for path, each in paths.items()} if isinstance(paths, Mapping) else {}
     return {path: ms for path, ms in found.items() if is_number(ms) and ms and path != OWN_LOAD}
+
+
+def lowest(parts: Sequence[Mapping[str, Any]]) -> float | None:
+    """Return the stated requests or probes a second in the lightest of these run.json files; None if none has rates."""
+    every = [part["rates"] for part in parts if isinstance(part.get("rates"), dict)]
+    return min((each.get("offered") or _probes(each.get("paths") or {}) for each in every), default=None)
+
+
+def _probes(paths: Mapping[str, Any]) -> float:
+    loaded = (path.get("interval_ms") for name, path in paths.items() if name == "login" or name.startswith(OWN_PATH))
+    return round(sum(1000 / float(ms) for ms in loaded if ms), 1)

@@ -19,7 +19,7 @@ from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import judge
-from chaosblink.report import circumstances, comparison_view
+from chaosblink.report import _stated_load, circumstances, comparison_view
 from chaosblink.report.circumstances import NOT_WORSE, Failure
 from chaosblink.report.conditions import load, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
@@ -58,6 +58,7 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         logins_through=summary.logins_through,
         rates=load(run),
         subject=summary.subject,
+        offered=_stated_load.lowest(parts),
         capacity=_median(part["rates"].get("capacity") for part in parts if isinstance(part.get("rates"), dict)),
     )
 
@@ -193,6 +194,8 @@ def check_comparable(compared: Comparison) -> None:
 
 def _why_not(compared: Comparison) -> str:
     step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
+    if compared.obstacle.startswith("load: "):
+        step = "set the baseline's load with --load or `rates`"
     return f"cannot compare: {compared.obstacle}; {step}"
 
 

@@ -16,11 +16,13 @@ from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report.outcome import JUDGED, Outcome, decide
 from chaosblink.report.outcome import key as _key
 from chaosblink.report.publish import mirror, render
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, UNKNOWN, Row, read_rows, word_of
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Row, read_rows, word_of
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import SIGNATURE, SPECIAL, STATEMENT, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Scope, Statement
 
+_LOAD_IS_SENT = "recording-counts"
+"""The promise that is kept only if the stated load was sent."""
 LONGEST = 300
 """The most characters in a name, a note or a reason, which must fit into the box on the first page."""
 
@@ -76,7 +78,8 @@ def _scope(rows: list[Row]) -> Scope:
         if (reasons := without.get(word_of(row))) is not None:
             reasons.setdefault(row["why"] or "no reason was given", []).append(_key(row))
     ran = {row["experiment"] for row in rows if row["experiment"] and word_of(row) not in (NOT_RUN, UNKNOWN)}
-    return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED])
+    proven = {row["experiment"] for row in rows if row["promise"] == _LOAD_IS_SENT and word_of(row) == PASS}
+    return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
 
 
 def completed(scope: Scope, folder: Path) -> Scope:

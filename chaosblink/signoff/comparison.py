@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from statistics import median
@@ -17,6 +18,8 @@ LEAST_SHARE, LEAST_MS = 0.1, 250.0
 """A change counts from 10 % of the old median and, for times, from 250 ms: the interval of the stock clients."""
 COLLAPSED = 0.5
 """A capacity is worse at this share of the old one. A run measures it once, so a smaller change may be chance."""
+_LIGHTER = 0.75
+"""Below this share of the old load, a run is an easier test, and cannot show that nothing is worse."""
 SATURATED = 0.5
 """Times are not compared if other programs used more than this share of the machine in the median round."""
 QUEUEING = 2
@@ -139,7 +142,7 @@ def compare(old: Snapshot, new: Snapshot) -> Comparison:
     }
     greater = holm({key: test.p_greater for key, test in tests.items()})
     less = holm({key: test.p_less for key, test in tests.items()})
-    changes = list(_capacity(old, new))
+    changes = [*_capacity(old, new), *_lighter(old, new)]
     for key, (was, now) in pairs.items():
         change = _by_verdicts(key, was, now)
         if was and now and (test := tests.get(key)):
@@ -172,6 +175,23 @@ def _capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:
         yield Change("capacity", UNCLEAR, was, now, f"it fell, but work took {slower:.2f} times as long in the new run")
     else:
         yield Change("capacity", WORSE, was, now, "the capacity has collapsed")
+
+
+def _lighter(old: Snapshot, new: Snapshot) -> Iterator[Change]:
+    """Yield a clear fall of the load, whether the user, the machine or a slower release has caused it."""
+    before, after = _offered(old), _offered(new)
+    if before and after is not None and after < _LIGHTER * before:
+        was, now = (Figure("", "Requests a second", "", None, "pass", [load], False) for load in (before, after))
+        why = f"the new run was an easier test, with {after:g} instead of {before:g} requests a second"
+        yield Change("load", UNCLEAR, was, now, why)
+
+
+def _offered(run: Snapshot) -> float | None:
+    if run.offered is not None:
+        return run.offered
+    said = re.findall(r"([0-9.]+) (requests|%)", run.rates.get("Locust users", ""))
+    loads = (float(number) * ((run.capacity or 0) / 100 if unit == "%" else 1) for number, unit in said)
+    return min((round(load, 1) for load in loads if load), default=None)
 
 
 def _refusal(old: Snapshot, new: Snapshot) -> str:

@@ -55,6 +55,8 @@ class Scope:
     """How many planned rounds of each experiment came to their end."""
     loads: dict[str, str] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
+    unproven_loads: list[str] = field(default_factory=list)
+    """The experiments whose recording does not show that their load was sent."""
 
 
 @dataclass(frozen=True, slots=True)

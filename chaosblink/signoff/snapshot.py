@@ -77,6 +77,8 @@ class Snapshot:
     """The commit or version that was tested; `commit` is that of BlinkChaos."""
     capacity: float | None = None
     """The requests a second that the platform served without a fault, if the run measured that."""
+    offered: float | None = None
+    """The stated load in requests a second; releases before 0.5.0 have it only in the words of `rates`."""
 
     @property
     def word(self) -> str:

@@ -226,3 +226,18 @@ def test_a_search_is_worse_with_a_collapsed_capacity_or_newly_lost_data(capacity
     assert said in told[-1]
     assert worse == (said != "No difference")
     assert not highest_load.compared(new, new)[1]
+
+
+@pytest.mark.parametrize(
+    "stored",
+    [
+        {"offered": 22},
+        {"rates": {"Locust users": "arriving with 22 requests a second"}},
+        {"rates": {"Locust users": "arriving with about 50 % of the capacity"}, "capacity": 44},
+    ],
+)
+@pytest.mark.parametrize(("now", "easier"), [(44, False), (17, False), (16, True), (0, True)])
+def test_a_clearly_lower_load_fails_the_comparison(stored, now, easier):
+    compared = compare(replace(run(SOUND), **stored), replace(run(SOUND), offered=now))
+    assert bool(compared.obstacle) == easier
+    assert (f"{now} instead of 22 requests a second" in "".join(lines(compared))) == easier
