@@ -51,6 +51,7 @@ ENTRY: Schema = {
         "bound": AMOUNT,
         "in_cluster": AMOUNT,
         "on_hosts": AMOUNT,
+        "needs_set": {"type": ["integer", "null"], "minimum": 1, "description": "the number of a set, as in 1"},
         **dict.fromkeys(("case_name", "case_name_in_cluster"), OPTIONAL),
         "arguments": {"type": "object", "description": "the checker's arguments, as in {paths: [login]}"},
     },
@@ -86,6 +87,8 @@ class Promise:
     """The name on Kubernetes, None where it is `case_name`."""
     on_hosts: float | None = None
     """The bound on containers, machines and processes, None where it is the same."""
+    needs_set: int | None = None
+    """The set of servers that it is about. A round that hits another set can break it, but not keep it."""
 
     def on(self, target: str) -> Promise:
         """Return the promise with the bound of a run's target, which also appears in its sentence."""

@@ -14,6 +14,7 @@ from chaosblink import text_files
 from chaosblink.judgement import not_timed, own_making, own_tests, slowness, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers._sent_load import shortfall, states_its_rate
 from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.failover import unreplaced_ms
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, unknown
@@ -71,7 +72,7 @@ class _Checked:
     outline: Round
     findings: dict[str, Finding]
     blind_spots: dict[str, str]
-    """For each promise that could have been broken unseen, how our clients stood still."""
+    """For each promise that could have been broken unseen, how our clients stood still or sent too little."""
 
 
 def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | None = None) -> list[Verdict]:
@@ -131,13 +132,27 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
 
 
 def _checked(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> _Checked:
-    findings, blind_spots = {}, {}
+    findings, blind_spots, too_light = {}, {}, _too_light(recorded)
     for promise in promises:
         bounded = replace(promise, bound=_bound(recorded, promise))
         findings[promise.id] = _finding(recorded, bounded, allowed)
         if why := not_timed.blind_spot(recorded, bounded, findings[promise.id]):
             blind_spots[promise.id] = why
+        elif too_light and _rests_on_load(promise, findings[promise.id], too_light):
+            blind_spots[promise.id] = too_light
     return _Checked(outline(recorded), findings, blind_spots)
+
+
+def _too_light(recorded: Round) -> str:
+    try:
+        return shortfall(recorded)
+    except (AttributeError, KeyError, TypeError, ValueError):  # the checkers report a file in an unexpected format
+        return ""
+
+
+def _rests_on_load(promise: Promise, found: Finding, too_light: str) -> bool:
+    """Return whether a finding is a good time under too little load, or the objection to that load."""
+    return checker(promise.checker).TIMING if found.verdict == "pass" else found.why == too_light
 
 
 def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
@@ -252,6 +267,9 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
     judged, not_counted = _counted(checked, promise)
     word: Word = min((finding.verdict for _, finding in judged), key=WORST_FIRST.index, default="unknown")
     deciding = [each for each in judged if each[1].verdict == word]
+    if word == "pass" and not (deciding := [each for each in deciding if _hits_its_set(each[0], promise)]):
+        why = f"it is about set {promise.needs_set}, which no round hit: run more rounds, or leave out --seed"
+        word, deciding = "not run", [(judged[0][0], Finding("not run", None, why))]
     worst = sorted(deciding, key=lambda each: each[1].measured or 0, reverse=True)[:1]
     reasons = [
         f"round {recorded.number}: {finding.why}" for recorded, finding in (worst if word == "pass" else deciding)
@@ -279,11 +297,17 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
     )
 
 
+def _hits_its_set(recorded: Round, promise: Promise) -> bool:
+    """Return false if the fault was confined to another set than the one that the promise is about."""
+    confined = "@" in recorded.settings.get("selector", "") and states_its_rate(recorded)
+    return not (promise.needs_set and confined) or recorded.set_number == str(promise.needs_set)
+
+
 def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
     """Return the findings that count, and the reason for each round that does not count, by its number.
 
-    If our clients stood still and could have missed a breach, the retry counts instead. If no attempt at a round
-    counts, the last attempt is not timed. All other findings count.
+    If our clients stood still or sent too little, and could have missed a breach, the retry counts instead. If no
+    attempt at a round counts, the last attempt is at best not timed. All other findings count.
     """
     judged, not_counted, timed = [], {}, set()
     last_try = {each.outline.repeats or each.outline.number: each for each in checked}
@@ -294,7 +318,8 @@ def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[
             judged.append((recorded, finding))
             timed.add(planned)
         elif each is last_try[planned] and planned not in timed:
-            judged.append((recorded, Finding("not timed", finding.measured, stood_still)))
+            untimed = Finding("not timed", finding.measured, stood_still)
+            judged.append((recorded, untimed if finding.verdict == "pass" else finding))
         else:
             not_counted[str(recorded.number)] = stood_still
     return judged, not_counted
@@ -326,7 +351,7 @@ def still_disturbed(run: Run) -> list[int]:
     [experiment] = run.experiments
     timed = [each for each in _about(run, experiment, promise_file.of_run(run.folder)) if checker(each.checker).TIMING]
     last_try = {
-        each.repeats or each.number: disturbance(each) and _checked(each, timed, {}).blind_spots
+        each.repeats or each.number: _too_light(each) or (disturbance(each) and _checked(each, timed, {}).blind_spots)
         for each in experiment.rounds
     }
     return [number for number, blind in last_try.items() if blind]

@@ -20,6 +20,7 @@ from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
 from chaosblink.report._maintenance import Watched, watched
+from chaosblink.report._stated_load import sent
 from chaosblink.report.evidence import Evidence, evidence
 from chaosblink.report.offered import people
 from chaosblink.report.recovery import Blame, Course, blame, course, has_leader
@@ -89,6 +90,8 @@ class RoundFigures:
     people: Counter[str] = field(default_factory=Counter)
     """Locust's arriving people, by what became of them."""
     maintenance: Watched | None = None
+    sent: dict[str, float] = field(default_factory=dict)
+    """The requests a second that each source of load really sent."""
 
     @property
     def name(self) -> str:
@@ -213,6 +216,7 @@ def figures(recorded: Round) -> RoundFigures:
         evidence(recorded, way_back),
         Counter() if t0 is None else people(recorded),
         maintenance=maintenance,
+        sent=sent(recorded),
     )
 
 

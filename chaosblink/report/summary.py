@@ -127,7 +127,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         rates=conditions.rates(run),
-        load=_stated_load.of_run([(one.recorded, one.people) for one in every]),
+        load=_stated_load.of_run([(one.recorded, one.people) for one in every], [one.sent for one in every]),
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},

@@ -166,7 +166,7 @@ class Rates:
             return "the servers' spare CPU is unknown"
         if self.pace > pace_for(self.spare_cores) and self.lowered_because:
             return self.lowered_because
-        return f"this machine has only {self.spare_cores:g} cores to spare"
+        return "this machine has little CPU to spare"
 
     def _reasons(self) -> Iterator[str]:
         if self.capacity:

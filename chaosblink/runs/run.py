@@ -11,6 +11,7 @@ from pathlib import Path
 import click
 
 from chaosblink import plugins
+from chaosblink.clients.locust import USERS
 from chaosblink.history import read_events
 from chaosblink.injection.driver import rollback
 from chaosblink.judgement import own_tests, promises, reruns, verdicts
@@ -38,7 +39,7 @@ from chaosblink.runs.false_start import FalseStart, set_aside
 from chaosblink.runs.options import Options
 from chaosblink.runs.plan import PlannedRound
 from chaosblink.runs.round import run_rounds, write_round
-from chaosblink.runs.streams import Interlude
+from chaosblink.runs.streams import Interlude, own_locustfile
 from chaosblink.runs.watch import Unwell
 from chaosblink.waiting import Timeout
 
@@ -243,7 +244,7 @@ class Session:
         return self._recordings[name]
 
     def _run(self, chosen: Experiment, planned: list[PlannedRound]) -> None:
-        """Run the rounds. Retry a round up to twice if our clients stood still and could have missed a breach."""
+        """Run the rounds. Retry a round up to twice if our clients fell behind and could have missed a breach."""
         due = planned
         for _ in range(1 + (self._repeats if chosen.sees_recovery else 0)):
             try:
@@ -332,4 +333,6 @@ def _rates(target: Target, folder: Path | None, progress: Progress, load: str | 
         most = capacity.measured(target, progress) if is_share else None
         found = found.under(rates.share_of(most, number) if most else number, most)
     progress(found.summary)
+    if load is not None and own_locustfile():
+        progress(f"warning: --load does not apply to your locustfile, which keeps its {USERS} users")
     return found

@@ -49,8 +49,8 @@ def test_a_quiet_machine_keeps_the_usual_rates() -> None:
 @pytest.mark.parametrize(
     ("spare_cores", "why"),
     [
-        (0.9, "because this machine has only 0.9 cores to spare"),
-        (1.9, "because this machine has only 1.9 cores to spare"),
+        (0.9, "because this machine has little CPU to spare"),
+        (1.9, "because this machine has little CPU to spare"),
         (None, "because the servers' spare CPU is unknown"),
     ],
 )
@@ -63,7 +63,7 @@ def test_busy_cores_and_clusters_get_half_the_load(spare_cores: float | None, wh
 def test_a_machine_without_spare_cores_gets_a_quarter_of_the_load() -> None:
     chosen = rates.chosen(USUAL, 0.2, {})
     assert {factors(chosen)[path] for path in ("login", "postgresql/fresh", "redis-2/persistent")} == {4}
-    assert "We probe less often, because this machine has only 0.2 cores to spare." in chosen.summary
+    assert "We probe less often, because this machine has little CPU to spare." in chosen.summary
 
 
 def test_a_quarter_spares_patient_paths_and_those_that_could_no_longer_time_an_outage() -> None:

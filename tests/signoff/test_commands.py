@@ -306,8 +306,21 @@ def test_a_pipeline_can_demand_the_subject_the_experiments_and_their_rounds(runs
     assert "names none" in call(1, "verify", runs / "signed", "--subject", commit)
     assert "NOT TESTED" in call(1, "verify", run, "--expect", "redis-master-kill")
     assert "has 1 of 3" in call(1, "verify", run, "--rounds", 3)
+    call(0, "verify", run, "--load", 22)
+    assert "had 22 of 23 requests a second" in call(1, "verify", run, "--load", 23)
+    assert "TOO LITTLE LOAD" in call(1, "verify", runs / "signed", "--load", 1)
     assert "is empty" in call(2, "verify", run, "--subject", "")
     assert "differ in subject" in call(2, "combine", run, runs / "signed", "--into", runs / "all")
+
+
+def test_a_waiver_does_not_prove_a_load_that_was_not_sent(runs, keys):
+    run, stated = runs / "later", {"load": "900 requests a second", "locust_rate": 900}
+    edit(run / EXPERIMENT / "round-01/round.json", lambda facts: facts.update(stated))
+    call(1, "report", run)
+    amiss = [row["promise"] for row in json.loads((run / "verdicts.json").read_text()) if row["verdict"] != "pass"]
+    waivers = [word for name in amiss for word in ("--waive", name, "2999-01-01", "accepted")]
+    call(0, "sign", run, "--key", keys / "own", *waivers)
+    assert "does not show that its load was sent" in call(1, "verify", run, "--load", 900)
 
 
 @pytest.mark.long

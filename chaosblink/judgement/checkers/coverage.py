@@ -8,6 +8,7 @@ from math import inf
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
+from chaosblink.judgement.checkers._sent_load import shortfall
 from chaosblink.judgement.checkers.clients import SPARSE_MS, Client
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import Round
@@ -101,13 +102,13 @@ def silent(recorded: Round, client: Client) -> str:
 
 
 def without_load(recorded: Round) -> str:
-    """Return why the round was not under load until its end; empty if it was."""
+    """Return why the round was not under its stated load until its end; empty if it was."""
     if recorded.load is None:  # rounds of early releases do not say whether the file must exist
         return "the load generator's logins.jsonl is missing" if recorded.settings.get("under_load") else ""
     served = [request["end"] for request in recorded.load if request["ok"]]
     if not served or not min(served) < recorded.hit_at < max(served):
         return "the load generator had no successful request before the fault, or none after it"
-    return silent(recorded, recorded.clients[LOCUST])
+    return silent(recorded, recorded.clients[LOCUST]) or shortfall(recorded)
 
 
 LATE_TICK_MS = 250.0

@@ -44,6 +44,7 @@ class RoundFacts(TypedDict, total=False):
     patient_paths: list[str]
     under_load: bool
     load: str
+    locust_rate: float  # the requests a second that Locust must send; 0 if its users wait for each answer
     pace: int
     logins: str
     machine_watched: bool  # rounds without it are judged by the rule of their own release

@@ -1,0 +1,57 @@
+"""Was the stated load really sent? Requests that the platform itself held back are not missed."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from chaosblink.history import LOCUST
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.windows import Span, covered, joined
+
+LOCUST_RATE: Final = "locust_rate"
+LEAST_SHARE = 0.8
+"""A round counts if Locust sent this share of its load."""
+WAITS_NS = 1_000_000_000
+"""A request that takes longer holds back the rest of its visit."""
+VISIT_NS = 3_000_000_000
+"""How long a visit lasts. The load needs as long to reach its rate, at its start and after an outage."""
+
+
+def states_its_rate(recorded: Round) -> bool:
+    """Return false for a round from before release 0.5.0, which is not judged by the later rules about load."""
+    return LOCUST_RATE in recorded.settings
+
+
+def shortfall(recorded: Round) -> str:
+    """Say how much of its load Locust sent if that was too little; otherwise return nothing."""
+    if not (rate := recorded.settings.get(LOCUST_RATE)) or LOCUST not in recorded.clients:
+        return ""
+    if not recorded.arrivals:
+        return "Locust recorded no arriving people, so its load is not proven"
+    share = min(_share_of_people(recorded), _share_of_requests(recorded, rate))
+    if share >= LEAST_SHARE:
+        return ""
+    return (
+        f"Locust sent only {int(100 * share)} % of its {round(rate, 1):g} requests a second "
+        f"({100 * LEAST_SHARE:g} % needed): give it more CPU, or choose a lower --load"
+    )
+
+
+def _share_of_people(recorded: Round) -> float:
+    """Return the share of visits that Locust was ready to start. People arrive during an outage too."""
+    return sum(person.outcome != "behind" for person in recorded.arrivals) / len(recorded.arrivals)
+
+
+def _share_of_requests(recorded: Round, rate: float) -> float:
+    """Return the requests sent, as a share of those that were due while the platform answered."""
+    requests = recorded.clients[LOCUST].operations
+    start, end = requests[0].start + VISIT_NS, requests[-1].start
+    due = rate * (end - start - covered(_held_back(recorded), start, end)) / 1e9
+    return len(requests) / due if due > 0 else 1.0
+
+
+def _held_back(recorded: Round) -> list[Span]:
+    requests = recorded.clients[LOCUST].operations
+    spans = [(op.start, op.end) for op in requests if op.outcome != "ok" or op.end - op.start > WAITS_NS]
+    spans += [(each.due, each.end) for each in recorded.arrivals if each.tries > 1 or each.outcome == "crowded"]
+    return joined((start, end + VISIT_NS) for start, end in spans)
