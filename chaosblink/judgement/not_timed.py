@@ -1,35 +1,32 @@
-"""Judges a late time by what the machine did meanwhile (docs/measuring.md).
-
-within its bound                                    kept, on any machine
-up to twice its bound, while the machine was slow   not timed
-later, while a slow machine had no idle CPU         not timed, and the machine is too small
-any other late time                                 broken
-"""
+"""Judges a late time by what the machine did meanwhile: reads the round, applies `_late_rules`, and says why."""
 
 from __future__ import annotations
 
-import sys
-from collections.abc import Callable
 from dataclasses import replace
 from math import inf
 
-from chaosblink.history import Operation, store_of
+from chaosblink.judgement import _allowance, _late_rules
+from chaosblink.judgement._allowance import PROMPT_MS as PROMPT_MS
+from chaosblink.judgement._allowance import TIMEOUTS_NS as TIMEOUTS_NS
+from chaosblink.judgement._allowance import Check as Check
+from chaosblink.judgement._allowance import only_late as only_late
+from chaosblink.judgement._late_rules import Rule, Timing
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
-from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.judgement.checkers.windows import LONGEST_NS, SHORTEST_NS, Span, covered, joined, overlap
+from chaosblink.judgement.checkers.windows import covered
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.slowness import MOST_LATE, TOO_SMALL, Slowness, extended, slow_stretches, starved, untimed
+from chaosblink.judgement.slowness import TOO_SMALL, Slowness, starved
 
-Check = Callable[[Round, float | None], Finding]
-"""Judges a round by one promise, with another bound."""
-PROMPT_MS = 1000.0
-"""An error is prompt if it comes sooner than this, and within half of its path's limit."""
-TIMEOUTS_NS = 10_000_000_000
-"""Where no operation may fail, a slow machine excuses a client's timeouts if together they last at most this long."""
+_WHY = {
+    Rule.WITHIN_ALLOWANCE: "{found}; {machine}",
+    Rule.ALLOWANCE_UNPROVEN: "{found}; {machine}, and {again}",
+    Rule.MACHINE_TOO_SMALL: "{found}; " + TOO_SMALL,
+    Rule.BEYOND_ALLOWANCE: "{found}; {machine}, which does not explain it",
+}
+"""The other rules leave a finding as it is."""
 
 
 def about_data(name: str) -> bool:
@@ -39,30 +36,33 @@ def about_data(name: str) -> bool:
 
 def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check) -> Finding:
     """Return a finding as not timed if a slow machine explains it, and otherwise as it is."""
+    timing, again = _read(recorded, promise, found, check)
+    rule, verdict = _late_rules.decide(timing)
+    if rule not in _WHY:
+        return found
+    why = _WHY[rule].format(found=found.why, machine=_evidence(recorded), again=again.why)
+    if verdict == found.verdict:
+        return replace(found, why=why)
+    return Finding(verdict, found.measured, why, too_small=rule is Rule.MACHINE_TOO_SMALL)
+
+
+def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tuple[Timing, Finding]:
+    """Return the facts for the rules, and the finding with a slow machine's allowance."""
     judge = checker(promise.checker)
     if found.verdict not in ("fail", "unknown") or about_data(promise.checker) or recorded.lacks(T0, *judge.NEEDS):
-        return found
-    late = _late_time(recorded, judge.kind, found)
-    if not late or not (evidence := _evidence(recorded)):
-        return found
-    again = _with_allowance(recorded, promise, found, check, late)
-    if again.verdict in ("pass", "not timed"):
-        return Finding("not timed", found.measured, f"{found.why}; {evidence}")
-    if found.verdict == "unknown":
-        return found
-    if again.verdict == "unknown":
-        return Finding("unknown", found.measured, f"{found.why}; {evidence}, and {again.why}")
-    if judge.kind is not Kind.LEADER_CHANGES and starved(recorded, late) and only_late(recorded, promise, check):
-        return Finding("not timed", found.measured, f"{found.why}; {TOO_SMALL}", too_small=True)
-    return replace(found, why=f"{found.why}; {evidence}, which does not explain it")
-
-
-def only_late(recorded: Round, promise: Promise, check: Check) -> bool:
-    """Return whether a broken promise would not be broken with unlimited time."""
-    punctual = _without_timeouts(recorded, [(0, sys.maxsize)], inf)
-    if (judge := checker(promise.checker)).kind is Kind.LATENCY:
-        return judge.check(punctual, promise.bound, margin=inf).verdict != "fail"
-    return check(punctual, inf if _bounds_a_time(promise) else promise.bound).verdict != "fail"
+        return Timing(found.verdict), found
+    late = _allowance.late_time(recorded, judge.kind, found)
+    if not late or not _evidence(recorded):
+        return Timing(found.verdict), found
+    again = _allowance.with_allowance(recorded, promise, found, check, late)
+    time_could_help = found.verdict == "fail" and judge.kind is not Kind.LEADER_CHANGES
+    timing = Timing(
+        found.verdict,
+        with_allowance=again.verdict,
+        no_idle_cpu=starved(recorded, late),
+        only_late=time_could_help and only_late(recorded, promise, check),
+    )
+    return timing, again
 
 
 def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:
@@ -71,54 +71,9 @@ def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:
     if found.verdict != "pass" or not judge.TIMING or judge.kind is Kind.COMPARISON:
         return ""
     stalled = [milliseconds(covered([each], recorded.t0 or 0, inf)) for each in stalls(recorded)]
-    if promise.bound and _bounds_a_time(promise):
+    if promise.bound and _allowance.bounds_a_time(promise):
         return disturbance(recorded) if (found.measured or 0) + sum(stalled) > promise.bound else ""
     return disturbance(recorded) if max(stalled, default=0) > SPARSE_MS else ""
-
-
-def _bounds_a_time(promise: Promise) -> bool:
-    """Return false for a count, and for a time of 0, which means that no operation may fail."""
-    judge = checker(promise.checker)
-    return bool(promise.bound) and judge.TIMING and judge.kind is not Kind.FAILURES
-
-
-def _late_time(recorded: Round, kind: Kind, found: Finding) -> list[Span]:
-    """Return the time that a finding is about; nothing if the machine's speed has no bearing on it."""
-    t0, end = recorded.hit_at, recorded.events[-1].at
-    match kind:
-        case Kind.OUTAGE | Kind.RECOVERY if found.measured is None:  # service never returned
-            return [(t0, end)]
-        case Kind.OUTAGE | Kind.RECOVERY | Kind.FAILURES | Kind.SERVICE:
-            bad = (op for client in recorded.clients.values() for op in client.operations if op.outcome != "ok")
-            at_least = int((found.measured or 0) * 1e6) if kind is Kind.OUTAGE else 0
-            return joined([(t0, t0 + at_least), *((op.start, op.end) for op in bad)], SHORTEST_NS)
-        case Kind.TIME if found.measured is not None:  # without a figure, it never happened, or two servers led
-            return [(recorded.undone_at or t0, (recorded.reverted or t0) + int(found.measured * 1e6))]
-        case Kind.LEADER_CHANGES:
-            return [(t0, end)]
-        case Kind.LATENCY:
-            lasts = (client.operations[-1].start for client in recorded.clients.values() if client.operations)
-            return joined((last - LONGEST_NS, last) for last in lasts)
-    return []
-
-
-def _with_allowance(recorded: Round, promise: Promise, found: Finding, check: Check, late: list[Span]) -> Finding:
-    """Judge the round again with what a slow machine is allowed: twice the bound, or 10 s of timeouts."""
-    judge, slow = checker(promise.checker), slow_stretches(recorded)
-    factor = MOST_LATE if overlap(slow, late) else 1
-    if judge.kind is Kind.SERVICE:
-        return found
-    if judge.kind is Kind.LEADER_CHANGES:  # a leader that answers too late is replaced too
-        return check(recorded, factor * (promise.bound or 0))
-    if found.verdict == "fail" and promise.bound and _bounds_a_time(promise):
-        allowed = extended(promise.bound, milliseconds(overlap(untimed(recorded), late)))
-        return found if found.measured is None else check(recorded, allowed)
-    if found.measured is None and not recorded.settings.get("normal_again"):
-        return found
-    if judge.kind is Kind.LATENCY:
-        punctual = _without_timeouts(recorded, slow, TIMEOUTS_NS, besides_outage=True)
-        return judge.check(punctual, promise.bound, margin=factor)
-    return check(_without_timeouts(recorded, slow, TIMEOUTS_NS), promise.bound)
 
 
 def _evidence(recorded: Round) -> str:
@@ -130,39 +85,3 @@ def _evidence(recorded: Round) -> str:
     if stalled := sum(end - start for start, end in stalls(recorded)):
         parts.append(f"our clients stood still for {milliseconds(stalled):g} ms")
     return " and ".join(parts)
-
-
-def _without_timeouts(recorded: Round, slow: list[Span], most_ns: float, besides_outage: bool = False) -> Round:
-    """Return the round as if the timeouts in `slow` or in a stall were good, unless a client's last over `most_ns`.
-
-    A prompt error stays bad, unless other operations timed out at that moment. Servers then time out on each other
-    too, and refuse their clients. `besides_outage` leaves out the wait for the failover, which has its own bound.
-    """
-    stalled = stalls(recorded)
-    late: list[Operation] = []
-    prompt: list[Operation] = []
-    for client in recorded.clients.values():
-        half_ns = client.limit_ms * 1e6 / 2
-        bad = [op for op in client.operations if op.outcome != "ok"]
-        bad = [op for op in bad if covered(slow, op.start, op.end + 1) or covered(stalled, op.start, op.end) >= half_ns]
-        if besides_outage and (back := outage_of(client, recorded.hit_at).recovered_at):
-            bad = [op for op in bad if op.end < recorded.hit_at or op.start > back]
-        if sum(end - start for start, end in joined((op.start, op.end) for op in bad)) <= most_ns:
-            for op in bad:
-                (late if op.end - op.start >= min(PROMPT_MS * 1e6, half_ns) else prompt).append(op)
-    return replace(recorded, excused=frozenset(op.id for op in (*late, *_beside(recorded, late, prompt))))
-
-
-def _beside(recorded: Round, late: list[Operation], prompt: list[Operation]) -> list[Operation]:
-    """Return the prompt errors that came while an operation was late.
-
-    Clients of the store under fault wait for its failover on any machine, so that wait excuses no other client.
-    """
-    served_at = {
-        path: next((op.start for op in client.operations if op.outcome == "ok" and op.start > recorded.hit_at), inf)
-        for path, client in recorded.clients.items()
-        if store_of(path) == recorded.store
-    }
-    unexpected = [op for op in late if not (op.end > recorded.hit_at and op.start < served_at.get(op.path, -inf))]
-    own, others = (joined((op.start, op.end + SHORTEST_NS) for op in each) for each in (late, unexpected))
-    return [op for op in prompt if covered(own if op.path in served_at else others, op.start, op.end + 1)]

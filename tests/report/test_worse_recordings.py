@@ -53,15 +53,21 @@ def recorded(folder, machine, seed, outage_ms, lost):
     return folder
 
 
-def exit_codes(folder, sound, looser):
-    """Yield the options and the exit code. The `sound` run is the baseline, and the second run of `--confirm`."""
+def exit_codes(folder, sound, looser, quick):
+    """Yield the options and the exit code. The `sound` run is the baseline, and the second run of `--confirm`.
+
+    `quick` leaves out the baseline and the looser promises, which both read the recording again.
+    """
     facts = json.loads((folder / "run.json").read_text())
-    second, baseline = decide(sound), Earlier(snapshot_of(sound))
-    for asked in (None, looser):
-        promises.ask(folder, asked)
-        write_verdicts(folder)
-        figures = snapshot_of(folder)
-        for mode, known, compared in product(("plain", "strict", "slow_machine"), KNOWN, (False, True)):
+    second, baseline = decide(sound), None if quick else Earlier(snapshot_of(sound))
+    for asked in [None] if quick else [None, looser]:
+        if asked:
+            promises.ask(folder, asked)
+            write_verdicts(folder)
+        figures = None if quick else snapshot_of(folder)
+        for mode, known, compared in product(
+            ("plain", "strict", "slow_machine"), KNOWN, (False,) if quick else (False, True)
+        ):
             if compared and mode == "slow_machine":  # `run` refuses that
                 continue
             (folder / "run.json").write_text(json.dumps(facts | {"options": {mode: True}}))
@@ -80,16 +86,15 @@ def exit_codes(folder, sound, looser):
             yield (known, mode, compared, bool(asked), "confirm"), decide(folder).code
 
 
-@pytest.mark.long
-@pytest.mark.parametrize(("seed", "machine"), list(enumerate(MACHINES)))
-def test_a_worse_recording_never_turns_a_failure_into_a_pass(tmp_path, seed, machine):
-    chance = random.Random(seed)
-    outages, losses = ([chance.randint(*each) for each in ranges] for ranges in (OUTAGES_MS, LOSSES))
-    sound = recorded(tmp_path / "sound", machine, seed, outages[0], 0)
+def never_improving_codes(tmp_path, machine, seed, harms, quick=False):
+    """Return the exit codes for each outage and loss, after checking that more harm never passes where less fails."""
+    sound = recorded(tmp_path / "sound", machine, seed, *harms[0])
     promises.store(tmp_path, LOOSER)
     codes = {
-        harm: dict(exit_codes(recorded(tmp_path / str(harm), machine, seed, *harm), sound, tmp_path / promises.OWN))
-        for harm in product(outages, losses)
+        harm: dict(
+            exit_codes(recorded(tmp_path / str(harm), machine, seed, *harm), sound, tmp_path / promises.OWN, quick)
+        )
+        for harm in harms
     }
     improved = [
         (mild, worse, options)
@@ -99,6 +104,24 @@ def test_a_worse_recording_never_turns_a_failure_into_a_pass(tmp_path, seed, mac
         if code and not codes[worse][options]
     ]
     assert improved == []
+    return codes
+
+
+def test_growing_harm_on_a_slow_machine_never_turns_a_failure_into_a_pass(tmp_path):
+    harms = [(3000, 0), (12_000, 0), (18_000, 2), (33_000, 2)]
+    codes = never_improving_codes(tmp_path, "slow", 0, harms, quick=True)
+    assert not any(codes[harms[0]].values())
+    assert [codes[harm]["none", "plain", False, False, "once"] for harm in harms] == [0, 0, 1, 1]
+    assert [codes[harm]["none", "strict", False, False, "once"] for harm in harms] == [0, 1, 1, 1]
+    assert [codes[harm]["ceilings", "slow_machine", False, False, "confirm"] for harm in harms] == [0, 0, 0, 1]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("seed", "machine"), list(enumerate(MACHINES)))
+def test_a_worse_recording_never_turns_a_failure_into_a_pass(tmp_path, seed, machine):
+    chance = random.Random(seed)
+    outages, losses = ([chance.randint(*each) for each in ranges] for ranges in (OUTAGES_MS, LOSSES))
+    codes = never_improving_codes(tmp_path, machine, seed, list(product(outages, losses)))
     assert not any(codes[outages[0], 0].values())
     for harm, passes in (((outages[2], losses[1]), True), ((outages[3], 0), False), ((outages[0], losses[2]), False)):
         assert {not code for options, code in codes[harm].items() if options[0] == "ceilings"} == {passes}, harm

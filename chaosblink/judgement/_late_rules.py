@@ -1,0 +1,48 @@
+"""The rules for a time that missed its bound (docs/measuring.md). The first rule that applies decides."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from chaosblink.judgement.checkers.finding import Judgement
+
+
+@dataclass(frozen=True, slots=True)
+class Timing:
+    """What the rules need to know about one finding."""
+
+    verdict: Judgement
+    """The verdict by the promise's own bound."""
+    with_allowance: Judgement | None = None
+    """The verdict with a slow machine's allowance; None if the machine was never slow, or its speed is irrelevant."""
+    no_idle_cpu: bool = False
+    """The machine was slow and had no idle CPU for most of that time."""
+    only_late: bool = False
+    """Unlimited time would have kept the promise."""
+
+
+class Rule(Enum):
+    """Why a slow machine does or does not change a verdict."""
+
+    WITHIN_BOUND = auto()
+    MACHINE_PLAYED_NO_PART = auto()
+    WITHIN_ALLOWANCE = auto()
+    EVIDENCE_MISSING = auto()
+    ALLOWANCE_UNPROVEN = auto()
+    MACHINE_TOO_SMALL = auto()
+    BEYOND_ALLOWANCE = auto()
+
+
+def decide(time: Timing) -> tuple[Rule, Judgement]:
+    """Return the rule that applies, and the verdict that follows from it."""
+    rules: list[tuple[Rule, bool, Judgement]] = [
+        (Rule.WITHIN_BOUND, time.verdict == "pass", "pass"),
+        (Rule.MACHINE_PLAYED_NO_PART, time.with_allowance is None, time.verdict),
+        (Rule.WITHIN_ALLOWANCE, time.with_allowance in ("pass", "not timed"), "not timed"),
+        (Rule.EVIDENCE_MISSING, time.verdict == "unknown", "unknown"),
+        (Rule.ALLOWANCE_UNPROVEN, time.with_allowance == "unknown", "unknown"),
+        (Rule.MACHINE_TOO_SMALL, time.no_idle_cpu and time.only_late, "not timed"),
+        (Rule.BEYOND_ALLOWANCE, True, "fail"),
+    ]
+    return next((rule, verdict) for rule, applies, verdict in rules if applies)

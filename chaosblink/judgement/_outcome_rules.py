@@ -1,0 +1,132 @@
+"""The rules that turn a run's verdicts into its exit code and headline (docs/guides/ci.md).
+
+They read no file and word no sentence. In each list, the first rule that applies decides.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+BROKEN, NOT_POSSIBLE, INTERRUPTED = 1, 2, 130
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """What the rules need to know about one verdict."""
+
+    verdict: str
+    known: bool = False
+    """An entry of `--known` covers it."""
+    above_ceiling: bool = False
+    """It is listed as known, but is worse than the entry allows."""
+    passed_again: bool = False
+    """The second run of `--confirm` kept the promise."""
+    only_late: bool = False
+    """It is about a time, service returned in every round, and nothing else went wrong."""
+    too_small: bool = False
+    """The machine was slow and had no idle CPU."""
+    essential: bool = False
+    """The run proves nothing without it: it shows that the fault took effect, or that the data is intact."""
+    own_test: bool = False
+    """It is the result of one of the user's tests."""
+
+
+@dataclass(frozen=True, slots=True)
+class RunFailure:
+    """A failure of the run itself, such as an interruption or a figure that is worse than the baseline's."""
+
+    verdict: str = "unknown"
+    code: int = BROKEN
+    ended_run: bool = False
+
+
+class Rule(Enum):
+    """Why a verdict does or does not fail its run."""
+
+    NOTHING_WRONG = auto()
+    KNOWN_FAILURE = auto()
+    MACHINE_TOO_SLOW = auto()
+    ABOVE_CEILING = auto()
+    STRICT_NEEDS_EVERY_TIME = auto()
+    NOT_TIMED = auto()
+    PASSED_AGAIN = auto()
+    LATE_TIME_ACCEPTED = auto()
+    NOT_KEPT = auto()
+
+
+FAILING = frozenset({Rule.MACHINE_TOO_SLOW, Rule.ABOVE_CEILING, Rule.STRICT_NEEDS_EVERY_TIME, Rule.NOT_KEPT})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Decision:
+    """A run's exit code and headline, and the rule that applies to each of its cases."""
+
+    code: int
+    word: str
+    rules: list[Rule]
+    too_slow: bool
+    nothing_judged: bool
+
+
+def decide(
+    cases: Sequence[Case], failures: Sequence[RunFailure] = (), *, strict: bool = False, slow_machine: bool = False
+) -> Decision:
+    """Decide a run."""
+    rules = [_rule(case, strict, slow_machine) for case in cases]
+    too_slow = Rule.MACHINE_TOO_SLOW in rules
+    nothing_judged = all(case.own_test or case.verdict in ("not run", "not timed") for case in cases)
+    if nothing_judged and not too_slow:
+        failures = [*failures, RunFailure()]
+    failing = [case for case, rule in zip(cases, rules, strict=True) if rule in FAILING]
+    return Decision(
+        code=_exit_code(failing, failures, too_slow),
+        word=headline(_verdicts(cases, failures), too_slow),
+        rules=rules,
+        too_slow=too_slow,
+        nothing_judged=nothing_judged,
+    )
+
+
+def _rule(case: Case, strict: bool, slow_machine: bool) -> Rule:
+    not_timed = case.verdict == "not timed"
+    may_be_late = slow_machine and case.only_late and not case.above_ceiling
+    rules = {
+        Rule.NOTHING_WRONG: case.verdict in ("pass", "not run"),
+        Rule.KNOWN_FAILURE: case.known,
+        Rule.MACHINE_TOO_SLOW: not_timed and (case.too_small or case.essential) and not may_be_late,
+        Rule.ABOVE_CEILING: case.above_ceiling,
+        Rule.STRICT_NEEDS_EVERY_TIME: not_timed and strict,
+        Rule.NOT_TIMED: not_timed,
+        Rule.PASSED_AGAIN: case.passed_again,
+        Rule.LATE_TIME_ACCEPTED: case.verdict == "fail" and may_be_late,
+        Rule.NOT_KEPT: True,
+    }
+    return next(rule for rule, applies in rules.items() if applies)
+
+
+def _exit_code(failing: Sequence[Case], failures: Sequence[RunFailure], too_slow: bool) -> int:
+    """Return the exit code: an early end comes first, then a broken promise, the machine, and missing evidence."""
+    if ended := [each.code for each in failures if each.ended_run or each.code == INTERRUPTED]:
+        return max(ended)
+    if "fail" in _verdicts(failing, failures):
+        return BROKEN
+    if too_slow:
+        return NOT_POSSIBLE
+    if failing:
+        return BROKEN
+    return min((each.code for each in failures), default=0)
+
+
+def headline(verdicts: Collection[str], too_slow: bool) -> str:
+    """Return one word for these verdicts. If the machine was too slow, missing evidence is not the platform's fault."""
+    if "fail" in verdicts:
+        return "BROKEN"
+    if not too_slow and ("unknown" in verdicts or "pass" not in verdicts):
+        return "UNKNOWN"
+    return "INCONCLUSIVE" if "not timed" in verdicts else "KEPT"
+
+
+def _verdicts(cases: Sequence[Case], failures: Sequence[RunFailure]) -> set[str]:
+    return {case.verdict for case in cases} | {each.verdict for each in failures}

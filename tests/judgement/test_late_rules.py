@@ -1,0 +1,30 @@
+"""The table for times of docs/measuring.md, row by row. checkers/test_late_times.py applies it to recordings."""
+
+import pytest
+
+from chaosblink.judgement._late_rules import Rule, Timing, decide
+
+MANUAL = {
+    "within its bound, on any machine": (Timing("pass", "pass", no_idle_cpu=True), "pass"),
+    "late on a quick machine": (Timing("fail", only_late=True), "fail"),
+    "up to twice its bound on a slow machine": (Timing("fail", with_allowance="pass"), "not timed"),
+    "later than that, with idle CPU": (Timing("fail", with_allowance="fail", only_late=True), "fail"),
+    "later than that, without idle CPU": (Timing("fail", "fail", no_idle_cpu=True, only_late=True), "too small"),
+    "less late, without idle CPU": (Timing("fail", "pass", no_idle_cpu=True, only_late=True), "not timed"),
+    "a prompt error, even without idle CPU": (Timing("fail", "fail", no_idle_cpu=True, only_late=False), "fail"),
+    "evidence is missing on a quick machine": (Timing("unknown"), "unknown"),
+    "evidence is missing on a slow machine": (Timing("unknown", "fail", no_idle_cpu=True, only_late=True), "unknown"),
+    "only a slow machine's timeouts hid the answer": (Timing("unknown", with_allowance="pass"), "not timed"),
+    "the recording cannot show that more time was enough": (Timing("fail", with_allowance="unknown"), "unknown"),
+}
+
+
+@pytest.mark.parametrize(("time", "expected"), MANUAL.values(), ids=MANUAL)
+def test_verdict(time, expected):
+    rule, verdict = decide(time)
+    assert verdict == expected.replace("too small", "not timed")
+    assert (rule is Rule.MACHINE_TOO_SMALL) == (expected == "too small")
+
+
+def test_every_rule_has_a_row():
+    assert {decide(time)[0] for time, _ in MANUAL.values()} == set(Rule)
