@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from chaosblink import __version__, environment, terminal
-from chaosblink.cli import _watch, cluster_commands, completion, run_commands, showing, signoff_commands
+from chaosblink.cli import _conformance, _watch, cluster_commands, completion, run_commands, showing, signoff_commands
 from chaosblink.cli.help_page import ByTask, Tasks
 from chaosblink.locations import ROOT, RUNS
 from chaosblink.ownership import give_back_at_exit
@@ -17,6 +17,7 @@ from chaosblink.version import UNKNOWN, commit
 TASKS: Tasks = {
     "Test your servers": {
         cluster_commands.describe: "Print a first file for --platform.",
+        _conformance.conformance: "Say whether your servers are ready to fail over.",
         cluster_commands.check: "Try a file for --platform without a fault.",
         showing.show: "Print an experiment's steps and promises.",
         run_commands.run: "Inject faults under load and write the report.",
@@ -63,9 +64,10 @@ def main() -> None:
 
     \b
     Getting started:
-      chaosblink describe > my.yaml        write a file that names your servers
-      chaosblink check --platform my.yaml  try it without a fault
-      chaosblink run --platform my.yaml    kill each leader, write a report
+      chaosblink describe > my.yaml              name your servers in a file
+      chaosblink conformance --platform my.yaml  only read: are they ready?
+      chaosblink check --platform my.yaml        try it without a fault
+      chaosblink run --platform my.yaml          kill each leader, write a report
     """
     environment.isolate()
     terminal.use_utf8()

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import importlib
+import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from types import ModuleType
 from typing import Any
 
 from chaosblink import components, plugins
+from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.questions import PATIENCE_S, Answer
 from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, Present, Rule, Servers, _Calls
 from chaosblink.components.server import Server
@@ -17,6 +19,7 @@ from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, TAKE
 
 RULES_OFF = "rules_off"
 """The key of a platform file that maps rules to the reasons for turning them off."""
+NO_ANSWER = "no server answers"
 WITHIN_S = 2 * PATIENCE_S + 1
 """Seconds for all answers: one timeout for the servers' roles, and one for the rules' own questions."""
 _JUDGING_S = 0.5
@@ -57,9 +60,9 @@ def apply_rules(
     def judge(rule: Rule, component: Server) -> RuleResult | None:
         if rule.name in off:
             return _result(rule, OFF, off[rule.name])
-        entry = target.parts[component.name].written if hasattr(target, "parts") else {}
+        parts, kept = getattr(target, "parts", {}), had.get(rule.name, ())
         sets = calls.result(calls.start(_roles, component, calls))
-        return _judged(rule, [Servers(component, answers, entry, calls) for answers in sets], had.get(rule.name, ()))
+        return _judged(rule, [Servers(component, answers, parts, kept, calls) for answers in sets], kept)
 
     results = []
     for rule, future in [(rule, calls.start(judge, rule, component)) for rule, component in rules]:
@@ -72,8 +75,13 @@ def apply_rules(
 
 def _roles(component: Server, calls: _Calls) -> list[dict[Instance, Answer]]:
     """Return each server's answer, for each set of servers that has its own leader."""
-    asked = {one: calls.start(component._answer_or_own_role, one) for one in component.instances()}
+    asked = {one: calls.start(_answer, component, one) for one in component.instances()}
     return [{one: asked[one].result() for one in members} for members in component._by_set(list(asked)).values()]
+
+
+def _answer(component: Server, server: Instance) -> Answer:
+    """Do not ask a stopped container: it has no address, which a client would take for this machine."""
+    return component._answer_or_own_role(server) if server.address else Answer("", trouble="is silent (not running)")
 
 
 def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult | None:
@@ -82,6 +90,8 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
     applies = len(sets)
     for servers in sets:
         try:
+            if rule.check is not _in_service and not any(answer.role for answer in servers.answers.values()):
+                raise ConnectionError(NO_ANSWER)
             said.extend(rule.check(servers))  # it keeps what was yielded before an error
         except NotApplicable:
             applies -= 1
@@ -101,7 +111,8 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
         result = _result(rule, PASS)
     else:
         return None
-    return replace(result, present=present)
+    experiment = f"{rule.component}-failover" if sets[0].is_endpoint else rule.experiment
+    return replace(result, present=present, experiment=experiment)
 
 
 def _result(rule: Rule, status: str, why: str = "", fix: str = "") -> RuleResult:
@@ -118,12 +129,17 @@ def _in_service_rule(kind: type[Server]) -> Rule:
     store = components.KNOWN[components.store_for(kind.name)]
     title = f"Every {kind.title} server is in service{', and one leads' if kind.leading else ''}"
     effect, fix = "the next failure may stop the service", "repair it, or correct the platform file"
-    experiment = f"{store.name}-{store.leading or 'server'}-kill"
+    experiment = "-".join(filter(None, (store.name, store.leading, "kill")))
     return Rule(f"{kind.name}-in-service", TAKEOVER, title, effect, fix, experiment, _in_service)
 
 
 def _in_service(servers: Servers) -> Found:
-    yield from (f"{one.name} {answer.trouble}" for one, answer in servers.answers.items() if answer.trouble)
+    remedies, place = servers.component.advice().remedies, PlaceAdvice()
+    for one, answer in servers.answers.items():
+        if answer.trouble:
+            step = next((step for said, step in remedies.items() if re.search(f"(?i){said}", answer.trouble)), "")
+            step = step.replace("{accounts}", place.accounts).replace("{clients}", place.clients)
+            yield Finding(f"{one.name} {answer.trouble}", step)
     all_answer = all(answer.role for answer in servers.answers.values())
     if servers.component.leading and len(servers.leaders) != 1 and (servers.leaders or all_answer):
         yield f"{len(servers.leaders)} servers lead"

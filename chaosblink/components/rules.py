@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
@@ -112,11 +112,23 @@ class Servers:
     component: Any
     """Their `Server`, with its clients and its `service`."""
     answers: dict[Instance, Answer]
-    entry: dict[str, Any]
-    """Their entry in the platform file; empty without a file."""
+    parts: Mapping[str, Any]
+    """The entries of the platform file; empty without a file."""
+    had: tuple[str, ...]
+    """What the rule found `Present` before a fault."""
     _calls: _Calls
     gaps: list[Exception] = field(default_factory=list)
     """Why some servers could not be read. With a gap, a rule may fail but cannot pass."""
+
+    @property
+    def entry(self) -> dict[str, Any]:
+        """The keys that the platform file has for these servers."""
+        return dict(self.parts[self.component.name].written) if self.parts else {}
+
+    @property
+    def unlisted(self) -> int:
+        """How many more servers there are than the platform file names."""
+        return int(self.entry.get("unlisted", 0))
 
     @property
     def is_endpoint(self) -> bool:
@@ -137,9 +149,17 @@ class Servers:
     @property
     def followers(self) -> list[Instance]:
         """All servers but the leader; behind an endpoint, the rule is not checked."""
+        self._need_servers()
+        return [one for one in self.answers if one != self.leader]
+
+    def _need_servers(self) -> None:
         if self.is_endpoint:
             raise NotChecked("an endpoint shows only the leader", "name the servers in the platform file, if you can")
-        return [one for one in self.answers if one != self.leader]
+
+    def need_all_listed(self) -> None:
+        """Raise NotChecked if there are servers that cannot be asked."""
+        if self.unlisted:
+            raise NotChecked("it depends on the unlisted servers", "name them in the platform file")
 
     def read(self, reader: Reader[T], server: Instance) -> T:
         """Return what one server says, or raise the reader's error."""
@@ -163,3 +183,21 @@ class Servers:
             except (NotChecked, ConnectionError) as error:
                 self.gaps.append(error)
         return found
+
+    def compared(self, reader: Reader[T]) -> dict[str, T]:
+        """Like `each`, for a rule that needs at least two servers."""
+        self._need_servers()
+        if len(self.answers) < 2:
+            self.need_all_listed()
+            raise NotApplicable
+        return self.each(reader)
+
+
+def differences(settings: Mapping[str, Mapping[str, Any]], names: Iterable[str]) -> Found:
+    """Yield a line for each of these settings that differs between the servers. None of them may be a secret."""
+    for name in names:
+        having: dict[str, list[str]] = {}
+        for server, its in settings.items():
+            having.setdefault(str(its.get(name, "")) or "empty", []).append(server)
+        if len(having) > 1:
+            yield f"{name} is {' but '.join(value + ' on ' + ', '.join(servers) for value, servers in having.items())}"

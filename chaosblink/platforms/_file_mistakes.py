@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from collections.abc import Iterator
 from typing import Any
 
 from chaosblink import components, plugins, schemas
+from chaosblink.components.conformance import RULES_OFF, rules_of
+from chaosblink.environment import DESCRIPTION
 from chaosblink.instances import ENDPOINT, LIBRARIES, NO_LIBRARY
 from chaosblink.platforms import path_keys, server_keys
 from chaosblink.platforms._file_parts import Part, Parts, own_ports
@@ -91,10 +94,20 @@ def contradictions(parts: Parts) -> Iterator[str]:
         yield from _unknown_libraries(part)
         if (owner := part.entry.account_of) and owner not in parts:
             yield f"{kind}: it uses the account of {owner}, so describe that too"
+    yield from _unknown_rules(parts)
     yield from path_keys.mistakes(parts.paths, parts.namespaces)
     for name in parts.paths:
         if not re.fullmatch("[a-z][a-z0-9]{0,19}", name) or name in (LOCUSTFILE, *parts):
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
+
+
+def _unknown_rules(parts: Parts) -> Iterator[str]:
+    if RULES_OFF not in parts.content or DESCRIPTION in os.environ:  # a run's pod may lack the user's plug-ins
+        return
+    known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
+    for name in (each for each in parts.content[RULES_OFF] if each not in known):
+        hint = schemas.did_you_mean(name, known) or "; docs/reference/rules.md lists the rules"
+        yield f"{RULES_OFF}: there is no rule {name!r}{hint}"
 
 
 def _unknown_libraries(part: Part) -> Iterator[str]:

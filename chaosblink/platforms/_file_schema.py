@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from chaosblink import components
+from chaosblink.components.conformance import RULES_OFF
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES
 from chaosblink.platforms import path_keys, server_keys
 from chaosblink.platforms.method_settings import EXPERIMENTS, SETTINGS_SCHEMA
@@ -27,7 +28,7 @@ BOUNDS = ("back_within", "redundant_within")
 LOSS = "may_lose"
 """The key that tolerates the loss of writes acknowledged this long before a kill."""
 PATHS, LOCUSTFILE, RATES = "paths", "locustfile", "rates"
-NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS, *server_keys.KEYS)
+NOT_SERVERS = (PATHS, LOCUSTFILE, RATES, EXPERIMENTS, RULES_OFF, *server_keys.KEYS)
 """The file's keys that are not a kind of server."""
 
 ACCOUNT = "account"
@@ -104,6 +105,11 @@ BESIDES_SERVERS: dict[str, Schema] = {
     LOCUSTFILE: text(r"[^\x00-\x1f]+\.py", "a Python file, as in load.py"),
     RATES: mapping(RATE_KEYS, "a mapping, as in {logins: 0.5}"),
     EXPERIMENTS: SETTINGS_SCHEMA,
+    RULES_OFF: {
+        "type": "object",
+        "additionalProperties": text(r"\S+\s+\S[^\x00]*", "a reason in a few words, which the report shows"),
+        "description": "a reason for each rule, as in {redis-persistence: It is only a cache}",
+    },
 }
 
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import components, scalars, schemas, yaml_files
+from chaosblink.components.conformance import RULES_OFF
 from chaosblink.components.entry import TLS
 from chaosblink.instances import ENDPOINT, FACTS, LIBRARIES, NO_LIBRARY
 from chaosblink.platforms import path_keys, server_keys, urls
@@ -63,7 +64,7 @@ def read(path: Path) -> Parts:
     if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
         raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
     content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(path, written=True)))
-    plain = (LOCUSTFILE, server_keys.GROUPS, server_keys.ACCEPTED)  # the schema says what these take
+    plain = (LOCUSTFILE, RULES_OFF, server_keys.GROUPS, server_keys.ACCEPTED)  # the schema says what these take
     entries = [each for name, each in content.items() if name not in plain] if isinstance(content, dict) else []
     if not entries or not all(isinstance(each, dict) for each in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")

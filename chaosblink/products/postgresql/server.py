@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -15,7 +16,7 @@ from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, LISTED, Instance, PlatformError, name_at, one_line
 from chaosblink.products.postgresql._disk import PostgresqlDisk
-from chaosblink.products.postgresql.description import ADVICE, SIGNS, PoolerEntry, PostgresqlEntry
+from chaosblink.products.postgresql.description import ADVICE, SIGNS, STANDBYS, PoolerEntry, PostgresqlEntry
 
 if TYPE_CHECKING:
     import psycopg
@@ -65,6 +66,7 @@ class Postgresql(Server):
     title = "PostgreSQL"
     port = 5432
     entry = PostgresqlEntry
+    rules_module = "chaosblink.products.postgresql.rules"
     disk = PostgresqlDisk
     question = Sql(
         b"SELECT pg_is_in_recovery() AS standby, (pg_stat_get_wal_receiver()).pid IS NOT NULL AS attached, "
@@ -187,7 +189,7 @@ class Postgresql(Server):
 
     def client(self, instance: Instance | None = None) -> psycopg.Connection[Any]:
         """A connection with the application's account, through the service or to one server."""
-        return self._connect(instance, *map(self.service.value, ("username", "dbname", "password")))
+        return self._connect(instance, *self._account())
 
     def version_of(self, instance: Instance) -> str:
         """Return the version that the server reports."""
@@ -251,9 +253,18 @@ class Postgresql(Server):
 
     def administrator(self, instance: Instance) -> psycopg.Connection[Any]:
         """Return an administrator's connection to one server, which is used only for reading."""
+        return self._connect(instance, *self._account(administrator=True))
+
+    def _account(self, administrator: bool = False) -> tuple[str, str, str]:
+        """Return the user, the database and the password."""
         value = self.service.value
-        database = value("admin_dbname") or value("dbname")
-        return self._connect(instance, value("admin_username", "postgres"), database, value("admin_password"))
+        if administrator:
+            return (
+                value("admin_username", "postgres"),
+                value("admin_dbname") or value("dbname"),
+                value("admin_password"),
+            )
+        return value("username"), value("dbname"), value("password")
 
     def _connect(self, instance: Instance | None, *account: str) -> psycopg.Connection[Any]:
         address = (instance.address, instance.port) if instance else self._target.endpoint(self.name)
@@ -262,6 +273,13 @@ class Postgresql(Server):
         parameters = libpq.parameters(*address, *account) | libpq.for_service(self.service, *address)
         options = f"{parameters.pop('options', '')} -c statement_timeout={int(PATIENCE_S * 1000)}"
         return libpq.connect(**parameters, options=options.strip())
+
+
+def _why_asynchronous(settings: Mapping[str, str]) -> str:
+    """Return the setting that lets a commit end before a standby has it; empty if commits wait."""
+    if not settings[STANDBYS].strip():
+        return STANDBYS
+    return "synchronous_commit" if settings["synchronous_commit"] in ("off", "local") else ""
 
 
 def _said(error: psycopg.Error) -> str:

@@ -14,6 +14,7 @@ import psycopg
 
 from chaosblink import scalars
 from chaosblink.components import https
+from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms.place_keys import CONTAINERS, MACHINES
@@ -35,6 +36,8 @@ _LEAST_TTL = 20
 """Seconds to which Patroni raises a lower `ttl`, although it still shows the stored one. Version 3.0 does not."""
 _OWN_PID_FILE = re.compile(r"/postmaster\.pid$|/run/postgresql/")
 PATRONI_PORT = 8008
+_CONNECT_S = 0.9
+"""Seconds for a connection to that port. Firewalls often drop it, and the server's own host is asked next."""
 ASK_PATRONI = (
     "from http.client import HTTPConnection as C; "
     f"c = C('localhost', {PATRONI_PORT}, 2); c.request('GET', '/config'); print(c.getresponse().read().decode())"
@@ -83,12 +86,13 @@ def _inside(target: Any, server: Instance, *words: str) -> str:
     return ""
 
 
-def _from_patroni(target: Deployment, server: Instance) -> str:
-    """Return the dynamic configuration from Patroni's API. At a shared address, its port may be another program's."""
-    if sum(each.address == server.address for each in target.instances(server.component)) == 1:
-        with suppress(httpx.HTTPError), https.plain(server.address, PATRONI_PORT) as api:
-            return api.get("/config").raise_for_status().text
-    return _inside(target, server, "python3", "-c", ASK_PATRONI)
+def _from_patroni(target: Deployment, server: Instance, path: str = "/config") -> str:
+    """Return a page of Patroni's API. At a shared address, its port may be another program's."""
+    forwarded = target.forwarded(server, PATRONI_PORT) if hasattr(target, "forwarded") else None
+    if forwarded or sum(each.address == server.address for each in target.instances(server.component)) == 1:
+        with suppress(httpx.HTTPError), https.plain(server.address, forwarded or PATRONI_PORT) as api:
+            return api.get(path, timeout=httpx.Timeout(PATIENCE_S, connect=_CONNECT_S)).raise_for_status().text
+    return _inside(target, server, "python3", "-c", ASK_PATRONI.replace("/config", path))
 
 
 def _repmgr_conf(target: Deployment, server: Instance, link: Connection, reads_files: bool) -> str:

@@ -87,13 +87,15 @@ def of_failover(watched: Told, replicas: list[Told], needed: str, demand: Demand
         yield Concern(f"min-replicas-to-write is {needed}, but a new master has {len(replicas) - 1} replicas, {cannot}")
 
 
-def no_quorum(sentinel: redis.Redis, master: str) -> str:
-    """Return a Sentinel's words if it could not start a failover now; empty if it could, or if we may not ask."""
+def no_quorum(sentinel: redis.Redis, master: str, must_answer: bool = False) -> str:
+    """Return a Sentinel's words if it could not start a failover now. A refusal is raised only if it `must_answer`."""
     try:
         sentinel.execute_command("SENTINEL", "CKQUORUM", master)
     except redis.ResponseError as error:
         if str(error).startswith("NOQUORUM"):
             return f'SENTINEL CKQUORUM {master} answers "{error}"'
+        if must_answer:
+            raise
     return ""
 
 

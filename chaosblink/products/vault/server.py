@@ -27,6 +27,7 @@ class Vault(Server):
     title = "Vault"
     port = 8200
     entry = VaultEntry
+    rules_module = "chaosblink.products.vault.rules"
     question = Http("/v1/sys/leader", HOST)
     leading = "leader"
     working = ("leader", "standby")

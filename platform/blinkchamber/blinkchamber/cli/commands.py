@@ -20,7 +20,6 @@ TASKS: Tasks = {
     },
     "Test BlinkChamber (`run` does, without --platform)": {
         suite_commands.hunt: "Search every stage of a failover for races.",
-        suite_commands.conformance: "Test the rules that a healthy platform keeps.",
         suite_commands.soak: "Send thousands of events, mails or films during kills.",
         suite_commands.load: "Simulate users, or find how many the platform can serve.",
         platform.restore_drill: "Restore every backup and compare it with the writes.",

@@ -13,10 +13,11 @@ from typing import Any
 
 import click
 
+from blinkchamber.cli import suite_commands
 from blinkchamber.cli.options import PLACES, name_option, or_in_cluster, values_options
 from blinkchamber.cli.platform_commands import watch_live
 from blinkchamber.local.target import standing
-from chaosblink.cli import _watch, cluster_commands, run_commands
+from chaosblink.cli import _conformance, _watch, cluster_commands, run_commands
 from chaosblink.cli.options import Duration, progress
 from chaosblink.platforms import TARGET, PlatformError, open_target
 
@@ -32,12 +33,14 @@ _image_option = click.option(
 )
 
 
-def _extends(command: click.Command, **arguments: Any) -> Callable[[Callable[..., None]], click.Command]:
+def _extends(
+    command: click.Command, *more: click.Parameter, **arguments: Any
+) -> Callable[[Callable[..., None]], click.Command]:
     """Return a decorator that makes a command with the options and the help of both `command` and the function."""
 
     def extended(function: Callable[..., None]) -> click.Command:
         added = click.command()(function)
-        params = {each.name: copy(each) for each in (*command.params, *added.params)}
+        params = {each.name: copy(each) for each in (*command.params, *more, *added.params)}
         text = "\n\n".join(cleandoc(each.help) for each in (command, added) if each.help)
         return type(command)(command.name, params=[*params.values()], callback=function, help=text, **arguments)
 
@@ -144,6 +147,21 @@ def describe(name: str, own: bool, **options: Any) -> None:
         _engine(cluster_commands.describe, name=name, **options)
 
 
+@_extends(_conformance.conformance, *suite_commands.conformance.params)
+def _both_conformances(name: str, file: Path | None, output: Path | None, strict: bool, **of_suites: Any) -> None:
+    """Without --platform, it runs BlinkChamber's suites, which also write: quorum, roles, policies, separation, TLS,
+    secrets, live bounds. They use the running BlinkChamber, or else start one and remove it at the end.
+    """
+    if file and any(of_suites.values()):
+        raise PlatformError("--platform runs no suites: it takes only --context, --output, --strict and --verbose")
+    if file:
+        _engine(_conformance.conformance, name=name, file=file, output=output, strict=strict)
+    elif output or strict:
+        raise PlatformError(f"{'--output' if output else '--strict'} needs --platform")
+    else:
+        click.get_current_context().invoke(suite_commands.conformance, name=name, **of_suites)
+
+
 @_extends(cluster_commands.check)
 @name_option
 def check(**options: Any) -> None:
@@ -194,4 +212,4 @@ def fetch(name: str, image: str) -> None:
     _engine(cluster_commands.fetch, name=name, image=image)
 
 
-COMMANDS = (run, watch, rollback, report, describe, check, allow, disallow, fetch)
+COMMANDS = (run, watch, rollback, report, describe, _both_conformances, check, allow, disallow, fetch)

@@ -26,6 +26,7 @@ class Redis(server.Redis, Deployed):
     )
     settings: ClassVar = {"administrator": "yes"}
     secrets: ClassVar = {"password": "redis-password"}
+    rules_off: ClassVar = {"redis-spare-replica": "A master without a replica writes under the Sentinels' lease."}
     rejoin_ms = REJOIN_MS
     _waits_for = "the new master's lease"
 

@@ -35,6 +35,7 @@ class Vault(server.Vault, Deployed):
 
     groups = (Group("vault", 30, "vault.server.ha.replicas", "vault.env", ("seal-key",)),)
     certificate = (HOST,)
+    rules_off: ClassVar = {"vault-audit": "No role may list the audit devices; the suites read the audit log instead."}
     settings: ClassVar = {"host": HOST}
     secrets: ClassVar = {CA: CA, "role_id": "chaos-role-id", "secret_id": "chaos-secret-id"}
 

@@ -1,0 +1,108 @@
+"""Reaches the ports of pods through the cluster's API, with the user's own rights. Nothing is installed."""
+
+from __future__ import annotations
+
+import socket
+import threading
+from contextlib import closing, suppress
+from selectors import EVENT_READ, DefaultSelector
+from typing import Any
+from urllib.parse import urlencode
+
+from kubernetes.stream.ws_client import create_websocket, get_websocket_url
+from websocket import ABNF, WebSocketBadStatusException, WebSocketException
+
+from chaosblink.platforms.kubernetes.api import CORE, Api
+from chaosblink.platforms.kubernetes.listing import Member
+
+LOOPBACK = "127.0.0.1"
+PROTOCOL = {"sec-websocket-protocol": "v4.channel.k8s.io"}
+"""Each message begins with a byte that names its channel. We send on channel 0."""
+RELAY = 'exec 3<>"/dev/tcp/$0/$1" || exit; cat <&0 >&3 & cat <&3 & wait -n; kill $(jobs -p); wait'
+"""It waits for its children, because a PostgreSQL with pid 1 takes the death of an orphan for a crash."""
+IDLE_S = 10.0
+"""Seconds of silence after which a connection is closed; every question has timed out by then."""
+
+
+class Tunnel:
+    """A port on this machine that leads to a pod's.
+
+    Port forwarding reaches only the pod's loopback. If the server does not listen there, bash in its container relays.
+    """
+
+    def __init__(self, api: Api, member: Member, port: int) -> None:
+        self._api, self._headers = api, api.credentials() | PROTOCOL
+        self._pod = f"{CORE}/namespaces/{member.namespace}/pods/{member.instance.name}"
+        command = ["bash", "-c", RELAY, member.instance.address, port]
+        self._ways: dict[str, dict[str, Any]] = {
+            "portforward": {"ports": port},
+            "exec": {"container": member.box, "command": command, "stdin": "true", "stdout": "true"},
+        }
+        self.working = ""
+        """The way over which the server has answered."""
+        self.refused: set[str] = set()
+        """The ways for which the user has no right."""
+        self._listener = socket.create_server((LOOPBACK, 0))
+        self.port: int = self._listener.getsockname()[1]
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def close(self) -> None:
+        """Stop listening."""
+        with closing(self._listener), suppress(OSError):
+            self._listener.shutdown(socket.SHUT_RDWR)
+
+    def _accept(self) -> None:
+        with suppress(OSError):
+            while True:
+                threading.Thread(target=self._serve, args=self._listener.accept()[:1], daemon=True).start()
+
+    def _serve(self, client: socket.socket) -> None:
+        """Try each way until the server answers. What the client has sent so far is sent again."""
+        sent = bytearray()
+        with client, suppress(OSError, WebSocketException):
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for way in [self.working] if self.working else self._ways:
+                url = f"{self._api.configuration.host}{self._pod}/{way}?{urlencode(self._ways[way], doseq=True)}"
+                try:
+                    stream = create_websocket(self._api.configuration, get_websocket_url(url), self._headers)
+                except WebSocketBadStatusException as error:
+                    self.refused |= {way} if error.status_code in (401, 403) else set()
+                    continue
+                try:
+                    if self._carry(client, stream, way, sent):
+                        return
+                finally:
+                    stream.close(timeout=0)
+                    stream.shutdown()
+
+    def _carry(self, client: socket.socket, stream: Any, way: str, sent: bytearray) -> bool:
+        """Copy in both directions; return False if the pod's side ends before the server has answered."""
+        output, greetings = (0, {0, 1}) if way == "portforward" else (1, set())  # a greeting repeats the port
+        answered = False
+        with DefaultSelector() as selector, suppress(OSError, WebSocketException):
+            for end in (client, stream.sock):
+                selector.register(end, EVENT_READ)
+            if sent:
+                stream.send_binary(b"\0" + sent)
+            while True:
+                buffered = getattr(stream.sock, "pending", int)()  # TLS may have read ahead
+                ready = [stream.sock] if buffered else [key.fileobj for key, _ in selector.select(IDLE_S)]
+                if stream.sock not in ready:
+                    if not ready or not (data := client.recv(2**16)):
+                        return True
+                    sent += data
+                    stream.send_binary(b"\0" + data)
+                    continue
+                kind, data = stream.recv_data(control_frame=True)
+                if kind == ABNF.OPCODE_CLOSE:
+                    break
+                if kind != ABNF.OPCODE_BINARY or len(data) < 2:
+                    continue
+                if data[0] in greetings:
+                    greetings.remove(data[0])
+                elif data[0] == output:
+                    answered, self.working = True, way
+                    client.sendall(data[1:])
+                else:  # an error, or the end of the command
+                    break
+        return answered

@@ -1,0 +1,231 @@
+"""PostgreSQL's rules on real servers: alone, under Patroni and under repmgr."""
+
+import json
+import os
+import re
+import signal
+from contextlib import ExitStack
+from pathlib import Path
+
+import httpx
+import pytest
+
+from chaosblink.products.postgresql import _readings
+from chaosblink.waiting import until
+from tests.hosts import forwarding_api, patroni_servers
+from tests.hosts.patroni_servers import BIN, MISSING
+from tests.hosts.postgresql_servers import on_loopback, sql
+from tests.hosts.rule_checks import Rules
+from tests.hosts.support import one_round
+
+pytestmark = pytest.mark.skipif("postgres" in MISSING, reason="needs PostgreSQL")
+needs_patroni = pytest.mark.skipif(bool({"patroni", "etcd"} & {*MISSING}), reason="needs Patroni and etcd")
+SLOT = "SELECT pg_create_logical_replication_slot('warehouse', 'pgoutput')"
+NEXT_WAL = ("SELECT txid_current()", "SELECT pg_switch_wal()")
+
+
+@pytest.fixture(scope="module")
+def servers():
+    with on_loopback(settings="archive_command = 'true a-secret'") as running:
+        running.set("db1", "synchronous_standby_names", "db2")
+        yield running
+
+
+@pytest.fixture
+def rules(servers, tmp_path):
+    made = Rules(tmp_path, {"postgresql": servers.entry})
+    made.until("postgresql-in-service", "pass")
+    return made
+
+
+@pytest.mark.parametrize(("place", "counts"), [("processes", "9 of 10"), ("endpoint", "4 of 10")])
+def test_the_servers_logs_show_only_reads(servers, rules, place, counts):
+    if place == "endpoint":
+        rules.content = {"postgresql": servers.account | {"endpoint": servers.entry["service"]}}
+    logs = {file: file.stat().st_size for file in servers.folder.glob("*.log")}
+    before = servers.sql("db1", "SELECT txid_current_snapshot()")
+    assert rules.command(0)[0].startswith(f"INCONCLUSIVE {counts} rules hold")
+    logged = "".join(file.read_text()[size:] for file, size in logs.items())
+    assert set(re.findall(r"\[chaosblink\] (?:LOG|ERROR): +[^:]+:\s+(\w+)", logged)) == {"BEGIN", "SELECT", "ROLLBACK"}
+    assert servers.sql("db1", "SELECT txid_current_snapshot()") == before
+
+
+@pytest.mark.parametrize(
+    ("name", "server", "setting", "bad", "good", "cause"),
+    [
+        ("candidate", "db2", "recovery_min_apply_delay", "'1h'", "0", "db2 has a recovery_min_apply_delay of 1h"),
+        ("synchronous", "db1", "synchronous_standby_names", "''", "db2", "synchronous_standby_names is empty"),
+        ("synchronous", "db1", "synchronous_commit", "local", "on", "synchronous_commit is local"),
+        (
+            "spare-standby",
+            "db2",
+            "synchronous_standby_names",
+            "'ANY 1 (db1)'",
+            "''",
+            "waits for 1, but it would have 0",
+        ),
+        ("same-settings", "db2", "timezone", "'Asia/Tokyo'", "DEFAULT", "but Asia/Tokyo on db2"),
+        ("archiving", "db2", "archive_command", "''", "DEFAULT", "not set up on db2"),
+    ],
+)
+def test_a_rule_objects_until_the_setting_is_fixed(servers, rules, name, server, setting, bad, good, cause):
+    servers.set(server, setting, bad)
+    with rules.until_fixed(f"postgresql-{name}", cause):
+        servers.set(server, setting, good)
+
+
+def test_a_standby_that_does_not_replay(servers, rules):
+    servers.sql("db2", "SELECT pg_wal_replay_pause()")
+    with rules.until_fixed("postgresql-candidate", "db2 has paused its replay"):
+        servers.sql("db2", "SELECT pg_wal_replay_resume()")
+
+
+def test_an_unlogged_table(servers, rules):
+    servers.sql("db1", "CREATE UNLOGGED TABLE carts ()")
+    with rules.until_fixed("postgresql-unlogged", "carts is unlogged"):
+        servers.sql("db1", "ALTER TABLE carts SET LOGGED")
+
+
+def test_a_standby_that_is_down_and_then_loads_another_library(servers, rules):
+    servers.set("db2", "shared_preload_libraries", "auto_explain")
+    servers.control("db2", "stop")
+    with rules.until_fixed("postgresql-in-service", "db2 is silent"):
+        servers.control("db2", "start")
+    with rules.until_fixed("postgresql-libraries", "empty on db1 but auto_explain on db2"):
+        servers.set("db2", "shared_preload_libraries")
+        servers.control("db2", "restart")
+
+
+def test_a_client_that_only_the_primary_admits(servers, rules):
+    first, second = (servers.folder / name / "pg_hba.conf" for name in servers.ports)
+    first.write_text(f"{first.read_text()}host shop app 127.9.0.0/16 md5\n")
+    with rules.until_fixed("postgresql-hba", "db2 lacks `host shop app 127.9.0.0/16 md5`"):
+        second.write_text(first.read_text())
+
+
+@pytest.mark.parametrize(
+    ("command", "cause"), [("false", "fails on db1"), pytest.param("missing", "stuck", marks=pytest.mark.long)]
+)
+def test_an_archive_command_that_fails(servers, rules, command, cause):
+    servers.set("db1", "archive_command", f"'{command} a-secret'")
+    until(lambda: command in servers.sql("db1", "SHOW archive_command")[0][0], 30, "it has the new command")
+    servers.sql("db1", *NEXT_WAL)
+    with rules.until_fixed("postgresql-archiving", cause):
+        assert "a-secret" not in str(rules.results())
+        servers.set("db1", "archive_command")
+        servers.sql("db1", *NEXT_WAL)
+        if cause == "stuck":  # only a new archiver tries again at once
+            servers.control("db1", "restart")
+
+
+def test_a_slot_that_was_there_before_must_stay(servers, rules):
+    servers.sql("db1", SLOT)
+    before = rules.results().values()
+    with rules.until_fixed("postgresql-logical-slots", "warehouse has no copy on db2", then=None):
+        servers.sql("db1", "SELECT pg_drop_replication_slot('warehouse')")
+    assert rules.results(before)["postgresql-logical-slots"].why == "the logical slot warehouse is gone"
+
+
+def test_a_rule_without_its_right_names_a_grant_that_works(servers, rules):
+    servers.sql("db1", 'CREATE ROLE "the app" LOGIN')
+    rules.content["postgresql"]["username"] = "the app"
+    for name in ("postgresql-libraries", "postgresql-hba"):
+        servers.sql("db1", rules.until(name, "not checked").fix)
+        rules.until(name, "pass")
+    assert "[chaosblink] ERROR" not in (servers.folder / "db1.log").read_text()
+
+
+def test_the_server_would_refuse_a_query_that_writes(rules, monkeypatch):
+    monkeypatch.setattr(_readings, "APPLICATION", "CREATE TABLE ours ()")
+    assert "read-only transaction" in rules.results()["postgresql-unlogged"].why
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not Path(BIN, "repmgr").exists(), reason="needs repmgr")
+def test_repmgr(tmp_path):
+    with on_loopback(settings="shared_preload_libraries = repmgr") as servers, ExitStack() as daemons:
+        for number, (name, role) in enumerate({"db1": "primary", "db2": "standby"}.items(), 1):
+            file = servers.folder / "repmgr.conf"  # the standby's stays
+            file.write_text(
+                f"node_id={number}\nnode_name={name}\ndata_directory='{servers.folder / name}'\nfailover=automatic\n"
+                f"conninfo='host=127.0.0.1 port={servers.ports[name]} user=postgres dbname=postgres'\n"
+                f"promote_command=false\nfollow_command=false\nlog_file='{servers.folder}/repmgrd.log'\n"
+            )
+            servers.run(f"repmgr -f {file} {role} register {'--wait-sync=30' if number > 1 else ''}")
+        rules, pid = Rules(tmp_path, {"postgresql": servers.entry}), servers.folder / "repmgrd.pid"
+        rules.until("postgresql-manager", "not checked")
+        servers.run(f"repmgrd -f {file} --pid-file {pid}")
+        daemons.callback(os.kill, int(until(pid.read_text, 30, "repmgrd runs")), signal.SIGKILL)
+        servers.run(f"repmgr -f {file} service pause")
+        with rules.until_fixed("postgresql-manager", "repmgrd is paused on db2"):
+            servers.run(f"repmgr -f {file} service unpause")
+        file.write_text(file.read_text().replace("automatic", "manual"))
+        with rules.until_fixed("postgresql-manager", "failover is manual"):
+            file.write_text(file.read_text().replace("manual", "automatic"))
+        servers.sql("db1", "UPDATE repmgr.nodes SET priority = 0")
+        with rules.until_fixed("postgresql-candidate", "db2 has priority 0"):
+            servers.sql("db1", "UPDATE repmgr.nodes SET priority = 100")
+
+
+@pytest.fixture(scope="module")
+def patroni():
+    parameters = {"unix_socket_directories": "", "wal_level": "logical", "archive_mode": "on", "max_connections": 150}
+    dynamic = {"postgresql": {"use_pg_rewind": True, "parameters": parameters}, "ignore_slots": [{"type": "logical"}]}
+    with patroni_servers.on_loopback(ttl=20, synchronous_mode=True, **dynamic) as running:
+        running.until_synchronous()
+        yield running
+
+
+def primary_and_standby(patroni):
+    return sorted(patroni.ports, key=lambda name: sql(patroni.ports[name], "SELECT pg_is_in_recovery()"))
+
+
+@pytest.mark.long
+@needs_patroni
+def test_patroni_in_pods(patroni, tmp_path, monkeypatch):
+    def configure(**settings):
+        httpx.patch(f"http://127.0.0.1:{patroni.apis[primary]}/config", json=settings, trust_env=False, timeout=30)
+
+    def tag(**tags):
+        file = patroni.folder / f"{standby}.yaml"
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"tags": tags}))
+        httpx.post(f"http://127.0.0.1:{patroni.apis[standby]}/reload", trust_env=False, timeout=30)
+
+    primary, standby = primary_and_standby(patroni)
+    entry = forwarding_api.ENTRY | {"service": "db:5432", "username": "postgres", "dbname": "postgres"}
+    rules = Rules(tmp_path, {"postgresql": entry})
+    pods = {name: {5432: port, 8008: patroni.apis[name]} for name, port in patroni.ports.items()}
+    with forwarding_api.serving(monkeypatch, pods, "not-asked-for") as api:
+        api.refused.add("exec")
+        configure(pause=True)
+        with rules.until_fixed("postgresql-manager", "Patroni is paused"):
+            configure(pause=None)
+        configure(synchronous_mode_strict=True)
+        with rules.until_fixed("postgresql-spare-standby", "synchronous_mode_strict is on"):
+            configure(synchronous_mode_strict=None)
+        tag(nofailover=True)
+        with rules.until_fixed("postgresql-candidate", "nofailover"):
+            tag()
+        sql(patroni.ports[primary], SLOT.replace("warehouse", "kept"))
+        with rules.until_fixed("postgresql-logical-slots", "kept has no copy"):
+            configure(slots={"kept": {"type": "logical", "database": "postgres", "plugin": "pgoutput"}})
+
+
+@pytest.mark.long
+@needs_patroni
+def test_three_predictions_come_true(patroni, tmp_path):
+    rules = Rules(tmp_path, {"postgresql": patroni.entry | {"service": list(patroni.entry["processes"].values())}})
+    rules.until("postgresql-in-service", "pass")
+    patroni.until_synchronous()
+    old, new = (patroni.ports[name] for name in primary_and_standby(patroni))
+    sql(old, "ALTER SYSTEM SET archive_command = true", "SELECT pg_reload_conf()")
+    sql(old, SLOT, "CREATE UNLOGGED TABLE carts AS SELECT 1", *NEXT_WAL)
+    archived = "SELECT archived_count > 0 FROM pg_stat_archiver"
+    until(lambda: sql(old, archived) == [(True,)], 90, "the primary archives", every=0.5)
+    names = ("unlogged", "logical-slots", "archiving")
+    [experiment] = {rules.until(f"postgresql-{name}", "fail").experiment for name in names}
+    assert one_round(rules.file, experiment)[2]["fault-bites"] == "pass"
+    assert sql(new, "SELECT * FROM carts") == []
+    assert sql(new, "SELECT 1 FROM pg_replication_slots WHERE slot_name = 'warehouse'") == []
+    assert sql(new, archived) == [(False,)]
+    assert sql(new, "SELECT 1 FROM pg_ls_archive_statusdir() WHERE name ~ 'ready$'")
