@@ -1,6 +1,6 @@
 """Quotes what the servers said during an unexplained outage, or while a server stayed out of service.
 
-It knows the usual formats of logs, but no product's messages.
+It knows the usual formats of logs, and quotes the most severe line that a log did not have before the fault.
 """
 
 from __future__ import annotations
@@ -38,6 +38,17 @@ _LEVEL = re.compile(
 )
 _SERIOUS = re.compile(r"[#wefpa]|crit", re.IGNORECASE)
 """Matches the beginning of a level from `warning` up."""
+_SEVERITY = {"p": 4, "a": 4, "c": 4, "f": 3, "e": 2}
+"""By the first letter of a level: panic, alert, critical, fatal and error. A warning has 1."""
+_CRASH, _CAUSE = 4, 5
+_OF_SYSTEM = re.compile(
+    "No space left on device|Disk quota exceeded|Input/output error|Read-only file system|Too many open files"
+    "|Cannot allocate memory|out of memory",
+    re.IGNORECASE,
+)
+"""The operating system's errors. They name a cause, so they outrank every level."""
+_ROUTINE = re.compile(r"starting up|shutting down|in recovery mode|not yet accepting|^terminating |^Traceback ")
+"""What accompanies any restart or error. Servers log it at a high level, but it explains nothing."""
 _NUMBERS = re.compile(r"\b\w*\d\w*")
 _VALUES = re.compile(r"[\w.+-]+@[\w.-]+|(?<!\w)'[^']*'|(?<=: )\"[^\"]*\"$|(?<=\)=)\(.*\)")
 """What looks like the users' data, which must not travel from the logs into a report."""
@@ -51,6 +62,7 @@ class _Warning:
     ms: float
     text: str
     kind: str
+    severity: int = 1
 
 
 def of_outage(one: RoundFigures, stages: Sequence[Spent]) -> list[str]:
@@ -61,33 +73,62 @@ def of_outage(one: RoundFigures, stages: Sequence[Spent]) -> list[str]:
     when = f"in the unexplained time of round {one.recorded.number}"
     errors = Counter(said for ms, said in one.evidence.errors if stage.start_ms <= ms <= stage.end_ms)
     answered = [f'The most frequent error {when} ({count:,} x) was "{said}".' for said, count in errors.most_common(1)]
-    return answered + _quoted(one.recorded, stage.start_ms, stage.end_ms, when)
+    return answered + _sentence(_quotes(one.recorded, stage.start_ms, stage.end_ms), when)
 
 
 def of_missing_server(recorded: Round) -> list[str]:
     """Return a sentence about the time after the fault, for a round in which a server was back late or never."""
+    return _sentence(_while_missing(recorded), f"while round {recorded.number} lacked a server")
+
+
+def of_victim(recorded: Round) -> str:
+    """Return only the first quotation of `of_missing_server`."""
+    return next(iter(_while_missing(recorded)), "")
+
+
+def most_severe(recorded: Round, end_ms: float | None) -> str:
+    """Quote the most severe new warning of any server, from the fault until `end_ms` or the round's end."""
+    return next(iter(_quotes(recorded, 0, end_ms or (recorded.events[-1].at - recorded.hit_at) / 1e6)), "")
+
+
+def _while_missing(recorded: Round) -> list[str]:
     start, end = ((at - recorded.hit_at) / 1e6 for at in (recorded.reverted or recorded.hit_at, recorded.events[-1].at))
     end = recorded.settings.get("redundant_ms") or end
-    return _quoted(recorded, start if start < end else 0, end, f"while round {recorded.number} lacked a server")
+    return _quotes(recorded, start if start < end else 0, end, victims_first=True)
 
 
-def _quoted(recorded: Round, start_ms: float, end_ms: float, when: str) -> list[str]:
-    """Quote one warning of each server: those of the victims first, then those that stood for longest."""
+def _sentence(quotes: list[str], when: str) -> list[str]:
+    return [f"New warnings {when}: {'; '.join(quotes)}."] if quotes else []
+
+
+def _quotes(recorded: Round, start_ms: float, end_ms: float, victims_first: bool = False) -> list[str]:
+    """Quote one warning of each server: the most severe first, then those of victims, then those that stood longest."""
     if not (clock := WallClock.of(recorded.settings)):
         return []
     fault_s, victims = clock.at(recorded.hit_at).timestamp(), set(victims_of(recorded))
-    servers, texts, stood = defaultdict[str, list[str]](list), dict[str, str](), Counter[str]()
+    servers, chosen, stood = defaultdict[str, list[str]](list), dict[str, _Warning](), Counter[str]()
     for log in sorted(log for log in recorded.folder.glob("logs/*.log") if log.stem not in _OUR_LOGS):
-        new = [each for each in _new_warnings(log, fault_s) if each.ms <= end_ms]
-        # A server that got stuck earlier is silent now, so its last warning still stands.
-        during = [each for each in new if each.ms >= start_ms] or [replace(each, ms=start_ms) for each in new[-1:]]
-        for kind, ms in _standing(during, end_ms).most_common(1):
-            servers[kind].append(log.stem)
-            texts.setdefault(kind, next(each.text for each in during if each.kind == kind))
-            stood[kind] += ms
-    kinds = sorted(stood, key=lambda kind: (victims.isdisjoint(servers[kind]), -stood[kind]))[:_QUOTED]
-    quotes = [f'{names(servers[kind])}: "{shorten(_VALUES.sub("...", texts[kind]), _LONGEST)}"' for kind in kinds]
-    return [f"New warnings {when}: {'; '.join(quotes)}."] if quotes else []
+        if found := _worst([each for each in _new_warnings(log, fault_s) if each.ms <= end_ms], start_ms, end_ms):
+            warning, ms = found
+            servers[warning.kind].append(log.stem)
+            chosen.setdefault(warning.kind, warning)
+            stood[warning.kind] += ms
+
+    def rank(kind: str) -> tuple[int, ...]:
+        bystander = victims.isdisjoint(servers[kind])
+        return victims_first and bystander, -chosen[kind].severity, bystander, -stood[kind]
+
+    kinds = sorted(stood, key=rank)[:_QUOTED]
+    return [f'{names(servers[kind])}: "{shorten(_VALUES.sub("...", chosen[kind].text), _LONGEST)}"' for kind in kinds]
+
+
+def _worst(new: list[_Warning], start_ms: float, end_ms: float) -> tuple[_Warning, int] | None:
+    """Return a server's most severe warning, and for how many ms it stood. An earlier crash counts too."""
+    # A server that got stuck earlier is silent now, so its last warning still stands.
+    during = [each for each in new if each.ms >= start_ms] or [replace(each, ms=start_ms) for each in new[-1:]]
+    stood, crashes = _standing(during, end_ms), [each for each in new if each.severity >= _CRASH]
+    worst = max([*during, *crashes], key=lambda each: (each.severity, stood[each.kind]), default=None)
+    return (worst, stood[worst.kind]) if worst else None
 
 
 def _standing(warnings: list[_Warning], end_ms: float) -> Counter[str]:
@@ -102,13 +143,22 @@ def _new_warnings(log: Path, fault_s: float) -> Iterator[_Warning]:
     """Yield the warnings of the kinds that the log did not have before the fault."""
     usual = set()
     for ms, line in _timed_lines(log, fault_s):
-        if (level := _LEVEL.search(line)) and _SERIOUS.match("".join(level.groups(""))):
-            text = line[level.end() :].strip()
+        found = _LEVEL.search(line)
+        level, text = ("".join(found.groups("")), line[found.end() :].strip()) if found else ("", line.strip())
+        is_cause = level in ("", "LOG") and not line[:1].isspace() and _OF_SYSTEM.search(text)
+        if _SERIOUS.match(level) or is_cause:
             kind = _NUMBERS.sub("", text)
             if ms < 0:
                 usual.add(kind)
             elif text and kind not in usual:
-                yield _Warning(ms, text, kind)
+                yield _Warning(ms, text, kind, _severity(level, text))
+
+
+def _severity(level: str, text: str) -> int:
+    by_level = _SEVERITY.get(level[:1].lower(), 1)
+    if _OF_SYSTEM.search(text):
+        return _CAUSE + by_level
+    return 0 if _ROUTINE.search(text) else by_level
 
 
 def _timed_lines(log: Path, fault_s: float) -> Iterator[tuple[float, str]]:

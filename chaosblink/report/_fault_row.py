@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import _clues, _stated_load, _untried, served, staged
 from chaosblink.report._broken import Broken, _broken, _with_one_cause
+from chaosblink.report._diagnosis import Diagnosis, diagnose
 from chaosblink.report.answers import (
     NOT_MEASURED,
     Answer,
@@ -71,6 +72,8 @@ class Fault:
     """What the servers answered and logged while an outage was unexplained, or a server was missing."""
     load: str = ""
     """How often our probers wrote to the store, as a sentence."""
+    diagnoses: list[Diagnosis] = field(default_factory=list)
+    """What happened, why, and what to do, for the broken promises about data, service and redundancy."""
 
 
 def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged]) -> Fault:
@@ -112,7 +115,19 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         applications=applications(promised, experiment.rounds),
         clues=clues + _about_missing_server(promised, hit),
         load=_stated_load.of_store([one.recorded for one in hit]),
+        diagnoses=diagnose(run.facts.get("settings"), promised, hit),
     )
+
+
+def _undiagnosed(fault: Fault) -> list[Broken]:
+    """Return the promises that were not kept, and that no diagnosis stands for."""
+    return [each for each in fault.broken if not any(each.promise in one.promises for one in fault.diagnoses)]
+
+
+def _warnings(fault: Fault) -> list[str]:
+    """Return the sentences about settings that no diagnosis has."""
+    causes = tuple(cause for one in fault.diagnoses for cause in one.causes)
+    return [each for each in fault.likely_settings if not each.startswith(causes)]
 
 
 def _lost_data(fault: Fault) -> bool:

@@ -96,7 +96,9 @@ def _time_away(about: Sequence[Judged]) -> Answer:
         said = "not back" if word_of(verdict) == FAIL else NOT_MEASURED
     else:
         said = f"down for {seconds(ms)}{after}" if ms or promise.checker == AFTER_HEAL else "stayed up"
-    return Answer(said, seconds(verdict.get("bound")) + after, word_of(verdict), {"worst": ms})
+    return Answer(
+        said, seconds(verdict.get("bound")) + after, word_of(verdict), {"worst": ms, "promised": verdict.get("bound")}
+    )
 
 
 def _lost_by(store: str, about: Sequence[Judged], rounds: Measured) -> Answer:
@@ -114,12 +116,12 @@ def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
     answer = _but(answer, [f"writes {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     if aided := [path for one in rounds for path in one.served.aided if _is_writer(path)]:
         probed = any(path.path in aided for one in rounds for path in one.paths)
-        answer = _but(answer, [f"{'service' if probed else 'a stock client'} {ONLY_AFTER_UNDO}"], FAIL)
+        answer = _but(answer, [f"{'service' if probed else 'a client library'} {ONLY_AFTER_UNDO}"], FAIL)
     elif answer.figures.get("worst") and any(one.served.needs_victims for one in rounds):
-        answer = replace(answer, measured=f"{answer.measured}, until they return")
+        answer = replace(answer, measured=f"{answer.measured}, as writes need the servers that were hit")
     for verdict, _ in [] if aided else _amiss(judged, "applications", "each_stock_outage")[:1]:
         ms = _figure(verdict, "max")
-        told = f"a stock client: {seconds(ms)}" if ms else "a stock client was not back"
+        told = f"a client library needed {seconds(ms)}" if ms else "a client library did not recover"
         answer = _but(answer, [told], word_of(verdict))
     for verdict, _ in _amiss(judged, "cheaper_than")[:1]:
         answer = _but(answer, [f"{amount(_figure(verdict, 'max'), '%')} of a crash"], word_of(verdict))
@@ -264,17 +266,54 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     failed = under_way + sum(len(one.failed) for one in probed)
     numbers: Numbers = {"tried": tried, "failed": failed, "under_way": under_way}
     said = f"{failed:,} of {tried:,}" if failed else "none" if tried else NOT_MEASURED
+    numbers |= _waits(rounds, in_a_row=any(promise.checker in (EACH, "storm_logins") for _, promise in about))
     if not about:
         return Answer(said, NOTHING, NOT_RUN, numbers)
     verdict, promise = min(about, key=_importance)
     if promise.checker == "logins":
         details = [f"{under_way:,} began before the fault"] if under_way else []
+        numbers |= {"down": 0} if word_of(verdict) == PASS else {}  # only requests in flight have failed
         return Answer(said, "no new login fails", word_of(verdict), numbers, details)
     worst, bound, after = _figure(verdict, "max"), verdict.get("bound"), AFTER.get(promise.checker, "")
     locust_failed = any(one.served.locust.failed for one in rounds if one.served.locust)
     details = [f"down for {seconds(worst)}{after}"] if worst and (failed or locust_failed or not tried) else []
-    numbers |= {"worst": worst, "promised": bound}
+    numbers |= {"worst": worst, "promised": bound, "judged": worst if after else numbers.get("down")}
     return Answer(said, seconds(bound) + after, word_of(verdict), numbers, details)
+
+
+def _waits(rounds: Measured, in_a_row: bool) -> Numbers:
+    """Return how long logins were down in the worst round, in how many rounds for good, and the slowest login."""
+    outages = [each for one in rounds for each in one.served.login_outages if each.operations]
+    if not outages:
+        return {}
+    return {
+        "down": max(each.downtime_ms if in_a_row else each.whole_at_least_ms for each in outages),
+        "never_back": sum(any(each.down_at_end for each in one.served.login_outages) for one in rounds),
+        "slowest": max(one.served.slowest_login_ms or 0 for one in rounds),
+    }
+
+
+def _failed_logins(answer: Answer) -> list[str]:
+    """Return `3 of 200 logins`, and the same for Locust, each only if some failed."""
+    counts = answer.figures
+    return [
+        f"{counts[f'{whose}failed']:,.0f} of {counts[f'{whose}tried']:,.0f} {what}"
+        for whose, what in (("", "logins"), ("locust_", "background requests"))
+        if counts.get(f"{whose}failed")
+    ]
+
+
+def _as_felt(answer: Answer) -> Answer:
+    """Return the answer about logins with the times first, and the counts of failures below them."""
+    down, slowest, judged = map(answer.figures.get, ("down", "slowest", "judged"))
+    if not slowest:
+        return answer
+    times = [f"down for {'over ' if answer.figures['never_back'] else ''}{seconds(down)}"] if down else []
+    times += [seconds(judged) + after for after in AFTER.values() if judged and answer.promised.endswith(after)]
+    failed = [f"{each} failed" for each in _failed_logins(answer)] or ["none failed"]
+    first, *details = *times, f"slowest: {seconds(slowest)}", *failed
+    details += [line for line in answer.details if line.endswith("before the fault")]
+    return replace(answer, measured=first + "".join(answer.measured.partition(", ")[1:]), details=details)
 
 
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
@@ -318,7 +357,10 @@ def _by_way(rounds: Measured) -> list[str]:
     ways = Counter[str]()
     for each in (store for one in rounds for store in one.stores):
         ways.update({way_of(each.store): (each.lost or 0) - each.lost_directly, DIRECTLY: each.lost_directly})
-    return [f"{count:,} {way}" for way, count in (+ways).items()] if (+ways).keys() - {AS_CLIENTS} else []
+    words = {AS_CLIENTS: "through the service", DIRECTLY: "sent straight to a server"}
+    return (
+        [f"{count:,} {words.get(way, way)}" for way, count in (+ways).items()] if (+ways).keys() - {AS_CLIENTS} else []
+    )
 
 
 def _losses(rounds: Measured, kind: str) -> str:

@@ -26,6 +26,10 @@ class Evidence:
     components: list[str] = field(default_factory=list)
     errors: list[tuple[float, str]] = field(default_factory=list)
     """The errors that the servers answered with, each with its ms after the fault."""
+    obstacles: list[str] = field(default_factory=list)
+    """What the servers said was in the way of their recovery."""
+    remedies: list[str] = field(default_factory=list)
+    """Those of the sentences that say what to change."""
 
 
 def evidence(recorded: Round, course: Course) -> Evidence:
@@ -36,8 +40,11 @@ def evidence(recorded: Round, course: Course) -> Evidence:
     bad = (op for op in (*recorded.operations, *recorded.patient) if op.said and op.end > t0)
     errors = [((op.end - t0) / 1e6, op.said) for op in bad]
     sentences = [*_times(recorded, course), *(each.sentence for each in lost), *_commonest_error(errors)]
-    sentences += [*_open_connections(recorded, course), *_states(recorded), *_files(recorded)]
-    return Evidence(sentences, lost, sorted({recorded.component, *hit_stores(recorded).values()}), errors)
+    remedies = list(_open_connections(recorded, course))
+    sentences += [*remedies, *_states(recorded), *_files(recorded)]
+    obstacles = (line for event in recorded.events if event.kind == STATES for line in event.data.get("obstacles", ()))
+    components = sorted({recorded.component, *hit_stores(recorded).values()})
+    return Evidence(sentences, lost, components, errors, list(dict.fromkeys(obstacles))[:3], remedies)
 
 
 def _times(recorded: Round, course: Course) -> Iterator[str]:

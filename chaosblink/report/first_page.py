@@ -8,7 +8,9 @@ from collections import Counter
 from itertools import accumulate
 
 from chaosblink.report._broken import _first_reasons
-from chaosblink.report._fault_row import _lost_data, _questions
+from chaosblink.report._fault_row import _lost_data, _questions, _undiagnosed, _warnings
+from chaosblink.report._plain_words import reworded
+from chaosblink.report.answers import _as_felt
 from chaosblink.report.summary import Broken, Fault, Summary, reasons
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, Row
 from chaosblink.signoff.comparison import WORSE, Comparison
@@ -60,6 +62,10 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         "timed_again": timed_again,
         "reasons": REASONS,
         "listed": _listed,
+        "undiagnosed": _undiagnosed,
+        "warnings": _warnings,
+        "as_felt": _as_felt,
+        "reworded": reworded,
         "questions": _questions(faults),
         "worse": worse,
         "waivers": waivers,
@@ -67,7 +73,7 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
 
 
 def _listed(fault: Fault) -> list[tuple[Broken, int]]:
-    return _first_reasons(fault.broken, REASONS)
+    return _first_reasons(_undiagnosed(fault), REASONS)
 
 
 def _worry(fault: Fault, worse: int) -> tuple[float, ...]:
@@ -113,12 +119,13 @@ def _height(fault: Fault, compared: bool) -> int:
     cells = [
         sum(_wrapped(line, width) for line in (one.measured, *one.details, f"promised: {one.promised}"))
         + (_wrapped(f"before: {one.measured}", width) if compared else 0)
-        for one, width in zip((fault.writes, fault.logins, fault.data), CELLS, strict=True)
+        for one, width in zip((fault.writes, _as_felt(fault.logins), fault.data), CELLS, strict=True)
     ]
     shown = [f"{each.sentence} {each.measured} {_shown_reason(each)}" for each, _ in _listed(fault)]
-    notes = [fault.caveat, fault.two_leaders, *fault.likely_settings]
-    below = sum(map(_lines, [*notes, *shown])) + STRIP * len(fault.applications)
-    if len(reasons(fault.broken)) > len(shown):
+    notes = [fault.caveat, fault.two_leaders, *_warnings(fault)]
+    told = sum(2 + sum(_wrapped(text, COLUMNS) for _, text in each.lines()) for each in fault.diagnoses)
+    below = told + sum(map(_lines, [*notes, *shown])) + STRIP * len(fault.applications)
+    if len(reasons(_undiagnosed(fault))) > len(shown):
         below += 1
     return 1 + max(STRIP, _wrapped(fault.title, TITLE), *cells) + below
 

@@ -29,6 +29,7 @@ def advice_for(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFi
         for one in _named(row, rounds):
             failure = replace(
                 _failure(row),
+                why="; ".join([row["why"], *one.evidence.obstacles]),
                 restarted=one.course.restarted if one.course.leader and one.course.leader_was_hit else None,
             )
             kinds = one.evidence.components

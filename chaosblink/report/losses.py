@@ -25,6 +25,8 @@ class Loss:
     sentence: str
     unreplicated: frozenset[str]
     """The components whose victim took most of these writes with it, so that their replication may be the cause."""
+    story: str = ""
+    """Who acknowledged them, and how long before or after the fault."""
 
 
 def losses(recorded: Round) -> list[Loss]:
@@ -36,7 +38,8 @@ def losses(recorded: Round) -> list[Loss]:
         behind = {kind: group for kind, group in hit.items() if store == group.store or store.startswith(OWN_PATH)}
         causes = [said for group in behind.values() for said in _other_causes(recorded, group, writes)]
         blamed = (kind for kind, group in behind.items() if _went_with_victim(recorded, group, writes, lost))
-        found.append(Loss(store, " ".join([_when(recorded, store, writes), *causes]), frozenset(blamed)))
+        story = " ".join([_story(recorded, store, writes), *causes])
+        found.append(Loss(store, " ".join([_when(recorded, store, writes), *causes]), frozenset(blamed), story))
     return found
 
 
@@ -54,6 +57,19 @@ def _when(recorded: Round, store: str, writes: list[Operation]) -> str:
         return f"Lost: {what}."
     first, last = (f"{clock.at(end(op.end for op in writes)):%H:%M:%S}" for end in (min, max))
     return f"Lost: {what}, acknowledged {f'at {first}' if first == last else f'from {first} to {last}'}."
+
+
+def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
+    group = peers(recorded, store)
+    servers = sorted({_server(group, op) for op in writes} - {""})
+    who = " and ".join(servers) or store.removeprefix(OWN_PATH)
+    first, last = ((end(op.end for op in writes) - recorded.hit_at) / 1e9 for end in (min, max))
+    if abs(first) < 1 < last and servers and set(servers) <= set(victims_of(recorded)):
+        return f"{who} kept acknowledging writes for {last:.0f} s after the fault hit it."
+    if first < 0 and abs(last) < 0.1:
+        return f"{who} acknowledged them in the last {max(-first, 0.1):.1f} s before the fault."
+    start, end = (f"{abs(at):.1f} s {'before' if at < 0 else 'after'}" for at in (first, last))
+    return f"{who} acknowledged them {start if start == end else f'from {start} to {end}'} the fault."
 
 
 def _other_causes(recorded: Round, group: Peers, writes: list[Operation]) -> Iterator[str]:

@@ -9,7 +9,9 @@ from typing import Any
 
 from chaosblink.history import LOCUST, OWN_LOAD
 from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.logins import Logins, logins
+from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases, still_failing
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO, waited_for_undo
@@ -50,6 +52,10 @@ class Served:
     """The clients whose service returned only after we undid the fault."""
     needs_victims: bool = False
     """Whether the fault hit most of the store's servers, so that writes had to wait for one of them."""
+    login_outages: list[Outage] = field(default_factory=list)
+    """The outages of the login prober and of Locust."""
+    slowest_login_ms: float | None = None
+    """The longest that a person waited from the fault on, with all retries, to get in or to give up."""
 
 
 def served(recorded: Round) -> Served:
@@ -65,7 +71,15 @@ def served(recorded: Round) -> Served:
         {path: SLOW if SLOW in why else FAILING for path, why in worse.items()},
         [each.path for each in clients if waited_for_undo(recorded, each) == ONLY_AFTER_UNDO],
         _hit_a_majority(recorded),
+        [outage_of(each, recorded.t0) for each in clients if each.path in (LOGIN, LOCUST) and each.operations],
+        _slowest_login_ms(recorded),
     )
+
+
+def _slowest_login_ms(recorded: Round) -> float | None:
+    spans = [(op.start, op.end) for op in recorded.on(LOGIN)]
+    spans += [(each.due, each.end) for each in recorded.arrivals if each.outcome in ("in", "gave up")]
+    return max((milliseconds(end - start) for start, end in spans if end > recorded.hit_at), default=None)
 
 
 def _hit_a_majority(recorded: Round) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from textwrap import shorten
 
 from rich.console import Console
@@ -16,14 +16,18 @@ from rich.text import Text
 
 from chaosblink.environment import MAILBOX
 from chaosblink.judgement.verdicts import Verdict
-from chaosblink.report._broken import _first_reasons
-from chaosblink.report._fault_row import _questions
-from chaosblink.report.answers import NO_FAILURE, Answer, seconds
+from chaosblink.report import _table
+from chaosblink.report._broken import _urgency, reasons
+from chaosblink.report._diagnosis import Diagnosis
+from chaosblink.report._fault_row import _questions, _undiagnosed, _warnings
+from chaosblink.report._plain_words import reworded
+from chaosblink.report._progress_bar import RunBar
+from chaosblink.report.answers import Answer, _as_felt, seconds
 from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
 from chaosblink.terminal import is_verbose
 
-HEADINGS = ("when this happens", "time without writes", "failed logins", "data lost")
+HEADINGS = ("when this happens", "time without writes", "logins", "data lost")
 _COLUMNS = dict(zip(("writes", "logins", "data"), HEADINGS[1:], strict=True))
 _PUZZLING_MS = 5000
 """An unexplained stage of this length is printed even if every promise was kept."""
@@ -36,9 +40,10 @@ UNCUT = 10_000
 AGAIN = "Rounds that were repeated, because the clients ran late or the round did not start"
 LEFT = "Left on your systems"
 _SKIPPED = "Tests that were skipped or did not count"
+_WITHOUT_EVIDENCE = "Next: This proves nothing either way. Remove that cause, and run it again."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
-COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
+COLOURS = _table.COLOURS
 PASSING = re.compile(r"^\s|: (round|server) \d+ (of \d+|again)$")
 """Lines that the next one replaces on a terminal: a round, and its steps (indented)."""
 
@@ -56,6 +61,12 @@ class Terminal:
         # once a second: the measurement needs the machine
         self._line = Progress(*columns, console=self._console, transient=True, expand=True, refresh_per_second=1)
         self._round = ""
+        self._bar = RunBar([])
+
+    def expect(self, rounds: Iterable[tuple[str, int]]) -> None:
+        """Add a bar with the time left, given the experiment and the usual seconds of each planned round."""
+        self._bar = RunBar(rounds)
+        self._line.columns = SpinnerColumn(), self._bar, self._line.columns[-1]
 
     def show(self, text: str) -> None:
         """Show what the run does now; a terminal replaces finished steps with the next line."""
@@ -68,6 +79,7 @@ class Terminal:
         if not text[0].isspace():
             self.close()
             self._round = text
+            self._bar.begin(name, planned=not text.endswith("again"))
             self._line.add_task(text, total=None)
             self._line.start()
         elif self._line.task_ids:
@@ -117,20 +129,25 @@ def indented(text: Text, by: int) -> Padding:
 
 
 def print_summary(summary: Summary, console: Console | None = None) -> None:
-    """Print the verdict, a row for each fault, and what was broken or not run; colours on a terminal only."""
+    """Print the verdict, what was broken, a row for each fault, and what was not run; colours on a terminal only."""
     console = console or Console(width=None if sys.stdout.isatty() else WIDTH, highlight=False)
     word = Text(summary.verdict, style=f"bold {COLOURS[WHOLE[summary.verdict]]}")
     console.print(word + Text(f"   {summary.sentence}"))
-    console.print(Text("   ".join(headline(summary))))
+    *facts, ours = headline(summary)
+    line = "   ".join([*facts, ours])
+    console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{ours}"))
     if summary.load:
         console.print(Text(summary.load))
     for note in filter(None, [summary.advice, *summary.notes]):
         console.print(Text(note, "yellow"), soft_wrap=note != summary.advice)
+    _print_failures(summary, console)
     if is_verbose():
         _print_in_detail(summary.faults, console)
+        for broken, more in all_reasons(summary):
+            _print_reason(broken, more, broken.why, console)
+            _print_repeat(broken, console)
     elif summary.faults:
-        console.print("", _rows(summary.faults))
-    _print_reasons(summary, console)
+        console.print("", *_table.table(summary.faults, console.width))
     for fault in [] if is_verbose() else summary.faults:
         if notes := _urgent_notes(fault):
             console.print(Text(f"\n{fault.title}:", "bold"))
@@ -151,53 +168,76 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         console.print(Text(f"\n{_stand_ins(summary)}", "dim"))
 
 
-def _print_reasons(summary: Summary, console: Console) -> None:
-    every = all_reasons(summary)
-    listed = len(every) if is_verbose() else len(_first_reasons((broken for broken, _ in every), LISTED))
-    for broken, more in every[:listed]:
-        said = Text(f"\n{WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
-        console.print(said + Text(_promise(broken, more)))
-        console.print(indented(Text(shorten(broken.why, LONGEST)), 2))
-        if broken.reproduce:
-            console.print(Text(f"  repeat it: {broken.reproduce}"), soft_wrap=True)
-    if len(every) > listed:
-        console.print(f"\nand {len(every) - listed} more in the report, or with --verbose")
+def _print_failures(summary: Summary, console: Console) -> None:
+    """Print the most urgent diagnoses, and the promises without one. `--verbose` lists every promise further down."""
+    told = {(fault.experiment, one.promises[0]): one for fault in summary.faults for one in fault.diagnoses}
+    leading = [each for fault in summary.faults for each in fault.broken if (each.experiment, each.promise) in told]
+    others = [*summary.broken, *(each for fault in summary.faults for each in _undiagnosed(fault))]
+    every = [(each, 0) for each in leading] + ([] if is_verbose() else reasons(others))
+    every.sort(key=lambda each: _urgency(each[0]))
+    listed = [each for position, each in enumerate(every) if position < LISTED or each[0].lost_data or is_verbose()]
+    last = {broken.reproduce: broken for broken, _ in listed}
+    for broken, more in listed:
+        if diagnosis := told.get((broken.experiment, broken.promise)):
+            _print_diagnosis(broken.experiment, diagnosis, console)
+        else:
+            why = f"{broken.experiment}, {reworded(broken.why)}" if broken.why.startswith("round ") else broken.why
+            _print_reason(broken, more, shorten(why, LONGEST), console)
+            if broken.verdict == UNKNOWN and broken.reproduce and broken is last[broken.reproduce]:
+                console.print(indented(Text(_WITHOUT_EVIDENCE), 2))
+        if broken is last[broken.reproduce]:
+            _print_repeat(broken, console)
+    if len(every) > len(listed):
+        console.print(f"\nand {len(every) - len(listed)} more in the report, or with --verbose")
+
+
+def _print_diagnosis(experiment: str, diagnosis: Diagnosis, console: Console) -> None:
+    headline = Text.assemble(("\nBROKEN", COLOURS[FAIL]), f"  {experiment}: ", (diagnosis.headline, "bold"))
+    console.print(_wrapped(headline, console, 0, 8), soft_wrap=True)
+    for label, text in [*diagnosis.lines(), ("Evidence", diagnosis.evidence)]:
+        line = Text.assemble((label and f"{label}: ", "bold"), text)
+        console.print(_wrapped(line, console, 2, 4 if label else 2), soft_wrap=True)
+
+
+def _wrapped(text: Text, console: Console, first: int, later: int) -> Text:
+    """Wrap a text with a hanging indent, but never within a `command`, a path or a time."""
+    wrapped, column = Text(" " * (first - 1)), first - 1
+    for position, word in enumerate(re.finditer(r"(?:`[^`]*`|\(limit |\d s\b| (?= )|[^ ])+", text.plain)):
+        if position and column + 1 + len(word[0]) > console.width:
+            wrapped.append("\n" + " " * (column := later - 1))
+        wrapped += Text(" " if column >= 0 else "") + text[word.start() : word.end()]
+        column += 1 + len(word[0])
+    return wrapped
+
+
+def _print_reason(broken: Broken, more: int, why: str, console: Console) -> None:
+    said = Text(f"\n{WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
+    console.print(said + Text(_promise(broken, more)))
+    console.print(indented(Text(why), 2))
+
+
+def _print_repeat(broken: Broken, console: Console) -> None:
+    if broken.reproduce:
+        console.print(Text(f"  repeat it: {broken.reproduce}"), soft_wrap=True)
 
 
 def _answers(fault: Fault) -> Iterator[tuple[str, str, dict[str, Answer]]]:
     """Yield the title, the verdict and the answers of a fault's row, and of each application's row below it."""
-    yield fault.title, fault.verdict, {"writes": fault.writes, "logins": fault.logins, "data": fault.data}
+    yield fault.title, fault.verdict, {"writes": fault.writes, "logins": _as_felt(fault.logins), "data": fault.data}
     for each in fault.applications:
         yield each.title, each.verdict, {"writes": each.service, "data": each.data}
 
 
-def _rows(faults: Sequence[Fault]) -> Table:
-    """Return a row for each fault with only its figures, and the promised time without writes."""
-    asked = _questions(faults)
-    table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="dim")
-    table.add_column(f"  {HEADINGS[0]}", overflow="fold")
-    for question in asked:
-        table.add_column("\n".join(_COLUMNS[question].rsplit(" ", 1)), overflow="fold", max_width=20)
-        if question == "writes":
-            table.add_column("limit", overflow="fold", max_width=12, style="dim")
-    for name, verdict, answers in (row for fault in faults for row in _answers(fault)):
-        cells = [_figure(answers[question]) if question in answers else Text() for question in asked]
-        if "writes" in asked:
-            cells.insert(1, Text(answers["writes"].promised.replace(NO_FAILURE, "0 s")))
-        table.add_row(Text.assemble((SYMBOLS[verdict], COLOURS[verdict]), f" {name}"), *cells)
-    return table
-
-
 def _print_in_detail(faults: Sequence[Fault], console: Console) -> None:
     for position, fault in enumerate(faults):
-        console.print("", _table(fault, _questions(faults), heading=position == 0))
+        console.print("", _detailed(fault, _questions(faults), heading=position == 0))
         _print_notes(fault, _notes(fault), console)
         if fault.verdict in (FAIL, UNKNOWN, NOT_TIMED):
             kept = f"{SYMBOLS[fault.verdict]} {fault.kept} of {fault.promises} promises kept"
             console.print(indented(Text(kept, COLOURS[fault.verdict]), 2))
 
 
-def _table(fault: Fault, asked: Sequence[str], heading: bool) -> Table:
+def _detailed(fault: Fault, asked: Sequence[str], heading: bool) -> Table:
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="dim", show_header=heading)
     table.add_column(HEADINGS[0], width=17, overflow="fold")
     for question in asked:
@@ -207,13 +247,11 @@ def _table(fault: Fault, asked: Sequence[str], heading: bool) -> Table:
     return table
 
 
-def _figure(answer: Answer) -> Text:
-    return Text(answer.measured, "bold" if answer.verdict in (PASS, NOT_RUN) else f"bold {COLOURS[answer.verdict]}")
-
-
 def _cell(answer: Answer) -> Text:
     below = "".join(f"\n{line}" for line in answer.details)
-    return Text.assemble(_figure(answer), below, (f"\npromised: {answer.promised}", "dim"))
+    return Text.assemble(
+        _table.styled(answer.measured, answer.verdict), below, (f"\npromised: {answer.promised}", "dim")
+    )
 
 
 def _print_notes(fault: Fault, notes: Sequence[str], console: Console) -> None:
@@ -223,12 +261,15 @@ def _print_notes(fault: Fault, notes: Sequence[str], console: Console) -> None:
 
 
 def _urgent_notes(fault: Fault) -> list[str]:
-    """Return all notes on a fault that failed or was long unexplained, and otherwise only the warnings."""
-    puzzling = any(each.unexplained and each.ms >= _PUZZLING_MS for each in fault.spent)
-    if fault.verdict in (FAIL, UNKNOWN) or puzzling:
+    """Return all notes on a fault that failed without a diagnosis, and otherwise only the warnings."""
+    if fault.diagnoses:
+        told = any("two leaders" in line for each in fault.diagnoses for line in each.happened)
+        return list(filter(None, ["" if told else fault.two_leaders, *fault.stages, fault.caveat, *_warnings(fault)]))
+    if fault.verdict in (FAIL, UNKNOWN):
         return _notes(fault)
-    late = fault.explanation if fault.writes.verdict == NOT_TIMED else ""
-    return list(filter(None, [fault.two_leaders, late, fault.caveat, *fault.likely_settings]))
+    puzzling = any(each.unexplained and each.ms >= _PUZZLING_MS for each in fault.spent)
+    late = [fault.explanation, *fault.clues[:1]] if puzzling or fault.writes.verdict == NOT_TIMED else []
+    return list(filter(None, [fault.two_leaders, *late, fault.caveat, *fault.likely_settings]))
 
 
 def _notes(fault: Fault) -> list[str]:
@@ -269,6 +310,10 @@ def markdown(summary: Summary) -> Iterator[str]:
     if summary.comparison:
         yield f"\n{plain(summary.comparison)}"
     yield from (f"\n{plain(line)}" for line in summary.single_points.sentences())
+    for fault in summary.faults:
+        for each in fault.diagnoses:
+            lines = (plain(f"{label}: {text}" if label else text) for label, text in each.lines())
+            yield "<br>".join([f"\n**{plain(fault.title)}: {plain(each.headline)}**", *lines])
     asked = _questions(summary.faults)
     if summary.faults:
         headings = [HEADINGS[0], *(_COLUMNS[question] for question in asked)]

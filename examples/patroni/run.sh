@@ -13,11 +13,13 @@ fi
 PATRONI_PASSWORD=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
 export PATRONI_PASSWORD
 # Debian 12's docker-compose is version 1, which cannot read the file.
-for each in "$ENGINE compose" docker-compose podman-compose; do
+for each in "$ENGINE compose" docker-compose; do
   if [ -z "${COMPOSE:-}" ] && $each --file "$here/compose.yaml" config >/dev/null 2>&1; then COMPOSE=$each; fi
 done
+# Debian 12's podman-compose can read it, but has no `config`, and ignores the project's name in the file.
+if [ -z "${COMPOSE:-}" ] && [ "$ENGINE" = podman ] && podman-compose version >/dev/null 2>&1; then COMPOSE=podman-compose; fi
 [ -n "${COMPOSE:-}" ] || { echo "Compose is missing or too old: install Docker Compose 2 or podman-compose, or name it in COMPOSE" >&2 && exit 2; }
-compose() { $COMPOSE --file "$here/compose.yaml" "$@"; }
+compose() { $COMPOSE --project-name chaosblink-patroni --file "$here/compose.yaml" "$@"; }
 
 if [ "${1:-}" != down ] && "$ENGINE" container inspect patroni-db1 >/dev/null 2>&1; then
   echo "the example's servers exist already: remove them with $0 down" >&2 && exit 2
@@ -27,6 +29,7 @@ if [ "${1:-}" != down ] && ! "$ENGINE" image inspect localhost/chaosblink-patron
 fi
 clean_up() {
   [ -n "$keep" ] || compose down --timeout 1 || true
+  [ -n "$keep" ] || "$ENGINE" network rm chaosblink-patroni_default >/dev/null 2>&1 || true # podman-compose leaves it
   [ -z "$service" ] || { kill "$service" && rm -r "$sockets"; }
 }
 keep=

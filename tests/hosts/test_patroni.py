@@ -78,7 +78,7 @@ def test_one_command_shows_the_lost_writes_and_names_the_setting(podman):
     environment = os.environ | podman | variables | {"DOCKER_HOST": ""}  # the script starts Podman's service itself
     done = subprocess.run([EXAMPLE / "run.sh"], env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "BROKEN: No acknowledged write is lost" in done.stdout
+    assert " acknowledged writes were lost" in done.stdout
     assert "synchronous_mode" in Path(done.stdout.rpartition("report: ")[2].splitlines()[0]).read_text()
     assert not call("podman", "ps", "--all", "--quiet", "--filter=name=patroni-", env=environment)
 

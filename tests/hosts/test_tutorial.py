@@ -61,7 +61,7 @@ def test_writes_are_lost_until_the_setting_is_changed(podman, tmp_path):
     finally:
         typed(DOWN)
     (ROOT / "reports/tutorial.md").write_text(with_output(lost.stdout, kept.stdout), encoding="utf-8")
-    assert "BROKEN: No acknowledged write is lost" in lost.stdout
+    assert " acknowledged writes were lost" in lost.stdout
     report = ROOT / lost.stdout.rpartition("report: ")[2].splitlines()[0]
     assert "synchronous_mode" in report.read_text(encoding="utf-8")
     assert list(report.parent.glob("*/*/lost-writes.csv"))

@@ -71,3 +71,24 @@ def test_a_missing_victim_is_quoted_before_noisier_servers(recorded):
     (recorded.folder / "logs" / "postgresql-0.log").write_text("00:00:49 FATAL: no password")
     [said] = _clues.of_missing_server(recorded)
     assert 'lacked a server: postgresql-0: "no password"; a: ' in said
+
+
+@pytest.mark.parametrize(
+    "cause",
+    [
+        "00:00:01 PANIC:  could not locate a valid checkpoint record",
+        "00:00:01 FATAL:  could not write lock file: No space left on device",
+        "00:00:01 LOG:  could not close file: Input/output error",
+        "OSError: [Errno 28] No space left on device",
+        "00:00:29 ERROR:  timeline 2 is not in the history",
+    ],
+)
+def test_the_most_severe_line_is_quoted_and_not_the_most_frequent(recorded, cause):
+    noise = [f"00:00:{second} FATAL:  the database system is starting up" for second in range(30, 45)]
+    (recorded.folder / "logs" / "postgresql-0.log").write_text("00:00:26 WARNING: a victim's small worry")
+    said = told(recorded, cause, *noise, "00:00:45 WARNING: slow", stage=replace(STAGE, start_ms=24_000))
+    assert f'round 1: a: "{cause.rpartition("  ")[2]}"' in said
+
+
+def test_a_statement_is_not_quoted_for_naming_an_error(recorded):
+    assert not told(recorded, "00:00:01 STATEMENT: SELECT 1", "\t-- out of memory", "00:00:02 DETAIL: out of memory")

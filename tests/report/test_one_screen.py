@@ -66,7 +66,8 @@ def test_lost_data_comes_first_and_is_never_left_out(run, shown):
 def test_a_platform_without_logins_has_no_column_for_them(run, shown):
     for text in shown([replace(summary.read(run).faults[0], logins=logins([], []))]):
         assert "not measured" not in text
-        assert "Failed logins" not in text
+        assert "logins" not in text.lower().partition("when this happens")[2].partition("vault")[0]
+        assert "logins down" not in text
 
 
 def test_a_load_is_stated_for_the_faults_and_the_paths_that_had_it():

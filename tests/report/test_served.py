@@ -48,7 +48,7 @@ def test_failed_logins(changed, said):
 
 def test_a_stock_client_that_hangs_stands_beside_the_time_without_writes():
     found = answers.writes([broken("applications", 39_500)], [a_round()])
-    assert found.measured.endswith(", but a stock client: 39.5 s")
+    assert found.measured.endswith(", but a client library needed 39.5 s")
     assert found.verdict == "fail"
 
 
@@ -67,7 +67,7 @@ def test_an_application_has_its_own_answers_and_losses_are_counted_by_their_way(
     late[1].arguments["paths"] = paths[:1]
     [orders] = answers.applications([late], rounds)
     assert (orders.name, orders.service.measured, orders.data.measured) == ("orders", "down for 33.2 s", "1 of 2 lost")
-    assert answers.data([], rounds).details == ["1 through orders", "2 by our direct writer"]
+    assert answers.data([], rounds).details == ["1 through orders", "2 sent straight to a server"]
     assert not answers.logins([late], rounds).details
 
 
@@ -113,7 +113,7 @@ def after_a_kill(victims, **settings):
     [
         (1, 25, "12.2 s"),
         (1, 12, "12.2 s, but service returned only after we undid the fault"),
-        (2, 0, "12.2 s, until they return"),
+        (2, 0, "12.2 s, as writes need the servers that were hit"),
     ],
 )
 def test_the_row_says_if_writes_needed_the_victims(victims, held_s, said):

@@ -13,7 +13,7 @@ from rich.console import Console
 
 from chaosblink.judgement.promises import Promise, load
 from chaosblink.judgement.recorded_run import read_run
-from chaosblink.report.answers import data, logins, seconds, writes
+from chaosblink.report.answers import _as_felt, data, logins, seconds, writes
 from chaosblink.report.figures import measure
 from chaosblink.report.publish import print_table, publish
 from chaosblink.report.summary import Fault, Summary, read
@@ -97,15 +97,15 @@ def test_the_terminal_and_the_job_page_match_the_first_page(broken: Path, capsys
     assert all(len(line) <= 80 for line in told.splitlines() if line not in commands and not line.startswith("- {"))
     page = (broken / "summary.md").read_text(encoding="utf-8")
     for fault in read(broken).faults:
-        assert fault.writes.measured in told
-        assert all(plain(answer.measured) in page for answer in (fault.writes, fault.logins, fault.data))
+        assert fault.writes.measured.removeprefix("up to ").removesuffix(" s") in told
+        assert all(plain(answer.measured) in page for answer in (fault.writes, _as_felt(fault.logins), fault.data))
     assert json.loads((broken / "summary.json").read_text(encoding="utf-8"))["verdict"] == "BROKEN"
 
 
 def test_a_reason_that_many_promises_share_is_shown_once(broken: Path) -> None:
     summary = read(broken)
     alike = replace(summary.faults[0].broken[0], why="history.jsonl is missing")
-    faults = [replace(summary.faults[0], broken=[alike, alike, alike])]
+    faults = [replace(summary.faults[0], broken=[alike, alike, alike], diagnoses=[])]
     told = io.StringIO()
     print_summary(replace(summary, faults=faults, broken=[]), Console(file=told, width=80))
     assert told.getvalue().count("history.jsonl is missing") == 1

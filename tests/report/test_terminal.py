@@ -21,6 +21,7 @@ def verdict(sentence, word, why=""):
     return Verdict(*about, {"rounds": [2642.3], "median": 2642.3, "max": 2642.3, "n": 1}, word, why, [], "")
 
 terminal = Terminal()
+terminal.expect([("vault-leader-kill", 50)] * 2)
 terminal.show("seed 7, 2 rounds")
 terminal.show("vault-leader-kill: round 1 of 2")
 terminal.show("  reading every store on every server")
@@ -69,7 +70,7 @@ def test_a_pipe_with_forced_colours_has_the_same_lines(variable: str) -> None:
 
 def test_on_a_terminal_one_line_is_updated_and_then_cleared() -> None:
     ours, theirs = pty.openpty()
-    environment = os.environ | {"TERM": "xterm"}
+    environment = os.environ | {"TERM": "xterm", "COLUMNS": "100"}
     process = subprocess.Popen([sys.executable, "-c", RUN], stdout=theirs, stderr=theirs, env=environment)
     os.close(theirs)
     told = b""
@@ -82,6 +83,7 @@ def test_on_a_terminal_one_line_is_updated_and_then_cleared() -> None:
     assert process.wait() == 0
     text = told.decode()
     assert "round 1 of 2, reading every store" in text
+    assert "~2 min left" in text
     assert "\x1b[2K" in text, "the line is wiped"
     assert "\nThe Vault leader is killed: round" not in text
     assert text.rindex("\x1b[?25h") > text.rindex("\x1b[?25l"), "the cursor is shown again"

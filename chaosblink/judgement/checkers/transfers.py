@@ -142,9 +142,10 @@ def _balances(transfer: Transfer) -> str:
 
 
 def _describe_access(access: Access, since: int) -> str:
-    done = "written" if access.writes else "read"
-    until = "on" if access.end == inf else f"to {milliseconds(access.end - since):g}"
-    return f"{access.value or 'nothing'} {done} in {access.key} from {milliseconds(access.start - since):g} {until}"
+    done = "written to" if access.writes else "read from"
+    start = milliseconds(access.start - since)
+    when = f"after {start:g}" if access.end == inf else f"between {start:g} and {milliseconds(access.end - since):g}"
+    return f"{access.value or 'nothing'} was {done} row {access.key!r} {when} ms"
 
 
 def _proven(recorded: Round, done: list[tuple[Operation, Transfer]], why: str) -> Finding:

@@ -168,7 +168,7 @@ def test_an_acknowledged_transfer_that_a_later_one_does_not_find_is_named() -> N
         "t2 read a=-4 (last transfer: t0) and b=4 (last transfer: t0)"
     )
     assert (order.verdict, order.measured) == ("fail", 3)
-    assert "t1 written in a from 1000 to 1100" in order.why
+    assert "t1 was written to row 'a' between 1000 and 1100 ms" in order.why
     assert "t0 read in a from 2000 to 2100" in order.why
 
 

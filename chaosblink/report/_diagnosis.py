@@ -1,0 +1,228 @@
+"""Turns a fault's broken promises into findings: what happened, why, and what to do.
+
+Promises that break together share one finding: about the data, the service, leader changes, or a missing server.
+A cause is named only if the round has recorded it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
+from chaosblink.report import _clues, _harms
+from chaosblink.report._plain_words import clauses, reworded
+from chaosblink.report.downtime import Downtime, Judged, downtimes
+from chaosblink.report.explanation import PRICE, Spent, explained
+from chaosblink.report.figures import RoundFigures
+from chaosblink.report.likely_settings import _named, advice_for
+from chaosblink.report.recovery import victims_of
+from chaosblink.report.single_points import CHECKER
+from chaosblink.report.verdict_view import FAIL, PASS, word_of
+
+_IN_HEADLINE = re.compile(
+    r"unavailable for|^service for|which does not explain it$|^full redundancy took|\): \d+ lost \([^()]*\)$"
+)
+"""Matches the clauses of a reason that add nothing to the headline."""
+_LIMIT_KEY = re.compile(r"[\w.-]*(?:back|redundant)_within")
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnosis:
+    """One finding, and the ids of the `promises` that it stands for."""
+
+    headline: str = ""
+    happened: list[str] = field(default_factory=list)
+    causes: list[str] = field(default_factory=list)
+    logged: str = ""
+    """The most severe line that was new in a server's log."""
+    fixes: list[str] = field(default_factory=list)
+    next_step: str = ""
+    """Where to look if no fix is known."""
+    alternative: str = ""
+    also: list[str] = field(default_factory=list)
+    evidence: str = ""
+    """A path in the run's folder."""
+    promises: list[str] = field(default_factory=list)
+
+    def lines(self) -> list[tuple[str, str]]:
+        """Return the labels and texts below the headline."""
+        labelled = {
+            "": " ".join(self.happened),
+            "Why": " ".join(self.causes),
+            "Log": self.logged,
+            "Fix": " ".join(self.fixes),
+            "Next": "" if self.fixes else self.next_step,
+            "Or": self.alternative,
+            "Also broken": "; ".join(self.also),
+        }
+        return [(label, text) for label, text in labelled.items() if text]
+
+
+def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
+    """Return the findings of one fault, lost data first. `settings` is that key of run.json."""
+    found = []
+    for checkers, explain in _TOPICS:
+        broken = [pair for name in checkers for pair in judged if pair[1].checker == name and word_of(pair[0]) == FAIL]
+        if not broken or not rounds:
+            continue
+        one = _worst_round(broken[0], rounds)
+        told = explain(broken[0], one, downtimes(judged, [one])[0])
+        headline, *also = dict.fromkeys(_harms.harm(each, rounds) for each in broken)
+        advice = [re.split(r"(?<=\.) ", each, maxsplit=1) for each in advice_for(settings, broken, rounds)]
+        which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
+        found.append(
+            replace(
+                told,
+                headline=headline,
+                happened=which + told.happened,
+                causes=[cause for cause, *_ in advice] + told.causes,
+                fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
+                also=also,
+                promises=[promise.id for _, promise in broken],
+            )
+        )
+    return found
+
+
+def _worst_round(broken: Judged, rounds: Sequence[RoundFigures]) -> RoundFigures:
+    """Return the round with the highest figure among those that broke a promise. One without a figure never ended."""
+    figures = dict(zip((one.recorded.number for one in rounds), broken[0]["measured"].get("rounds", ()), strict=False))
+    return max(_named(broken[0], rounds), key=lambda one: figures.get(one.recorded.number) or float("inf"))
+
+
+def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
+    stores = one.recorded.stores(str(broken[1].arguments.get("stores", "all")))
+    happened = [loss.story for loss in one.evidence.losses if loss.store in stores]
+    both = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
+    if both:
+        happened.append(f"There were two leaders: {both.old} and {both.new} both led for {both.duration}.")
+        step = "Make a leader stop accepting writes before another one is promoted (fencing)."
+    elif happened:
+        step = "Check that a write is acknowledged only after a second server has stored it."
+    else:
+        step = (
+            "Run `chaosblink report --verbose` on this run to see the operations, and find them in the servers' logs."
+        )
+    if not happened and broken[1].checker not in _harms.READS:
+        happened = _reason(broken, one)
+    return Diagnosis(happened=happened, next_step=step, evidence=_file(one, LOST_WRITES, WALL_EVENTS))
+
+
+def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis:
+    explanation, stages = explained(downtime)
+    is_single_point = broken[1].checker == CHECKER
+    in_time = []
+    if downtime.verdict == PASS and not is_single_point:
+        explanation, stages, in_time = "", [], ["The store itself accepted writes again within its limit."]
+    happened = [*_reason(broken, one), *_failed_requests(broken, one, stages), *in_time]
+    if ONLY_AFTER_UNDO in broken[0]["why"]:
+        happened.insert(0, "Service returned only when the test ended the fault.")
+    causes = [*re.split(r"(?<=\.) ", explanation)[:1], *(f"{each.cause}." for each in stages if each.cause)]
+    obstacles = one.evidence.obstacles
+    accounted = obstacles or (stages and max(stages, key=lambda each: each.ms).cause)
+    return Diagnosis(
+        happened=happened,
+        causes=[*filter(None, causes), *map(_sentence, obstacles)],
+        logged="" if accounted else _clues.most_severe(one.recorded, stages[-1].end_ms if stages else None),
+        fixes=[*one.evidence.remedies, *_shorter_waits(stages)],
+        next_step=_where_to_look(one, stages, is_single_point),
+        alternative=_higher_limit(broken),
+        evidence=_file(one, "logs", WALL_EVENTS),
+    )
+
+
+def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
+    return Diagnosis(
+        happened=_reason(broken, one),
+        causes=[*map(_sentence, one.evidence.obstacles)],
+        logged=_clues.of_victim(one.recorded),
+        next_step="Check that every server has rejoined by now. Its log should show what held it up.",
+        alternative=_higher_limit(broken),
+        evidence=_file(one, "logs", WALL_EVENTS),
+    )
+
+
+def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
+    return Diagnosis(
+        happened=_reason(broken, one),
+        logged=_clues.most_severe(one.recorded, None),
+        next_step="Check that the failover's timeouts outlast a brief stall, and that an old leader cannot lead again.",
+        evidence=_file(one, WALL_EVENTS),
+    )
+
+
+_TOPICS = (
+    (_harms.DATA, _data),
+    (_harms.SERVICE, _service),
+    (_harms.LEADERS, _leader_changes),
+    (_harms.SERVERS, _missing_server),
+)
+
+
+def _reason(broken: Judged, one: RoundFigures) -> list[str]:
+    news = [each for each in clauses(broken[0]["why"], one.recorded.number) if not _IN_HEADLINE.search(each)]
+    news = [re.sub(r"^no full redundancy within \S+ ms: ", "", each) for each in news]
+    return [f"Observed: {reworded('; '.join(news))}."] if news else []
+
+
+def _failed_requests(broken: Judged, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
+    """Yield the clients' most frequent error, preferably from the time that nothing else explains."""
+    unexplained = [each for each in stages if each.unexplained]
+    said = Counter(text for ms, text in one.evidence.errors for at in unexplained if at.start_ms <= ms <= at.end_ms)
+    if said:
+        yield f'Clients were told "{said.most_common(1)[0][0]}".'
+        return
+    paths = [one.recorded.named(path) for path in broken[1].arguments.get("paths", ())]
+    quotes = {text for _, text in one.evidence.errors}
+    for path, _, reason, count in one.errors:
+        if reason and (LOGIN if path == LOCUST else path) in paths:
+            said[f'"{reason}"' if reason in quotes else reason] += count
+    for reason, count in said.most_common(1):
+        yield reworded(f"Of {said.total():,} failed requests, {count:,} x {reason}.")
+
+
+def _shorter_waits(stages: Sequence[Spent]) -> Iterator[str]:
+    """Yield the advice to lower the settings that account for the longest stage, if any do."""
+    if (longest := max(stages, key=lambda each: each.ms, default=None)) and longest.settings:
+        yield f"Lower {' or '.join(f'`{name}`' for name in longest.settings)}."
+        yield from [f"{longest.limit}."] if longest.limit else []
+        yield PRICE
+
+
+def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: bool) -> str:
+    course, victims = one.course, names(victims_of(one.recorded))
+    replaced = course.leader_ms is not None and course.leader_ms < (course.undone_ms or float("inf"))
+    if one.maintenance:
+        return "Find the step of your command that caused it on the report's timeline."
+    if stages and course.leader_was_hit and not replaced:
+        return f"No server replaced {victims}. Check that your failover detects this fault and can promote one."
+    if is_single_point:
+        return f"Add a server that takes over from {victims}, or list it in `accepted_single_points`."
+    if stages:
+        return f"Find out from the logs what took the time {max(stages, key=lambda each: each.ms).words}."
+    return "Check the timeouts, retries and connection pools of the applications and proxies in front of the store."
+
+
+def _higher_limit(broken: Judged) -> str:
+    """Name the key that holds the limit, unless no limit would help."""
+    row, promise = broken
+    key = _LIMIT_KEY.match(promise.reason)
+    if not key or ONLY_AFTER_UNDO in row["why"] or not _harms.exceeded(row):
+        return ""
+    return f"If that time is acceptable, raise `{key[0]}` in the platform file."
+
+
+def _file(one: RoundFigures, *wanted: str) -> str:
+    folder = one.recorded.folder
+    return "/".join([one.recorded.experiment, folder.name, *[name for name in wanted if (folder / name).exists()][:1]])
+
+
+def _sentence(clause: str) -> str:
+    return f"{clause[:1].upper()}{clause[1:]}."

@@ -1,0 +1,83 @@
+"""Says in a few words what went wrong when a promise is broken. The promise itself says what should have happened."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from chaosblink.history import OWN_PATH, store_of
+from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.report.answers import AFTER, _allowed, seconds
+from chaosblink.report.downtime import Judged, downtimes
+from chaosblink.report.figures import RoundFigures
+from chaosblink.report.recovery import victims_of
+from chaosblink.report.verdict_view import PASS, Row, counted
+
+READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
+DATA = {
+    "durability": "{loss}",
+    "bounded_loss": "{loss}",
+    "single_leader": "two leaders accepted writes",
+    "steps_down": "the old leader did not step down in time",
+    **READS,
+}
+"""The harm by checker. In each of these tables, the first one that is broken makes the headline."""
+SERVICE = {
+    "served_without": "there was no service without {victims}",
+    **dict.fromkeys(("outage", "after_heal", "each_outage"), "{clients} {down}"),
+    **dict.fromkeys(("applications", "each_stock_outage"), "client libraries{libraries} {down}"),
+    "logins": "logins failed, although none may",
+    "recovers_unaided": "service did not recover by itself",
+    "normal_service": "service stayed worse than before the fault",
+}
+LEADERS = dict.fromkeys(("failover", "leader_stays"), "the leader changed more often than allowed")
+SERVERS = {"redundancy": "a server {back}"}
+
+
+def harm(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
+    """Return the harm as a clause, with the figure that broke the limit."""
+    row, promise = broken
+    limit, worst = seconds(row.get("bound")), row["measured"].get("max")
+    took = f"{seconds(worst)}{AFTER.get(promise.checker, '')} (limit {limit})"
+    ended = worst is not None and None not in row["measured"].get("rounds", ())
+    late = re.sub(r"not judged: [^;]*", "", row["why"])
+    libraries = list(dict.fromkeys(re.findall(r"[\w-]+/([\w+-]+) (?:was|did|returned)", late)))
+    return (DATA | SERVICE | LEADERS | SERVERS)[promise.checker].format(
+        loss=_loss(broken, rounds) if promise.checker in DATA else "",
+        victims=names(sorted({name for one in rounds for name in victims_of(one.recorded)})),
+        clients=_clients(broken, rounds),
+        libraries=f" ({names(libraries)})" if libraries else "",
+        down=f"were down for {took}" if ended else f"did not recover (limit {limit})",
+        back=f"was missing for {took}" if exceeded(row) else f"was not back in service within {limit}",
+    )
+
+
+def exceeded(row: Row) -> bool:
+    """Return whether every round has a figure, and the highest is above the limit."""
+    figures = row["measured"].get("rounds") or [None]
+    return None not in figures and bool(max(figures) > (row.get("bound") or 0))
+
+
+def _clients(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
+    paths = broken[1].arguments.get("paths", [])
+    if own := [store_of(path).removeprefix(OWN_PATH) for path in paths if path.startswith(OWN_PATH)]:
+        return f"requests to {names(own)}"
+    if LOGIN not in paths:
+        return "reads" if all(path.endswith("/read") for path in paths) else "writes"
+    return "logins" if len(paths) == 1 or downtimes([broken], rounds)[0].verdict == PASS else "writes or logins"
+
+
+def _loss(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
+    row, promise = broken
+    chosen = str(promise.arguments.get("stores", "all"))
+    stores = [each for one in rounds for each in one.stores if each.store in one.recorded.stores(chosen)]
+    where = f" by {chosen.removeprefix(OWN_PATH)}" if chosen.startswith(OWN_PATH) else ""
+    allowed = f" (allowed: {_allowed(row)})" if promise.checker == "bounded_loss" else ""
+    counts = [
+        (sum(each.lost or 0 for each in stores), "acknowledged write", f"lost{where}{allowed}"),
+        (sum(each.phantom or 0 for each in stores), "write", "stored although refused or never sent"),
+        (sum(each.duplicate or 0 for each in stores), "write", "stored twice"),
+    ]
+    said = [f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count]
+    return ", and ".join(said) or "a server's data differs from what was acknowledged"

@@ -1,0 +1,125 @@
+"""A failure says what happened, why, and what to do; the table shows what people felt."""
+
+import io
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+from rich.console import Console
+
+from chaosblink.report import answers
+from chaosblink.report._diagnosis import diagnose
+from chaosblink.report._plain_words import clauses, reworded
+from chaosblink.report._progress_bar import RunBar
+from chaosblink.report.answers import Answer
+from chaosblink.report.figures import figures
+from chaosblink.report.summary import Broken, Fault, Summary
+from chaosblink.report.terminal import print_summary
+from tests.report.test_evidence import FAILOVER, OLD, SETTINGS, losing, write
+from tests.report.test_served import a_round, after_a_kill
+
+AN_ID = "78c680-postgresql-fresh-000045"
+WRITES = Answer("up to 4 s", "6 s", "pass", {"promised": 6000, "judged": 4000})
+LOGINS = Answer("none", "6 s", "pass", {"promised": 6000, "judged": 0, "down": 0, "never_back": 0, "slowest": 300})
+DATA = Answer("none", "none", "pass")
+FAULT = Fault("cut", "The master of a Redis set hands over", "pass", 9, 9, 1, WRITES, LOGINS, DATA, [])
+
+
+def printed(**changes):
+    told = io.StringIO()
+    summary = Summary("BROKEN", "", 0, 0, 1, 0, "1 s", "local", "abc", "", [replace(FAULT, **changes)], [], {})
+    print_summary(summary, Console(file=told, width=80))
+    return [line.rstrip() for line in told.getvalue().splitlines()]
+
+
+def failed(checker, why="", figure=1, bound=0, **arguments):
+    measured = {"rounds": [figure], "max": figure}
+    row = {"experiment": "cut", "promise": checker, "verdict": "fail", "why": f"round 1: {why}", "bound": bound}
+    promise = SimpleNamespace(id=checker, checker=checker, arguments=arguments, reason="vault.back_within")
+    return row | {"measured": measured}, promise
+
+
+def test_one_loss_is_one_finding_and_its_ids_need_verbose(monkeypatch):
+    judged = [failed("reads_in_order", AN_ID), failed("durability", "2 lost"), failed("transfers", AN_ID)]
+    rounds = [figures(losing([write(0.1, OLD), write(3, OLD)], FAILOVER))]
+    broken = [Broken("cut", row["promise"], "It holds", "fail", row["why"], "again") for row, _ in judged]
+    fault = {"verdict": "fail", "broken": broken, "diagnoses": diagnose(SETTINGS, judged, rounds)}
+    lines = printed(**fault)
+    assert [line for line in lines[1:] if "BROKEN" in line] == ["BROKEN  cut: 2 acknowledged writes were lost"]
+    assert lines[4] == f"  {OLD} kept acknowledging writes for 3 s after the fault hit it."
+    assert lines[5].startswith("  Why: PostgreSQL probably lost writes because commits wait for no standby")
+    assert "  Also broken: reads were stale; transactions were not serializable" in lines
+    assert AN_ID not in str(lines)
+    monkeypatch.setenv("CHAOSBLINK_VERBOSE", "1")
+    assert AN_ID in str(printed(**fault))
+
+
+@pytest.mark.parametrize(
+    ("why", "figure", "headline", "offers_limit"),
+    [
+        ("", 12_200, "writes were down for 12.2 s (limit 8 s)", True),
+        ("returned only after we undid the fault", 12_200, "writes were down for 12.2 s (limit 8 s)", False),
+        ("", None, "writes did not recover (limit 8 s)", False),
+    ],
+)
+def test_a_higher_limit_is_offered_only_where_it_would_help(why, figure, headline, offers_limit):
+    [found] = diagnose({}, [failed("outage", why, figure, 8000, paths=["vault/fresh"])], [after_a_kill(1)])
+    assert (found.headline, "`vault.back_within`" in found.alternative) == (headline, offers_limit)
+
+
+@pytest.mark.parametrize(
+    ("why", "said"),
+    [
+        ("4 x password:deadline, 1 x token:503", "4 timed out at the password step, 1 got HTTP 503 at the token step"),
+        ("vault/fresh took 30338.4 ms (allowed: 1.2e+06 ms)", "vault (new connections) took 30.4 s (allowed: 1200 s)"),
+        ("a: 375 lost (312 on the clients' way, 63 by our direct writer)", "a: 375 lost"),
+        (f"9 stored twice ({AN_ID}, {AN_ID} and 7 more)", "9 stored twice"),
+        ('2 x "no answer in 500 ms"', '2 failed with "no answer in 500 ms"'),
+    ],
+)
+def test_a_reason_is_reworded(why, said):
+    assert reworded(why) == said
+
+
+def test_a_reason_is_divided_by_round():
+    assert clauses('round 1: a; round 2: b "c; d"; e', 2) == ['b "c; d"', "e"]
+
+
+def test_a_default_fault_fits_into_one_line():
+    assert printed()[-1] == "✓ The master of a Redis set hands over  4 / 6 s      none / 6 s   0.3 s    none"
+
+
+def test_a_long_title_wraps_beside_its_mark():
+    assert printed(title="The PostgreSQL primary is cut off from all but the clients")[-1].startswith("  ")
+
+
+def test_the_row_has_the_figure_that_broke_its_limit():
+    late = replace(LOGINS, verdict="not timed", figures=LOGINS.figures | {"down": 16_200, "judged": 16_200})
+    assert "4 / 6 s      16.2 > 6 s" in printed(logins=late)[-1]
+
+
+def test_an_accepted_loss_says_what_was_allowed():
+    lost = Answer("70 lost", "only within 4 s after the fault", "pass", {"lost": 70})
+    assert printed(data=lost)[-1] == "    70 lost; allowed: writes within 4 s after the fault"
+
+
+def test_slow_logins_show_although_none_failed():
+    slow = answers.logins([], [a_round(login_ms=4800)])
+    assert "4.8 s" in str(printed(logins=slow))
+    assert answers._as_felt(slow).measured.startswith("slowest: 4.8 s")
+
+
+def test_the_time_left_follows_the_pace_of_the_finished_rounds():
+    now = 0
+    bar = RunBar([("a", 60), ("a", 60), ("a", 60), ("b", 100)], lambda: now)
+    bar.begin("a")
+    now = 10
+    assert bar.left_s() == 270
+    now = 30
+    bar.begin("a")
+    assert bar.left_s() == 110
+    now = 60
+    bar.begin("b")  # the third round of `a` was dropped
+    assert bar.left_s() == 50
+    now = 900
+    assert 0 < bar.left_s() < 5
