@@ -76,9 +76,10 @@ def test_page_summary_and_terminal_show_the_evidence_and_the_likely_setting(tmp_
     print_table(run)
     assert json.loads((run / "summary.json").read_text())["faults"][0]["broken"][0]["lost_data"]
     assert "Settings, read from the servers" in page
+    assert "Lost: 1 write to postgresql" in page
     assert "&lt;b&gt;no" in page
     for shown in (page, (run / "summary.md").read_text().replace("\\", ""), " ".join(capsys.readouterr().out.split())):
-        assert "Lost: 1 write to postgresql" in shown
+        assert "1 acknowledged write was lost" in shown
         assert "commits wait for no standby: synchronous_standby_names is empty." in shown
 
 
