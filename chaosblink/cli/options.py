@@ -138,7 +138,7 @@ verbose_option = click.option(
     is_flag=True,
     expose_value=False,
     callback=lambda context, _, chosen: set_until_closed(context, VERBOSE, "1") if chosen else None,
-    help="Also print the details of what went well.",
+    help="Also print every step and promise, with its full reason.",
 )
 platform_option = click.option(
     "--platform",
