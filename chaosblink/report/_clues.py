@@ -91,6 +91,11 @@ def most_severe(recorded: Round, end_ms: float | None) -> str:
     return next(iter(_quotes(recorded, 0, end_ms or (recorded.events[-1].at - recorded.hit_at) / 1e6)), "")
 
 
+def server_logs(recorded: Round) -> list[Path]:
+    """Return the round's logs, without our own."""
+    return sorted(log for log in recorded.folder.glob("logs/*.log") if log.stem not in _OUR_LOGS)
+
+
 def _while_missing(recorded: Round) -> list[str]:
     start, end = ((at - recorded.hit_at) / 1e6 for at in (recorded.reverted or recorded.hit_at, recorded.events[-1].at))
     end = recorded.settings.get("redundant_ms") or end
@@ -107,7 +112,7 @@ def _quotes(recorded: Round, start_ms: float, end_ms: float, victims_first: bool
         return []
     fault_s, victims = clock.at(recorded.hit_at).timestamp(), set(victims_of(recorded))
     servers, chosen, stood = defaultdict[str, list[str]](list), dict[str, _Warning](), Counter[str]()
-    for log in sorted(log for log in recorded.folder.glob("logs/*.log") if log.stem not in _OUR_LOGS):
+    for log in server_logs(recorded):
         if found := _worst([each for each in _new_warnings(log, fault_s) if each.ms <= end_ms], start_ms, end_ms):
             warning, ms = found
             servers[warning.kind].append(log.stem)

@@ -134,7 +134,7 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
         fixes=[*one.evidence.remedies, *_shorter_waits(stages)],
         next_step=_where_to_look(one, stages, is_single_point),
         alternative=_higher_limit(broken),
-        evidence=_file(one, "logs", WALL_EVENTS),
+        evidence=_logs(one),
     )
 
 
@@ -145,7 +145,7 @@ def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> D
         logged=_clues.of_victim(one.recorded),
         next_step="Check that every server has rejoined by now. Its log should show what held it up.",
         alternative=_higher_limit(broken),
-        evidence=_file(one, "logs", WALL_EVENTS),
+        evidence=_logs(one),
     )
 
 
@@ -206,7 +206,8 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
     if is_single_point:
         return f"Add a server that takes over from {victims}, or list it in `accepted_single_points`."
     if stages:
-        return f"Find out from the logs what took the time {max(stages, key=lambda each: each.ms).words}."
+        step = f"Look in the servers' logs for what they did in the time {max(stages, key=lambda each: each.ms).words}."
+        return step if _clues.server_logs(one.recorded) else f"{step} `log:` in the platform file records them."
     return "Check the timeouts, retries and connection pools of the applications and proxies in front of the store."
 
 
@@ -217,6 +218,10 @@ def _higher_limit(broken: Judged) -> str:
     if not key or ONLY_AFTER_UNDO in row["why"] or not _harms.exceeded(row):
         return ""
     return f"If that time is acceptable, raise `{key[0]}` in the platform file."
+
+
+def _logs(one: RoundFigures) -> str:
+    return _file(one, "logs" if _clues.server_logs(one.recorded) else WALL_EVENTS)
 
 
 def _file(one: RoundFigures, *wanted: str) -> str:
