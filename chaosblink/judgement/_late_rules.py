@@ -20,6 +20,8 @@ class Timing:
     """The machine was slow and had no idle CPU for most of that time."""
     only_late: bool = False
     """Unlimited time would have kept the promise."""
+    stayed_down: bool = False
+    """Service never returned, although the machine was as quick as before the fault. A retry storm looks like that."""
 
 
 class Rule(Enum):
@@ -29,6 +31,7 @@ class Rule(Enum):
     MACHINE_PLAYED_NO_PART = auto()
     WITHIN_ALLOWANCE = auto()
     EVIDENCE_MISSING = auto()
+    STAYED_DOWN = auto()
     ALLOWANCE_UNPROVEN = auto()
     MACHINE_TOO_SMALL = auto()
     BEYOND_ALLOWANCE = auto()
@@ -41,6 +44,7 @@ def decide(time: Timing) -> tuple[Rule, Judgement]:
         (Rule.MACHINE_PLAYED_NO_PART, time.with_allowance is None, time.verdict),
         (Rule.WITHIN_ALLOWANCE, time.with_allowance in ("pass", "not timed"), "not timed"),
         (Rule.EVIDENCE_MISSING, time.verdict == "unknown", "unknown"),
+        (Rule.STAYED_DOWN, time.stayed_down, "fail"),
         (Rule.ALLOWANCE_UNPROVEN, time.with_allowance == "unknown", "unknown"),
         (Rule.MACHINE_TOO_SMALL, time.no_idle_cpu and time.only_late, "not timed"),
         (Rule.BEYOND_ALLOWANCE, True, "fail"),

@@ -12,16 +12,20 @@ from chaosblink.judgement._allowance import Check as Check
 from chaosblink.judgement._allowance import only_late as only_late
 from chaosblink.judgement._late_rules import Rule, Timing
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers._sent_load import states_its_rate
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import T0, Round
-from chaosblink.judgement.checkers.windows import covered
+from chaosblink.judgement.checkers.windows import covered, last_window
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.slowness import TOO_SMALL, Slowness, starved
 
+_AS_QUICK, _ENDING_NS = 1.25, 30_000_000_000
+"""A machine is as quick as before the fault if work takes at most a quarter longer in the round's last 30 s."""
 _WHY = {
     Rule.WITHIN_ALLOWANCE: "{found}; {machine}",
+    Rule.STAYED_DOWN: "{found}; service did not return, although the machine was as quick as before the fault",
     Rule.ALLOWANCE_UNPROVEN: "{found}; {machine}, and {again}",
     Rule.MACHINE_TOO_SMALL: "{found}; " + TOO_SMALL,
     Rule.BEYOND_ALLOWANCE: "{found}; {machine}, which does not explain it",
@@ -61,8 +65,24 @@ def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tu
         with_allowance=again.verdict,
         no_idle_cpu=starved(recorded, late),
         only_late=time_could_help and only_late(recorded, promise, check),
+        stayed_down=_never_returned(recorded, judge.kind, found) and _as_quick_as_before(recorded),
     )
     return timing, again
+
+
+def _never_returned(recorded: Round, kind: Kind, found: Finding) -> bool:
+    """Return whether a finding is about service that still mostly failed when the round gave up waiting."""
+    if not states_its_rate(recorded) or recorded.settings.get("normal_again", True):
+        return False
+    if found.measured is not None and kind not in (Kind.FAILURES, Kind.LATENCY, Kind.SERVICE):
+        return False
+    windows = (last_window(client.operations) for client in recorded.clients.values())
+    return any(2 * sum(op.outcome != "ok" for op in window) > len(window) for window in windows)
+
+
+def _as_quick_as_before(recorded: Round) -> bool:
+    machine, t0, end = Slowness(recorded.events), recorded.hit_at, recorded.events[-1].at
+    return 0 < machine.between(max(t0, end - _ENDING_NS), end) <= _AS_QUICK * machine.between(0, t0)
 
 
 def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:

@@ -10,6 +10,7 @@ MANUAL = {
     "up to twice its bound on a slow machine": (Timing("fail", with_allowance="pass"), "not timed"),
     "later than that, with idle CPU": (Timing("fail", with_allowance="fail", only_late=True), "fail"),
     "later than that, without idle CPU": (Timing("fail", "fail", no_idle_cpu=True, only_late=True), "too small"),
+    "a retry storm": (Timing("fail", "fail", no_idle_cpu=True, only_late=True, stayed_down=True), "fail"),
     "less late, without idle CPU": (Timing("fail", "pass", no_idle_cpu=True, only_late=True), "not timed"),
     "a prompt error, even without idle CPU": (Timing("fail", "fail", no_idle_cpu=True, only_late=False), "fail"),
     "evidence is missing on a quick machine": (Timing("unknown"), "unknown"),

@@ -328,3 +328,15 @@ def test_the_chart_of_a_round_shows_when_the_machine_was_slow() -> None:
     assert figure
     assert "from 10.0 to 24.8 s" in figure.note
     assert "Work took up to 3.8 times as long" in figure.wide
+
+
+@pytest.mark.parametrize("about", [BACK, NONE_FAILS], ids=["outage", "failures"])
+@pytest.mark.parametrize(
+    ("work", "settings", "verdict"),
+    [(2.8, {"locust_rate": 0}, "fail"), (4, {"locust_rate": 0}, "not timed"), (2.8, {}, "not timed")],
+    ids=["as quick as before", "slower since the fault", "an earlier release"],
+)
+def test_a_retry_storm_is_broken_although_it_leaves_no_idle_cpu(about, work, settings, verdict):
+    made = recorded(machine((0, 40), work, usual=2.6, idle=0), ("unknown", 40), normal_again=False, **settings)
+    made.operations = [op if op.outcome == "ok" else replace(op, end=op.start + 2 * SECOND) for op in made.operations]
+    assert judged(about, made).verdict == verdict
