@@ -5,22 +5,20 @@ strace injects them into the server's system calls, so the machine's own file sy
 
 from __future__ import annotations
 
-import stat
 import time
-from contextlib import suppress
-from itertools import islice
-from pathlib import Path
+from dataclasses import replace
+from typing import cast
 
+from chaosblink.faults import _storage
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs, whole_number
+from chaosblink.faults.kill import Kill
 from chaosblink.faults.sidecar import Sidecar
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.platforms import Instance
-from chaosblink.platforms.interface import Breakable
+from chaosblink.platforms.interface import Breakable, Supervised
 
 WRITES, FLUSHES = "write,writev,pwrite64,pwritev,pwritev2,fallocate", "fsync,fdatasync"
 NO_FILES = "keeps no file open for writing, so a full disk would not affect it"
-_NEIGHBOURS = 200
-"""The most files of a folder that fail besides the open ones. Each one makes strace slower."""
 
 
 class DiskFault:
@@ -32,13 +30,14 @@ class DiskFault:
 
     def __init__(self, target: Breakable) -> None:
         self._target, self._sidecar = target, Sidecar(target, "disk_tracer.py")
+        self._remarks: dict[str, str] = {}
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Attach to the victims and return once a call of each was hit."""
         asked, proofs = time.monotonic_ns(), []
         for victim, instance in pairs(self._target, victims):
             call = self._sidecar.start(instance, self._sidecar.namespace(instance), *self._injection(instance))
-            proofs.append(victim.life | {"call": call, "hit_before": time.monotonic_ns()})
+            proofs.append(victim.life | {"call": call, "hit_before": time.monotonic_ns()} | self._remarks)
         return Effect(self.name, victims, asked, {"asked": asked, "victims": proofs})
 
     def revert(self, effect: Effect) -> None:
@@ -71,33 +70,30 @@ class SlowDisk(DiskFault):
 
 
 class NoSpace(DiskFault):
-    """Writes fail with ENOSPC in the files that the server has open, and in those beside them."""
+    """The writes that need space fail with ENOSPC."""
 
     name = "full-disk"
 
+    def restore(self, effect: Effect) -> _storage.Undone:
+        """End the fault, and wait until the servers work. Their supervisor starts one that had to be ended."""
+        hit = pairs(self._target, effect.victims) if effect.t0 else []
+        ended = {instance: int(time.time()) for _, instance in hit if self._sidecar.running(instance)}
+        self.revert(effect)
+        undone = _storage.Undone(time.monotonic_ns(), [])
+        for victim, instance in hit:
+            known = {"ended": ended.get(instance, 0), "hit_pids": " ".join(map(str, victim.processes))}
+            states = [self._ask(instance, "recover 20", **known)]
+            if states[0] in ("down", "stuck"):
+                Kill(cast(Supervised, self._target)).revert(replace(effect, victims=[victim]))
+                states.append(self._ask(instance, "recover 10", **known).replace("down", "recovering"))
+            undone.notes.extend(_storage.notes(instance.name, states))
+        return undone
+
     def _injection(self, instance: Instance) -> list[str]:
-        opened = {file: pid for pid in self._target.processes(instance) for file in _open_for_writing(pid)}
-        if not opened:
+        if len(plan := self._ask(instance, "plan_full_disk").splitlines()) < 3:
             raise FaultError(f"{instance.name} {NO_FILES}")
-        files = set(opened)
-        for folder, pid in {file.parent: pid for file, pid in opened.items()}.items():
-            with suppress(OSError):
-                beside = (each for each in Path(f"/proc/{pid}/root{folder}").iterdir() if each.is_file())
-                files.update(folder / each.name for each in islice(beside, _NEIGHBOURS))
-        return [WRITES, "error=ENOSPC", "", *map(str, sorted(files))]
+        calls, self._remarks["differs"], *files = plan
+        return [calls, _storage.NO_SPACE, "", *files]
 
-
-def _open_for_writing(pid: int) -> list[Path]:
-    """Return a process's files under the paths that it sees, without its standard streams and shared memory."""
-    found = []
-    with suppress(OSError):  # it may end, or close a file, at any moment
-        for link in Path(f"/proc/{pid}/fd").iterdir():
-            with suppress(OSError):
-                if (
-                    int(link.name) > 2
-                    and link.lstat().st_mode & stat.S_IWUSR
-                    and link.is_file()
-                    and link.stat().st_nlink
-                ):
-                    found.append(link.readlink())
-    return [file for file in found if file.is_absolute() and file.parts[1] not in ("dev", "proc", "sys")]
+    def _ask(self, instance: Instance, command: str, **variables: object) -> str:
+        return _storage.ask(instance.component, self._target.processes(instance), command, **variables)

@@ -24,6 +24,8 @@ def of(target: Any, name: str, arguments: dict[str, Any], ttl: float = 1.0) -> F
     return faults.driver_of(target).fault(name, arguments, ttl)
 
 
+_OF_DISKS = ("full-disk", "slow-disk")
+"""Their `restore` reverts them, and then waits until the victims work. That wait is not part of the fault."""
 HEAL_S = 30.0
 """An instance runs again within this time. The round, not the fault, waits for redundancy."""
 
@@ -37,12 +39,13 @@ def undo(target: Platform, place: Path) -> str:
         entry = journal.load(place)
         if not entry.open:
             return f"{entry.title}: was already undone"
-        left = _revert(target, entry)
+        notes: list[str] = []
+        left = _revert(target, entry, notes)
         mark("fault", entry.label("residue" if left else "healed") | ({"left": left} if left else {}))
-        journal.update(place, status="failed" if left else "reverted", why="; ".join(left))
+        journal.update(place, status="failed" if left else "reverted", why="; ".join(left or notes))
     if left:
         raise FaultError(f"{entry.title}: something is left: {'; '.join(left)}")
-    return f"{entry.title}: undone, nothing is left"
+    return "; ".join([f"{entry.title}: undone, nothing is left", *notes])
 
 
 def end_hold(target: Platform, place: Path) -> None:
@@ -53,12 +56,21 @@ def end_hold(target: Platform, place: Path) -> None:
             fault.end_hold(entry.victims)
 
 
-def _revert(target: Platform, entry: journal.Entry) -> list[str]:
-    effect = entry.effect()
+def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[str]:
+    """Return what is left of the fault, and add to `notes` what the user should know about its victims."""
     try:
         fault = of(target, entry.fault, entry.arguments, entry.ttl)
-        fault.revert(effect)
-        mark("fault", entry.label("reverted"))
+        ended = None
+        if entry.fault in _OF_DISKS and hasattr(fault, "restore"):
+            from chaosblink.injection._prompting import prompted  # a guardian that sleeps needs no components
+
+            with prompted(target, entry.fault, [victim.instance for victim in entry.victims], is_full=False):
+                ended, notes[:] = fault.restore(entry.effect())
+        else:
+            fault.revert(entry.effect())
+        mark("fault", entry.label("reverted") | ({"notes": notes} if notes else {}), at=ended)
+        for note in notes:
+            mark("mark", {"text": note, journal.TO_USER: True})
         until(lambda: not fault.residue(entry.victims), HEAL_S, f"nothing is left of {entry.id}")
     except (PlatformError, Timeout) as error:
         return traces(target, entry) or [str(error)]

@@ -6,12 +6,14 @@ An agent's times become those of the run's clock.
 from __future__ import annotations
 
 import inspect
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
 from chaosblink import components, faults
+from chaosblink.faults import _storage
 from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, instances_of
 from chaosblink.faults.isolate import check_answers
 from chaosblink.faults.kill import BACK_OFF_S
@@ -83,6 +85,14 @@ class AgentFault:
         self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
         if escaped:
             raise FaultError(f"kill: {', '.join(escaped)} restarted although it should stay down")
+
+    def restore(self, effect: Effect) -> _storage.Undone:
+        """Have every agent undo a disk fault, and return what they say about the victims."""
+        asked = time.monotonic_ns()
+        replies = self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), 2 * UNDOING_S))
+        said = {part for reply in replies.values() for line in reply.result for part in line.split("; ")}
+        possible = [note for victim in effect.victims for note in _storage.notes(victim.instance, _storage.NOTES)]
+        return _storage.Undone(asked, [note for note in possible if note in said])
 
     def residue(self, victims: list[Victim]) -> list[str]:
         """Return the traces of the fault that the agents still find."""

@@ -9,7 +9,7 @@ from typing import Any
 
 from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, FaultError, Victim
-from chaosblink.injection import driver, guardian, journal
+from chaosblink.injection import _prompting, driver, guardian, journal
 from chaosblink.injection.driver import undo
 from chaosblink.injection.journal import mark
 from chaosblink.platforms import PlatformError, Target
@@ -40,6 +40,8 @@ def inject(
         victims = victims_of(prepared, target, selector, seed)
     except PlatformError as error:
         raise FaultError(f"{fault}: {error}") from None
+    if why := _prompting.refusal(target, fault, [victim.instance for victim in victims]):
+        raise FaultError(why)
     return carry_out(target, journal.plan(target, fault, arguments, selector, victims, ttl), guardian.arm)
 
 
@@ -61,7 +63,8 @@ def carry_out(target: Platform, entry: journal.Entry, arm: Callable[[Path], None
         fault = driver.of(target, entry.fault, entry.arguments, entry.ttl)
         with journal.exclusive(place):
             mark("fault", entry.label("injecting"))
-            effect = fault.inject(entry.victims)
+            with _prompting.prompted(target, entry.fault, [each.instance for each in entry.victims], is_full=True):
+                effect = fault.inject(entry.victims)
             journal.update(place, status="injected", t0=effect.t0, proof=effect.proof)
             mark("fault", entry.label("bitten") | {"proof": effect.proof}, at=effect.t0)
     except (PlatformError, Timeout) as error:

@@ -7,6 +7,7 @@ from typing import Any
 from chaosblink import faults
 from chaosblink.faults.effect import Fault, FaultError, Needs
 from chaosblink.faults.switchover import ByCommand
+from chaosblink.injection import _prompting
 from chaosblink.injection._hosted.disks import FullDisk, SlowDisk
 from chaosblink.injection._hosted.fault import (
     FAILED,
@@ -61,8 +62,9 @@ class HostsDriver(faults.Driver):
     def refusal_for(self, name: str, component: str) -> str:
         if (why := self.refusal(name)) or (kind := _class_of(name)) is None:
             return why
-        servers = [server for of, server in self.target.servers.values() if of == component]
-        return next(filter(None, map(kind.refusal, servers)), "")
+        servers = {instance: server for instance, (of, server) in self.target.servers.items() if of == component}
+        why = next(filter(None, map(kind.refusal, servers.values())), "")
+        return why or _prompting.refusal(self.target, name, servers)
 
     def warnings(self) -> list[str]:
         """Return why any fault of this place is impossible for the stores."""

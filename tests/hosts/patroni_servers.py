@@ -29,10 +29,10 @@ HOME=. PYTHONPATH=$PWD/packages PATH={PATH} exec {AS_POSTGRES} "$@" >>"$log" 2>&
 
 
 class Servers:
-    def __init__(self, folder):
+    def __init__(self, folder, programs=BIN):
         self.folder, self.service = folder, free_port()
         self.ports, self.apis = ({name: free_port() for name in NAMES} for _ in range(2))
-        (folder / "start.sh").write_text(START)
+        (folder / "start.sh").write_text(START.replace(str(BIN), str(programs), 1))
         (folder / "password").write_text("not-asked-for")
 
     @property
@@ -138,11 +138,11 @@ class Servers:
 
 
 @contextmanager
-def on_loopback(version="", **dynamic):
+def on_loopback(version="", programs=BIN, **dynamic):
     with tempfile.TemporaryDirectory() as folder:
         if AS_POSTGRES:
             shutil.chown(folder, "postgres")
-        servers = Servers(Path(folder))
+        servers = Servers(Path(folder), programs)
         try:
             servers.start(version, **dynamic)
             yield servers

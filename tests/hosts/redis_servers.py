@@ -25,7 +25,7 @@ exec /usr/sbin/sshd -D -e -f {folder}/sshd_config
 """Only the sshd's own mount namespace gets the user `tester` and that user's right to sudo."""
 
 
-def configure(folder, addresses, sentinel_ports):
+def configure(folder, addresses, sentinel_ports, settings=""):
     """Write each server's and Sentinel's configuration, and return the keys that find and start them."""
     first = next(iter(addresses.values()))
     for (name, (host, port)), sentinel_port in zip(addresses.items(), sentinel_ports, strict=True):
@@ -34,7 +34,7 @@ def configure(folder, addresses, sentinel_ports):
         follows = "" if (host, port) == first else f"replicaof {first[0]} {first[1]}\n"
         (folder / name / "redis.conf").write_text(
             f"{both}port {port}\npidfile {folder / name}/redis.pid\nrequirepass {PASSWORD}\nmasterauth {PASSWORD}\n"
-            f"repl-diskless-sync-delay 0\n{follows}"
+            f"repl-diskless-sync-delay 0\n{follows}{settings}\n"
         )
         (folder / name / "sentinel.conf").write_text(
             f"{both}port {sentinel_port}\npidfile {folder / name}/sentinel.pid\n"
@@ -76,10 +76,10 @@ def until_steady(sentinels):
 
 
 @contextmanager
-def on_loopback(folder):
+def on_loopback(folder, settings=""):
     """Yield a platform file's content, and the Sentinels' addresses. The servers differ only in their ports."""
     addresses, ports = {name: ("127.0.0.1", free_port()) for name in NAMES}, [free_port() for _ in NAMES]
-    content = configure(folder, addresses, ports)
+    content = configure(folder, addresses, ports, settings)
     content["redis"]["processes"] = {name: f"127.0.0.1:{port}" for name, (_, port) in addresses.items()}
     content["sentinel"]["processes"] = {name: f"127.0.0.1:{port}" for name, port in zip(NAMES, ports, strict=True)}
     try:

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -66,6 +67,23 @@ def injected(target, fault, selector, **arguments):
     finally:
         driver.undo_all(target)
     assert not driver.residue(target)
+
+
+@contextmanager
+def repeated(write):
+    """Call a function twice a second in the background."""
+
+    def repeat():
+        while not over.wait(0.5):
+            write()
+
+    over = threading.Event()
+    (thread := threading.Thread(target=repeat, daemon=True)).start()
+    try:
+        yield
+    finally:
+        over.set()
+        thread.join(10)
 
 
 def timer_of(victim):

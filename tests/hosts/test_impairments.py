@@ -99,7 +99,7 @@ def test_packet_loss_drops_some_packets_and_not_all(file, tool, monkeypatch):
 @pytest.mark.long
 def test_check_names_what_a_disk_fault_lacks(file):
     done = chaosblink("check", "--platform", file)
-    assert "warning: full-disk of r1 needs a server that keeps a file open for writing" in done.stdout, done.stderr
+    assert "warning: slow-disk of r1 needs a server that keeps a file open for writing" in done.stdout, done.stderr
     with in_use(file) as target, target.servers["redis-r1"][1].connect() as shell:
         assert shell.run(f"{script('disk')}\nPATH=/nowhere lacks_disk") == "strace on its host"
 

@@ -79,6 +79,10 @@ class Verbs:
                 entry = journal.load(place)
                 if _lives(entry.fault, entry.victims) == meant:
                     done.append(undo(self._node, place))
+            if not done and body["fault"] == "full-disk":  # the guardian was first, and may have restarted a server
+                entries = map(journal.load, journal.folder(self._node).glob("full-disk-*.json"))
+                own = [entry for entry in entries if _lives(entry.fault, entry.victims) == meant]
+                done = [entry.why for entry in sorted(own, key=lambda entry: entry.expires)[-1:] if entry.why]
         return done
 
     def residue(self, body: Body) -> list[str]:

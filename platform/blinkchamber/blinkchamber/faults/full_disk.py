@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from chaosblink.faults.disks import WRITES, DiskFault
+from chaosblink.faults import _storage
+from chaosblink.faults.disks import WRITES, NoSpace
 from chaosblink.platforms import Instance
 
 
-class FullDisk(DiskFault):
-    """Every write to the server's data files fails with ENOSPC, even an overwrite, as on a copy-on-write disk."""
-
-    name = "full-disk"
+class FullDisk(NoSpace):
+    """All local servers share one file system, so a server's data folder stands for its disk."""
 
     def _injection(self, instance: Instance) -> list[str]:
+        if _storage.of_product(instance.component):
+            return super()._injection(instance)
+        self._remarks["differs"] = "On a real full disk, overwrites still succeed, and new files fail too."
         data = self._target.state.resolve() / "instances" / instance.name / "data"
-        return [WRITES, "error=ENOSPC", str(data)]
+        return [WRITES, _storage.NO_SPACE, str(data)]

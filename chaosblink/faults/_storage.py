@@ -1,0 +1,48 @@
+"""What the disk faults of all places share: the script that knows a product's files, and the words of an undo."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from chaosblink import components
+from chaosblink.platforms.hosts.shell import Host, Shell, assigned, script
+
+NO_SPACE = "error=ENOSPC:syscall=getpid"
+"""By default, strace puts an invalid call in place of the failed one, for which systemd's filter kills the server."""
+NOTES = {
+    "stuck": "was stuck after the fault, so the undo restarted it",
+    "recovering": "did not work yet when the undo ended, and was left to recover",
+}
+"""For the results of `recover` in the script, what the user is told."""
+_WITHIN_S = 90.0
+"""More than `recover` takes."""
+
+
+class Undone(NamedTuple):
+    """When a fault ended (ns), and what the user should know about its victims' return."""
+
+    at: int
+    notes: list[str]
+
+
+def notes(instance: str, states: Iterable[str]) -> list[str]:
+    """Return a line for each remarkable result of `recover`."""
+    return [f"{instance} {NOTES[state]}" for state in states if state in NOTES]
+
+
+def of_product(component: str) -> str:
+    """Return the shell functions of a component's product; empty if the defaults suit it."""
+    return components.KNOWN[component].disk.script if component in components.KNOWN else ""
+
+
+def functions(component: str) -> str:
+    """Return all shell functions about a component's disk."""
+    return script("storage") + of_product(component)
+
+
+def ask(component: str, pids: Iterable[int], command: str, **variables: object) -> str:
+    """Run one of these functions for a server on this machine."""
+    own = assigned(roots=" ".join(map(str, pids)), **variables) + 'all_pids() { with_descendants "$roots"; }\n'
+    with Shell(Host()) as shell:
+        return shell.run(f"{script('timer')}{own}{functions(component)}{command} 2>/dev/null || :", _WITHIN_S)

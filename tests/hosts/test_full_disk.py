@@ -1,0 +1,236 @@
+"""Our full disk ends as a real one does, and its undo leaves a server that works.
+
+Each store's test expects the same of our fault and of a small file system that is really filled.
+"""
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import httpx
+import psycopg
+import pytest
+import redis
+
+from chaosblink.faults import _storage
+from chaosblink.faults.effect import FaultError
+from chaosblink.injection import driver, injection, journal
+from chaosblink.products.postgresql._disk import PostgresqlDisk
+from chaosblink.products.redis.server import connection
+from chaosblink.waiting import until
+from tests.hosts import newest_servers, patroni_servers
+from tests.hosts.claims import free_port
+from tests.hosts.support import call, in_use, inject, injected, repeated, timer_of, written
+from tests.hosts.vault_servers import QUIET, Vaults
+
+pytestmark = pytest.mark.skipif(os.geteuid() or not shutil.which("strace"), reason="needs root and strace")
+both_ways = pytest.mark.parametrize("way", ["real", "ours"])
+SANDBOX = """
+import ctypes, os, struct, sys
+# Like systemd's SystemCallFilter, this kills a process for a call that does not exist.
+steps = (0x20, 0, 0, 0), (0x35, 0, 1, 1000), (6, 0, 0, 0x80000000), (6, 0, 0, 0x7FFF0000)
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+assert ctypes.CDLL(None).prctl(22, 2, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+os.execvp(sys.argv[1], sys.argv[1:])
+"""
+
+
+@contextmanager
+def mounted(folder):
+    call("mount", "-t", "tmpfs", "-o", "size=100m", "tmpfs", folder)
+    try:
+        yield folder
+    finally:
+        call("umount", "--lazy", folder)
+
+
+@pytest.fixture
+def disk():
+    with tempfile.TemporaryDirectory() as folder, mounted(Path(folder)):
+        yield Path(folder)
+
+
+@contextmanager
+def full(way, disk, target, selector):
+    """Keep a disk full. After a real one, start a server that has ended, as its administrator would."""
+    if way == "ours":
+        with injected(target, "full-disk", selector) as effect:
+            assert "real full disk" in effect.proof["victims"][0]["differs"]
+            yield
+        assert not journal.load(journal.path(target, effect.id)).why
+        return
+    with pytest.raises(OSError, match="No space left"):
+        (disk / "filler").write_bytes(bytes(100 << 20))
+    yield
+    (disk / "filler").unlink()
+    for _, server in target.servers.values():
+        server.shell.run("token=test; is_up || start")
+
+
+@contextmanager
+def alone(folder, kind, port, command, **more):
+    """Yield the platform of one server, and a function that returns its pid while it runs."""
+    (folder / "start").write_text(f"echo $$ >{folder}/pid; exec {command} >>{folder}/log 2>&1")
+    entry = {"processes": {"one": f"127.0.0.1:{port}"}, "pid_file": f"{folder}/pid", "start": f"sh {folder}/start"}
+    with in_use(written(folder, {kind: entry | more})) as target:
+
+        def pid():
+            return (life := target.servers["one"][1].lifetime()) and life.pid
+
+        subprocess.run(["setsid", "-f", "sh", folder / "start"], cwd="/", check=True, **QUIET)
+        try:
+            yield target, pid
+        finally:
+            if last := pid():
+                os.kill(last, signal.SIGQUIT if kind == "postgresql" else signal.SIGKILL)
+
+
+@contextmanager
+def a_redis(folder, disk, settings):
+    def write():
+        try:
+            with connection("127.0.0.1", port, None) as link:
+                return link.set("key", "x" * 5000) and "accepted"
+        except redis.RedisError as error:
+            return "refused" if "MISCONF" in str(error) else "silent"
+
+    (folder / "sandbox.py").write_text(SANDBOX)
+    server = f"redis-server --bind 127.0.0.1 --port {(port := free_port())} --dir {disk} {settings}"
+    with alone(folder, "redis", port, f"{sys.executable} {folder}/sandbox.py {server}") as (target, pid):
+        until(lambda: write() == "accepted", 30, "Redis works")
+        with repeated(write):
+            yield target, pid, write
+
+
+@contextmanager
+def a_postgresql(folder, disk, programs):
+    def write():
+        with suppress(psycopg.Error), psycopg.connect(f"host=127.0.0.1 port={port} user=postgres") as link:
+            link.execute("SELECT pg_logical_emit_message(true, 'test', repeat('x', 300000))")
+            link.commit()
+            return True
+
+    own, port = f"{patroni_servers.AS_POSTGRES} {programs}", free_port()
+    call(*f"{own}/initdb --no-sync --wal-segsize=1 {disk}/data".split(), cwd="/")
+    server = f"{own}/postgres -D {disk}/data -k '' -h 127.0.0.1 -p {port} -c recovery_init_sync_method=syncfs"
+    (folder / "password").write_text("not-asked-for")
+    login = {"username": "postgres", "dbname": "postgres", "account": {"password": "file:password"}}
+    with alone(folder, "postgresql", port, server, service=f"127.0.0.1:{port}", **login) as (target, pid):
+        until(write, 60, "PostgreSQL works", every=0.5)
+        with repeated(write):
+            yield target, pid, write
+
+
+@pytest.mark.long
+@both_ways
+@pytest.mark.parametrize("is_newest", [False, True])
+def test_postgresql_panics_and_shuts_down(way, is_newest, disk, tmp_path):
+    programs = newest_servers.postgresql() if is_newest else patroni_servers.BIN
+    with a_postgresql(tmp_path, disk, programs) as (target, pid, write):
+        with full(way, disk, target, "postgresql/primary"):
+            until(lambda: not pid(), 120, "it has ended", every=0.5)
+        log = (tmp_path / "log").read_text()
+        assert "PANIC:  could not write" in log
+        assert "shutting down due to startup process failure" in log
+        assert write() if way == "ours" else until(write, 60, "it works again", every=0.5)
+
+
+@pytest.mark.long
+@both_ways
+@pytest.mark.parametrize("settings", ["--appendonly yes", "--save 1 1", "--appendonly yes --appendfsync always"])
+def test_redis_refuses_writes_or_exits(way, settings, disk, tmp_path):
+    with a_redis(tmp_path, disk, settings) as (target, pid, write):
+        before, exits = pid(), "always" in settings
+        with full(way, disk, target, "redis/master"):
+            until(lambda: not pid() if exits else write() == "refused", 30, "it has noticed", every=0.2)
+        until(lambda: write() == "accepted", 30, "it works again", every=0.2)
+        assert "No space left on device" in (tmp_path / "log").read_text()
+        assert (pid() != before) == exits
+
+
+@pytest.mark.long
+@both_ways
+def test_vaults_leader_is_replaced(way, tmp_path):
+    def write():
+        with suppress(httpx.HTTPError):
+            return vaults.ask("v2", f"secret/data/{os.urandom(4).hex()}", data={"value": "x" * 50_000}).is_success
+
+    def is_replaced():
+        return any(vaults.ask(name, "sys/leader").json().get("is_self") for name in ("v2", "v3"))
+
+    vaults = Vaults(tmp_path)
+    with mounted(tmp_path / "v1") as disk, vaults.running(), in_use(written(tmp_path, vaults.content())) as target:
+        assert not is_replaced()
+        with repeated(write), full(way, disk, target, "vault/leader"):
+            until(lambda: is_replaced() and write(), 90, "another server takes writes", every=0.5)
+        vaults.until_whole()
+
+
+def test_a_sandboxed_redis_with_rare_snapshots_notices_the_fault_and_its_end(disk, tmp_path):
+    with a_redis(tmp_path, disk, "") as (target, pid, write):
+        before = pid()
+        with full("ours", disk, target, "redis/master"):
+            until(lambda: write() == "refused", 10, "it refuses writes")
+        assert (write(), pid()) == ("accepted", before)
+        assert "No space left on device" in (tmp_path / "log").read_text()
+
+
+def test_a_redis_that_saves_nothing_is_refused(disk, tmp_path):
+    with a_redis(tmp_path, disk, "--save ''") as (target, _, _), pytest.raises(FaultError, match="appendonly yes"):
+        injection.inject(target, "full-disk", "redis/master")
+
+
+def test_only_files_on_the_file_system_of_the_data_fail(disk, tmp_path):
+    (tmp_path / "audit").write_text("larger than the data")
+    command = ["sh", "-c", f"exec 3<>{disk}/data 4>>{disk}/log 5>>{tmp_path}/audit; echo; read _"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
+        server.stdout.readline()
+        files = _storage.ask("vault", [server.pid], "plan_full_disk").splitlines()[2:]
+    assert files == [f"{disk}/data", f"{disk}/log"]
+
+
+def undone_by_the_timer(target, selector, ttl):
+    """Wait until only the timer has undone a full disk, and return its victim."""
+    [victim] = inject(target, "full-disk", selector, ttl=ttl).victims
+    until(lambda: not timer_of(victim).exists(), 150, "the timer has ended", every=0.5)
+    return victim
+
+
+@pytest.mark.long
+def test_the_timer_restarts_a_redis_that_still_refuses_writes(disk, tmp_path):
+    with a_redis(tmp_path, disk, "") as (target, _, write):
+        undone_by_the_timer(target, "redis/master", 15)
+        until(lambda: write() == "accepted", 10, "it works again")
+        assert "DB loaded from disk" in (tmp_path / "log").read_text()
+        assert driver.undo_all(target)[0].endswith("one was stuck after the fault, so the undo restarted it")
+
+
+@pytest.mark.long
+def test_the_timer_restarts_a_postgresql_whose_recovery_has_crashed(disk, tmp_path, monkeypatch):
+    harsher = f"segments() {{ ls -d {disk}/data/pg_wal/0* {disk}/data/global/pg_control; }}\n"
+    monkeypatch.setattr(PostgresqlDisk, "script", PostgresqlDisk.script + harsher)
+    with a_postgresql(tmp_path, disk, newest_servers.postgresql()) as (target, _, write):
+        victim = undone_by_the_timer(target, "postgresql/primary", 25)
+        assert write()
+        assert driver.undo_all(target)[0].endswith("one was stuck after the fault, so the undo restarted it")
+        assert not list(timer_of(victim).parent.glob(f"{timer_of(victim).name}*"))
+
+
+@pytest.mark.long
+def test_a_postgresql_that_recovers_is_left_alone(disk, tmp_path):
+    with a_postgresql(tmp_path, disk, patroni_servers.BIN) as (_, pid, _):
+        slow = f"restore_command = 'until [ -e {disk}/go ]; do sleep 1; done; false'"
+        (disk / "data/postgresql.auto.conf").write_text(slow)
+        (disk / "data/recovery.signal").touch()
+        os.kill(pid(), signal.SIGQUIT)
+        until(lambda: not pid(), 30, "it has ended")
+        subprocess.run(["setsid", "-f", "sh", tmp_path / "start"], cwd="/", check=True, **QUIET)
+        before = until(pid, 30, "it runs")
+        assert _storage.ask("postgresql", [before], "recover 15") == "recovering"
+        (disk / "go").touch()
+        assert _storage.ask("postgresql", [before], "recover 60") == "works"
