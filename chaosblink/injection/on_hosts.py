@@ -69,7 +69,7 @@ class HostsDriver(faults.Driver):
     def warnings(self) -> list[str]:
         """Return why any fault of this place is impossible for the stores."""
         stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
-        names = filter(_class_of, dict.fromkeys([*FAULTS, *faults.names()]))
+        names = _all_kinds()
         return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:
@@ -81,6 +81,10 @@ class HostsDriver(faults.Driver):
         assert isinstance(fault, HostedFault)
         fault.ttl = ttl
         return fault
+
+
+def _all_kinds() -> list[str]:
+    return list(filter(_class_of, dict.fromkeys([*FAULTS, *faults.names()])))
 
 
 def _class_of(name: str) -> type[HostedFault] | None:

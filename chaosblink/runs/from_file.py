@@ -18,7 +18,7 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
 from chaosblink.injection.injection import TTL_S
-from chaosblink.injection.on_hosts import HostsDriver
+from chaosblink.injection.on_hosts import HostsDriver, _all_kinds
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.judgement.recorded_run import WORDS
 from chaosblink.platforms import in_cluster, open_target, platform_file
@@ -30,6 +30,7 @@ from chaosblink.platforms.platform_file import Parts, seconds
 from chaosblink.report.earlier import Earlier
 from chaosblink.runs import (
     agreement,
+    experiment_parts,
     for_platform,
     ledger,
     locustfiles,
@@ -102,7 +103,7 @@ def run(name: str, file: Path, options: Options, progress: Progress, earlier: Ea
     injects = not isinstance(chosen[0], Maintenance)
     with _in_use(file, parts, progress, injects) as target:
         if injects:
-            consent.obtain(target, yes, _longest_ttl(chosen))
+            consent.obtain(target, yes, _longest_ttl(chosen), _kinds_of_fault(chosen))
         resolver.insist(chosen, target, options)
         return _tried_and_run(target, chosen, options, progress, earlier)
 
@@ -183,6 +184,14 @@ def _in_use(file: Path, parts: Parts, progress: Progress, injects: bool = True) 
         target.check_found(injects)
         target.services()
         yield target
+
+
+def _kinds_of_fault(chosen: list[Experiment]) -> set[str]:
+    """Return the kinds of fault that the experiments may inject. A user's own code may inject any."""
+    steps = [step for each in chosen for step in each.content.get("method", ()) if step.get("type") == "action"]
+    own = [step["provider"] for step in steps if not step["provider"].get("module", "").startswith("chaosblink.")]
+    named = {name for each in chosen for name in each.faults}
+    return set(_all_kinds()) if any(map(experiment_parts.may_inject, own)) else named.intersection(_all_kinds())
 
 
 def _longest_ttl(chosen: list[Experiment]) -> float:

@@ -1,5 +1,6 @@
 """Platform files for servers outside a cluster, and the shell that carries out what they say."""
 
+import json
 import os
 import re
 import shutil
@@ -149,6 +150,19 @@ def test_accounts_come_from_variables_and_files_and_go_afterwards(tmp_path, call
         service = target.services()["redis"]
         assert (service.value("password"), service.value("ca.crt")) == (ODD, "a CA")
     assert not [each for each in target.state.rglob("*") if each.is_file() and ODD in each.read_text()]
+
+
+def test_consent_covers_only_the_kinds_of_fault_that_it_listed(tmp_path, capsys):
+    with in_use(written(tmp_path, {"redis": process(tmp_path)})) as target:
+        of_an_earlier_release = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
+        (target.state / "allowed.json").write_text(json.dumps(of_an_earlier_release))
+        consent.obtain(target, yes=False, kinds=["kill", "isolate"])
+        for kind, words in {"full-disk": "strace, as root", "raised-flag": "also inject: raised-flag"}.items():
+            with pytest.raises(PlatformError, match="--yes"):
+                consent.obtain(target, yes=False, kinds=[kind])
+            assert words in capsys.readouterr().out
+            consent.obtain(target, yes=True, kinds=[kind])
+            consent.obtain(target, yes=False, kinds=[kind, "lag"])
 
 
 def test_consent_lasts_until_a_server_or_a_command_changes(tmp_path):

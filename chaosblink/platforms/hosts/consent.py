@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from collections.abc import Collection
 
 import click
 
@@ -18,12 +19,18 @@ BY_PLACE = {
     MACHINES: "To cut off a machine, all its programs lose the network, except for this ssh login and network disks.",
 }
 DEPENDANTS = "Units that depend on a server, and containers that share its network, are started again after it."
+_BASIC = {"kill", "stop", "pause", "isolate", "switchover", "failover"}
+"""Every release has listed these kinds of fault, so a stored consent covers them without naming them."""
+_FURTHER = {
+    ("lag", "packet-loss"): "Some experiments drop a server's packets.",
+    ("full-disk", "slow-disk"): "Some fail or delay its disk writes with strace, as root, and may restart it.",
+}
 
 
-def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0) -> None:
-    """Raise PlatformError unless the user agrees now, or has agreed to the same servers and commands before.
+def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[str] = ()) -> None:
+    """Raise PlatformError unless the user agrees now, or has agreed to the same servers, commands and faults before.
 
-    `ttl_s` is the longest time to live of the run's faults.
+    `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
     """
     servers = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
     servers += [f"{kind}: to hand over: {part.hand_over}" for kind, part in target.parts.items() if part.hand_over]
@@ -32,7 +39,8 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0) -> None:
     checks = {kind: part.written[READY] for kind, part in target.parts.items() if READY in part.written}
     servers += [f"{kind}: to see that it is ready: {command}" for kind, command in checks.items()]
     file = target.state / "allowed.json"
-    if file.exists() and set(servers) <= set(json.loads(file.read_text(encoding="utf-8"))):
+    needed = set() if target.parts.managed else set(kinds) - _BASIC
+    if file.exists() and {*servers, *_lines(needed)} <= set(json.loads(file.read_text(encoding="utf-8"))):
         return
     places = {part.place for part in target.parts.values()}
     faults = (
@@ -40,12 +48,20 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0) -> None:
     )
     click.echo(f"Runs with this file {faults}, which can lose data:")
     click.echo("\n".join([*(f"  {line}" for line in servers), *(BY_PLACE[one] for one in BY_PLACE if one in places)]))
+    listed: set[str] = set()
     if not target.parts.managed:
-        click.echo("Some experiments drop a server's packets, or fail or delay its disk writes with the host's strace.")
+        click.echo("\n".join(_FURTHER.values()))
+        listed.update(*_FURTHER)
+    if others := sorted(needed - listed):
+        click.echo(f"This run may also inject: {', '.join(others)}.")
     if CONTAINERS in places or any("unit" in part.written for part in target.parts.values()):
         click.echo(DEPENDANTS)
     if ttl_s and not target.parts.managed:
         click.echo(f"If this run dies or loses its connection, a timer ends each fault after at most {ttl_s:g} s.")
     if not yes and not (sys.stdin.isatty() and click.confirm("Allow this?")):
         raise PlatformError("nothing was changed; --yes allows it")
-    write_private(file, json.dumps(servers).encode())
+    write_private(file, json.dumps(servers + _lines(listed | needed)).encode())
+
+
+def _lines(kinds: set[str]) -> list[str]:
+    return [f"fault: {kind}" for kind in sorted(kinds)]
