@@ -114,6 +114,7 @@ promises:
     like: no-leader-changes
     sentence: A bad link or a full disk causes at most one leader change
     applies_to: {methods: [packet-loss, full-disk]}
+    arguments: {returns: true}
     bound: 1
     reason: It may be right to replace such a leader. If the lead keeps moving, each change interrupts writes again.
 

@@ -142,8 +142,12 @@ def roles_under_fault(recorded: Round) -> list[Event]:
 
 
 @checks(TIMELINE, T0, kind=Kind.LEADER_CHANGES)
-def leader_stays(recorded: Round, bound: float) -> Finding:
-    """Check that the leader changes at most `bound` times after t0, summed over all sets of the component."""
+def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Finding:
+    """Check that the leader changes at most `bound` times after t0, summed over all sets of the component.
+
+    With `returns`, the old leader may come back and claim to lead. That is no change if it confirms no write, and gives
+    up while its successor still leads.
+    """
     stores = [store for store, roles in roles_by_store(recorded).items() if roles[0].data["component"] == recorded.led]
     changes, gaps = [], []
     for group in (peers(recorded, store) for store in stores):
@@ -151,7 +155,8 @@ def leader_stays(recorded: Round, bound: float) -> Finding:
         if old is None or not any(term.last > recorded.hit_at for term in group.watched):
             gaps.append(f"no leader of {group.store} was recorded {'after' if old else 'before'} the fault")
             continue
-        led = [old.server, *(term.server for term in _succession(group, old, recorded.hit_at))]
+        terms = _succession(group, old, recorded.hit_at)
+        led = [old.server, *(term.server for term in terms if not (returns and _is_stale_claim(group, old, term)))]
         changes += [f"{before} to {after}" for before, after in pairwise(led) if after != before]
         gaps += filter(None, [_open_end(recorded, group)])
     if len(changes) > bound:
@@ -162,6 +167,14 @@ def leader_stays(recorded: Round, bound: float) -> Finding:
         return unknown("; ".join(gaps) or f"no role of {recorded.led} was recorded")
     said = f"the leader changed: {names(changes)}" if changes else f"no leader changed ({len(stores)} checked)"
     return Finding("pass", len(changes), said)
+
+
+def _is_stale_claim(group: Peers, old: Term, term: Term) -> bool:
+    if term.server != old.server or term.confirmed or group.lasts(term):
+        return False
+    return any(
+        each.server != old.server and each.since < term.since and each.last > term.last for each in group.watched
+    )
 
 
 @checks(TIMELINE, T0, timing=True)

@@ -76,6 +76,21 @@ def test_another_leader_is_a_change() -> None:
     assert "postgresql-0 to postgresql-1" in finding.why
 
 
+def test_a_restarted_leader_that_only_claims_to_lead_is_no_second_change() -> None:
+    old, new = "postgresql-0", "postgresql-1"
+    back = [(100, old, ""), (3000, new, "primary"), (5000, old, "primary")]
+    gave_up = [(7000, old, "standby"), (8000, new, "primary")]
+    confirmed = Operation(PATH, "write", "late", T0 + 5100 * MS, T0 + 5100 * MS, T0 + 5200 * MS, "ok", "", old)
+
+    def verdict(writes: list[Operation], *later: tuple[float, str, str]) -> str:
+        return leader_stays.check(a_round(writes, roles(*back, *later)), 1, returns=True).verdict
+
+    assert verdict([], *gave_up) == "pass"
+    assert verdict([confirmed], *gave_up) == "fail"
+    assert verdict([], (4000, new, "standby"), *gave_up) == "fail"
+    assert verdict([], (7000, old, "primary"), (8000, new, "primary")) == "fail"
+
+
 def test_a_change_in_another_set_counts_as_well() -> None:
     def both(at: float, first: str, second: str) -> list[Event]:
         return [role(at, first, "master", "redis"), role(at, second, "master", "redis")]
