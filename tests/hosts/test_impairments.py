@@ -21,6 +21,7 @@ from chaosblink.platforms.hosts.target import disconnect
 from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
 from tests.hosts import support, test_machines
+from tests.hosts.claims import free_port
 from tests.hosts.redis_servers import PASSWORD, until_steady
 from tests.hosts.support import chaosblink, in_use, inject, injected, one_round, timer_of
 
@@ -86,7 +87,7 @@ def test_a_leader_is_not_killed_while_one_follower_keeps_up(file, monkeypatch):
 
 
 @pytest.mark.parametrize("tool", ["nft", "iptables"])
-def test_packet_loss_drops_some_packets_and_not_all(file, tool, monkeypatch):
+def test_packet_loss_drops_some_packets_and_not_all(machines, file, tool, monkeypatch):
     use(tool, monkeypatch)
     with in_use(file) as target, injected(target, "packet-loss", "redis/replica", percent=20) as effect:
         victim, connected = test_machines.hit(target, effect), 0
@@ -94,6 +95,8 @@ def test_packet_loss_drops_some_packets_and_not_all(file, tool, monkeypatch):
             with suppress(TimeoutError), socket.create_connection((victim.address, victim.port), 0.1):
                 connected += 1
         assert 15 < connected < 47
+        sends = f"for _ in {{1..50}}; do echo >/dev/udp/{machines.network}.1/{free_port()}; done"  # none may be refused
+        support.call(*machines.inside(effect.victims[0].place["server"]), "bash", "-ec", sends)
 
 
 @pytest.mark.long

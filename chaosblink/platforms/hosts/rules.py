@@ -109,7 +109,7 @@ class NetworkCut:
             yield from ("ip daddr 127.0.0.0/8 accept", "ip6 daddr ::1 accept")
         yield f"icmpv6 type {_set(UPKEEP)} accept"
         yield from (f"{each.for_nft(way)} accept" for each in self._openings())
-        yield from _passing(self.percent)
+        yield from _passing(self.percent, way)
         yield "counter drop"
 
     def _silenced(self) -> Iterator[str]:
@@ -140,6 +140,8 @@ class NetworkCut:
             yield from (f"-{'i' if way is INBOUND else 'o'} {_name(device)}" for device in ("lo", *self.inner))
         else:
             yield "-d 127.0.0.0/8" if version == 4 else "-d ::1"
+        if self.percent < 100 and way is OUTBOUND:
+            yield "-p udp"  # as in _passing
         if version == 4:
             yield from ("-p icmp --icmp-type fragmentation-needed", "--fragment")
         else:
@@ -239,7 +241,7 @@ class ProcessCut:
         for way in self.directions:
             ends = [end.matched(way.near) for end in (*listeners, *sorted(outgoing))]
             ends += [each.local.matched(way.near, "udp") for each in self.datagrams if each.local != each.peer]
-            chains[way.hook] += _passing(self.percent)
+            chains[way.hook] += _passing(self.percent, way)
             chains[way.hook] += [f"{each} counter drop" for each in (*ends, self.server.matched())]
         return {"nft_rules": _table(self.token, chains, priority=-150)}  # after connection tracking
 
@@ -281,9 +283,13 @@ class ConnectionCut:
         yield from (f"-I OUTPUT 1 -j {chain}", "COMMIT")
 
 
-def _passing(percent: int) -> list[str]:
-    """Return the rule that leaves only this share of the packets to the rules after it."""
-    return [f"numgen random mod 100 >= {percent:d} accept"] if percent < 100 else []
+def _passing(percent: int, way: Direction) -> list[str]:
+    """Return the rules that leave only this share of the packets to the rules after them.
+
+    Outgoing datagrams all pass, because their sender would get EPERM, which no lossy link causes.
+    """
+    datagrams = ["meta l4proto udp accept"] if way is OUTBOUND else []
+    return [*datagrams, f"numgen random mod 100 >= {percent:d} accept"] if percent < 100 else []
 
 
 def _table(token: str, chains: dict[str, list[str]], priority: int) -> str:
