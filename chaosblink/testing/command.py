@@ -5,7 +5,6 @@ A run has its own process, because it changes the environment and the signal han
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
 import re
@@ -49,6 +48,8 @@ def _environment() -> dict[str, str]:
 @contextmanager
 def turn(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
     """Wait until no run of this session is under way, and keep further ones waiting."""
+    import fcntl  # Windows lacks it, and a project's other tests must still be collected there
+
     shared.mkdir(mode=0o700, exist_ok=True)
     with (shared / "lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX if alone else fcntl.LOCK_SH)
@@ -57,6 +58,8 @@ def turn(shared: Path, alone: bool = True) -> Iterator[IO[str]]:
 
 def _await_turn(shared: Path) -> Generator[None, None, IO[str]]:
     """Wait as `turn` does, but in steps. The turn ends when the returned file is closed."""
+    import fcntl
+
     shared.mkdir(mode=0o700, exist_ok=True)
     while True:
         lock = (shared / "lock").open("a")

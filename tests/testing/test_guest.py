@@ -36,6 +36,11 @@ def test_it(chaos, request):
 DATABASE = {"service": "127.0.0.1:5432", "account": {"password": "env:PASSWORD"}}
 
 
+def test_its_types_can_be_imported_without_fcntl():
+    program = "import sys; sys.modules['fcntl'] = None; import chaosblink.pytest_plugin, chaosblink.testing.chaos"
+    subprocess.run([sys.executable, "-c", program], check=True)
+
+
 def test_a_project_that_does_not_use_it_keeps_its_names_and_imports_nothing_more(tmp_path):
     (tmp_path / "conftest.py").write_text(CONFTEST)
     (tmp_path / "test_it.py").write_text(TEST)
