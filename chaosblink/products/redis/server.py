@@ -66,7 +66,8 @@ class _RedisOrSentinel(Server):
         """Return the version that the server reports."""
         try:
             with self.client(instance) as asked:
-                return str(asked.info("server")["redis_version"])
+                info = asked.info("server")
+            return f"Valkey {info['valkey_version']}" if "valkey_version" in info else str(info["redis_version"])
         except (redis.RedisError, KeyError):
             return ""
 
