@@ -20,6 +20,7 @@ from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import complete, overridden
 from chaosblink.environment import CALLERS
 from chaosblink.platforms import PlatformError
+from tests.hosts.claims import free_port
 
 PROGRAM = b"#!/bin/sh\necho Vault v2.0.1\n"
 
@@ -65,7 +66,7 @@ def test_a_truncated_program_is_replaced() -> None:
     assert chosen()[0].read_bytes() == PROGRAM
 
 
-@pytest.mark.parametrize("problem", ["wrong checksum", "404", "no build is pinned", "invalid port"])
+@pytest.mark.parametrize("problem", ["wrong checksum", "404", "no build is pinned", "invalid port", "no connection"])
 def test_only_a_user_who_chose_no_product_gets_openbao(
     package: Path, monkeypatch: pytest.MonkeyPatch, problem: str
 ) -> None:
@@ -74,6 +75,7 @@ def test_only_a_user_who_chose_no_product_gets_openbao(
         "404": package.unlink,
         "no build is pinned": download.PACKAGES.clear,
         "invalid port": lambda: monkeypatch.setenv(download.MIRROR, "http://127.0.0.1:hush"),
+        "no connection": lambda: monkeypatch.setenv(download.MIRROR, f"http://me:hush@127.0.0.1:{free_port()}"),
     }[problem]()
     program, said = chosen()
     assert (program, problem in said, "runs OpenBao" in said, "hush" in said) == (None, True, True, False)

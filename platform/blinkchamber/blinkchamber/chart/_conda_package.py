@@ -15,6 +15,8 @@ from pathlib import Path
 from rattler import Channel, Client
 from rattler.package_streaming import download_to_path, extract
 
+NO_CONNECTION = "no connection to conda-forge: check the network and https_proxy, or set CHAOSBLINK_CONDA_FORGE"
+"""rattler has the same words for an unknown name, a refused connection and a certificate that it does not trust."""
 SILENT_S = 20
 """Seconds without new data after which a download is given up, as behind a firewall that drops packets."""
 
@@ -44,5 +46,6 @@ if __name__ == "__main__":
     try:
         unpack(input(), sys.argv[1], sys.argv[2], Path(sys.argv[3]))
     except Exception as error:  # rattler's errors have no common base
-        print(re.sub(r"( for url)? \S*://\S+", "", " ".join(str(error).split())))
+        said = re.sub(r"( for url)? \S*://\S+", "", " ".join(str(error).split()))
+        print(NO_CONNECTION if "error sending request" in said else said)
         sys.exit(1)
