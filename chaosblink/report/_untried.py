@@ -48,5 +48,12 @@ def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     yield f"The leader stood still for up to {longest}{lesson}"
 
 
+def about_disk(rounds: Sequence[RoundFigures]) -> Iterator[str]:
+    """Yield what an undo did to a server, and how a real full disk differs from ours."""
+    said = [note for one in rounds for event in one.recorded.faults("reverted") for note in event.data.get("notes", ())]
+    hit = [victim for one in rounds for victim in one.recorded.proof.get("victims", ()) if "differs" in victim]
+    yield from dict.fromkeys([*(f"{note}." for note in said), *(str(victim["differs"]) for victim in hit)])
+
+
 def _is_blip(one: RoundFigures) -> bool:
     return one.recorded.experiment.endswith("-blip") and one.course.fault == "pause" and one.course.leader_was_hit

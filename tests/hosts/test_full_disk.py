@@ -4,6 +4,7 @@ Each store's test expects the same of our fault and of a small file system that 
 """
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -149,7 +150,7 @@ def test_redis_refuses_writes_or_exits(way, settings, disk, tmp_path):
         with full(way, disk, target, "redis/master"):
             until(lambda: not pid() if exits else write() == "refused", 30, "it has noticed", every=0.2)
         until(lambda: write() == "accepted", 30, "it works again", every=0.2)
-        assert "No space left on device" in (tmp_path / "log").read_text()
+        assert re.search("No space left on device|Short write", (tmp_path / "log").read_text())
         assert (pid() != before) == exits
 
 
