@@ -66,7 +66,7 @@ def full(way, disk, target, selector):
         assert not journal.load(journal.path(target, effect.id)).why
         return
     with pytest.raises(OSError, match="No space left"):
-        (disk / "filler").write_bytes(bytes(100 << 20))
+        (disk / "filler").write_bytes(bytes(101 << 20))
     yield
     (disk / "filler").unlink()
     for _, server in target.servers.values():
