@@ -36,7 +36,7 @@ test: browser helm $(TOX) ## Lint, types, unit tests, then one round of the thre
 test-long: browser helm $(TOX) ## The long tests that `make test` leaves out, except those of `test-hosts`
 	$(TOX) run -q -e tests-long
 
-test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on machines and in containers; needs root, docker-compose and dockerd
+test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on machines and in containers; needs root, micromamba, docker-compose and dockerd
 	scripts/install-packages.sh etcd-server keepalived mmdebstrap patroni python3-etcd
 	$(TOX) run -q -e tests-hosts
 

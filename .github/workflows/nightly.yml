@@ -129,6 +129,8 @@ jobs:
       - run: sudo ln -s /usr/libexec/docker/cli-plugins/docker-compose /usr/local/bin/docker-compose
       # A runner has Docker, so `make packages-kind` would leave out podman.
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq podman netavark aardvark-dns mmdebstrap debian-archive-keyring
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo ln -s "$(command -v micromamba)" /usr/local/bin/micromamba # sudo has its own PATH
       - run: sudo --preserve-env=CI,CHAOSBLINK_NO_SKIPS make test-hosts
   track-record:
     runs-on: ubuntu-24.04

@@ -111,6 +111,7 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
                 {str(row.get("experiment")) for row in verdicts if word_of(row) != NOT_RUN},
             ),
             *_untried.about_blip(hit),
+            *_untried.about_disk(hit),
         ],
         applications=applications(promised, experiment.rounds),
         clues=clues + _about_missing_server(promised, hit),

@@ -1,7 +1,7 @@
 name: ${server}-full-disk
 event: the disk of ${the_server} is full
 description: >-
-  Every write of the leader to its data files fails, although no real disk is filled. Another server must take over, and
+  The leader's data files cannot grow, although no real disk is filled. Another server must take over, and
   the old leader must catch up when there is space again.
 hits: [leader]
 only_if_named: true
