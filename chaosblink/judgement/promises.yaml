@@ -282,6 +282,18 @@ promises:
       on the same machine, so the bound holds on any hardware whose speed stays the same.
     source: docs/measuring.md, normal service
 
+  - id: rules-still-hold
+    sentence: Every conformance rule that held before the fault holds afterwards
+    component: "{component}"
+    applies_to: every
+    checker: rules_still_hold
+    bound: 0
+    unit: rules
+    reason: >-
+      Clients may be served although archiving has stopped, or nothing would take over the next time. A rule that
+      already failed before the fault is only a warning.
+    source: docs/measuring.md, before and after
+
   # The bounds of the description
   - id: $component-writes-within$suffix
     name: writes-back

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.judgement import promises, unbegun
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import _readiness, checker
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import is_strict
@@ -44,11 +44,16 @@ def to_repeat(
         verdict
         for verdict in left
         if verdict.promise != unbegun.EVERY_ROUND
-        if verdict.promise not in checkers or (verdict.verdict == "fail" and about_data(checkers[verdict.promise]))
+        if verdict.promise not in checkers or (verdict.verdict == "fail" and _is_final(checkers[verdict.promise]))
     ]
     crashes = {promise.id: promise.arguments.get("crash") for promise in promises.of_run(run)}
     again = [name for verdict in left for name in (verdict.experiment, crashes.get(verdict.promise)) if name]
     return () if final else tuple(dict.fromkeys(again))
+
+
+def _is_final(name: str) -> bool:
+    """Return whether a failure gets no second run. That run would take a broken rule for an old warning."""
+    return about_data(name) or name == _readiness.CHECKER
 
 
 def _timing(name: str | None) -> bool:

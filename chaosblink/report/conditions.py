@@ -72,7 +72,11 @@ def advice(run: Run, verdicts: list[dict[str, Any]]) -> str:
     if stopped := run.plan.get(STOPPED):
         return f"Next, {str(stopped).rpartition('; ')[2]}."
     again = list(dict.fromkeys(str(each.get("experiment")) for each in verdicts if each.get("verdict") == "not timed"))
-    return f"To time the rest, run {names(again)} again on a quieter or faster machine."
+    step = f"To time the rest, run {names(again)} again on a quieter or faster machine"
+    late = {each.get("promise") for each in verdicts if each.get("verdict") == "not timed"}
+    if any(each.id in late and each.checker == "redundancy" for each in promises.of_run(run.folder)):
+        return f"{step}; but a server may also rejoin late because it has a lot of data to load."
+    return f"{step}."
 
 
 def load(run: Run) -> dict[str, str]:

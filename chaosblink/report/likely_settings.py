@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.advice import Failure
+from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.report.downtime import Judged
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.verdict_view import FAIL, NOT_TIMED, ORDER, UNKNOWN, Row, class_of, word_of
@@ -36,6 +37,8 @@ def advice_for(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFi
             if failure.lost_writes:
                 stores = one.recorded.stores(str(promise.arguments.get("stores", "all")))
                 kinds = [kind for loss in one.evidence.losses if loss.store in stores for kind in loss.unreplicated]
+                if emptied := [store.partition("-")[0] for store in vanished(one.recorded) if store in stores]:
+                    kinds, failure = emptied, replace(failure, restarted=True)  # lag cannot lose old data
             found += [sentence for kind in sorted(kinds) for sentence in _of_product(settings, kind, failure)]
     return list(dict.fromkeys(found))
 

@@ -15,7 +15,7 @@ import msgspec
 from chaosblink import text_files
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import _stated_load, conditions
+from chaosblink.report import _scope, _stated_load, conditions
 from chaosblink.report._broken import Broken, _broken, _is_skipped_test, alike, reasons
 from chaosblink.report._fault_row import Fault, _fault, _lost_data
 from chaosblink.report.downtime import Judged
@@ -28,6 +28,7 @@ from chaosblink.report.verdict_view import (
     ORDER,
     PASS,
     Row,
+    _is_conformance,
     counted,
     sentence,
     title,
@@ -71,7 +72,7 @@ class Summary:
     broken: list[Broken]
     """Those without a fault: of the conformance suites, or the run's own files."""
     not_run: dict[str, list[str]]
-    """What was not run, by reason."""
+    """What was not run, by reason. Beside faults, the conformance tests among it are only counted."""
     timed_again: list[str] = field(default_factory=list)
     """Rounds that were in time but had late clients, or had a false start; each was repeated."""
     comparison: str = ""
@@ -99,6 +100,7 @@ class Summary:
     """The names of the tests that were skipped or did not count, by reason."""
     subject: str = ""
     """The commit or version that was tested; `commit` is that of BlinkChaos."""
+    scope: _scope.Scope = field(default_factory=_scope.Scope)
 
 
 def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
@@ -123,7 +125,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         when=conditions.moment(run.facts.get("wall")),
         faults=sorted(faults, key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
         broken=_broken(verdict for verdict in judged.rows if verdict.get("experiment") not in titles),
-        not_run=_not_run(verdicts, left_out),
+        not_run=_not_run([row for row in verdicts if not (faults and _is_conformance(row))], left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         rates=conditions.rates(run),
@@ -135,6 +137,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         exit_code=judged.code,
         notes=judged.notes,
         skipped_tests=_skipped_tests(verdicts),
+        scope=_scope.of(run, [one.recorded for one in every]),
         single_points=single_points(promised, experiments),
     )
 

@@ -138,7 +138,7 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{ours}"))
     if summary.load:
         console.print(Text(summary.load))
-    for note in filter(None, [summary.advice, *summary.notes]):
+    for note in filter(None, [summary.advice, *summary.notes, *summary.scope.vanished]):
         console.print(Text(note, "yellow"), soft_wrap=note != summary.advice)
     _print_failures(summary, console)
     if is_verbose():
@@ -164,8 +164,19 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         console.print(Text(f"\n{AGAIN}: {'; '.join(summary.timed_again)}"))
     for left in summary.left_behind:
         console.print(Text(f"\n{LEFT}: ", "yellow") + Text(" ".join(left.split())))
+    _print_scope(summary, console)
     if summary.stand_ins:
         console.print(Text(f"\n{_stand_ins(summary)}", "dim"))
+
+
+def _print_scope(summary: Summary, console: Console) -> None:
+    """Print how far the verdict reaches. After a broken promise, that is left to `--verbose` and the page."""
+    scope = summary.scope
+    if is_verbose() or WHOLE[summary.verdict] != FAIL:
+        for warning in scope.warnings:
+            console.print(Text(f"\n{warning}", "yellow"))
+        if sentences := [*scope.limits, *(scope.rules if is_verbose() else ())]:
+            console.print(Text(f"\n{' '.join(sentences)}"))
 
 
 def _print_failures(summary: Summary, console: Console) -> None:
@@ -336,6 +347,8 @@ def markdown(summary: Summary) -> Iterator[str]:
         yield f"\n{AGAIN}: {plain('; '.join(summary.timed_again))}"
     for left in summary.left_behind:
         yield f"\n**{LEFT}:** {plain(left)}"
+    scope = summary.scope
+    yield from (f"\n{plain(line)}" for line in (*scope.vanished, *scope.warnings, " ".join(scope.limits)) if line)
     if summary.logins_through:
         yield f"\nLogins were measured through {plain(summary.logins_through)}."
     if summary.rates:

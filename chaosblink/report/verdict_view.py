@@ -74,6 +74,11 @@ def word_of(verdict: Row) -> str:
     return word if word in SYMBOLS else UNKNOWN
 
 
+def _is_conformance(verdict: Row) -> bool:
+    """Return whether a verdict is that of a conformance test. A user's experiment of that name has rounds."""
+    return verdict.get("experiment") == "conformance" and "round.json" not in str(verdict.get("evidence"))
+
+
 def counts(verdicts: list[Row]) -> list[tuple[str, int]]:
     """Count the verdicts of each word, most important first; words without any are left out."""
     words = Counter(map(word_of, verdicts))
@@ -124,6 +129,8 @@ def folds(rows: list[Row], titles: Mapping[str, str]) -> list[Row]:
         component = str(verdict.get("component") or "")
         if component == "unknown":  # no round says which component the fault hits
             component = "faults that were not run" if word_of(verdict) == NOT_RUN else "faults without a recording"
+        if titles and _is_conformance(verdict):
+            component = f"conformance: {class_of(component).title or component}"
         members.setdefault(component, []).append(verdict)
     found = [
         {

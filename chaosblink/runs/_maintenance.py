@@ -20,7 +20,7 @@ from chaosblink.runs import experiment, for_platform
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
-_OF_EVERY_ROUND = ("sessions", "recording", "normal_service")
+_OF_EVERY_ROUND = ("sessions", "recording", "normal_service", "rules_still_hold")
 """The checkers of the engine's promises that hold here too, beside those about the user's own application."""
 
 

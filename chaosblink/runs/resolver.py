@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 
 from chaosblink.instances import PlatformError
+from chaosblink.judgement import kinds
 from chaosblink.judgement.promises import Promise
+from chaosblink.locations import EXPERIMENTS
 from chaosblink.methods import Description
 from chaosblink.platforms import Target
 from chaosblink.platforms.file_target import FileTarget
@@ -94,6 +96,17 @@ def in_place(kind: str, chosen: Iterable[Experiment]) -> dict[str, str]:
     place = Target()
     place.kind = kind
     return _reasons(chosen, lambda each: refusals.of_place(each, place))
+
+
+def _count_offered(target: Target, chosen: list[Experiment]) -> int:
+    """Count the experiments that were chosen or could have been, without asking a server."""
+    names = {each.name for each in chosen}
+    if any(isinstance(each, _maintenance.Maintenance) for each in chosen):
+        return len(names)
+    if not isinstance(target, FileTarget):
+        return len(names.union(kinds.files_in(EXPERIMENTS)))
+    possible = _by_file(file_choice.catalogue(target.parts).values(), target.parts).possible
+    return len(names.union(each.name for each in possible))
 
 
 def _by_file(chosen: Iterable[Experiment], parts: Parts) -> Resolved:

@@ -50,7 +50,7 @@ from chaosblink.judgement.checkers.stock_writes import merged
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
-from chaosblink.runs import evidence, false_start, ledger, scratch, storm_plan, wholeness
+from chaosblink.runs import _readiness, evidence, false_start, ledger, scratch, storm_plan, wholeness
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
@@ -169,11 +169,13 @@ class RoundUnderWay:
         log_ends = {instance.name: self._target.log_end(instance) for instance in self._target.instances()}
         with self._extras.watching(self._experiment.component, self._folder), self._writers() as writers:
             with self._toolkit(weakened) as toolkit:
+                before = _readiness.before_fault(self._target, stores.written_to(self.told), self._run, self._progress)
                 self._prepare(writers, toolkit, weakened)
                 fault = self._inject(toolkit)
             self._wait(fault)
         self._read(began.timestamp(), log_ends)
         write_round(self._run, self._planned, self._experiment, self._facts | self._outcome(fault["bitten"]))
+        _readiness.record(self._target, before, self._folder, self._progress)
 
     def _prepare(self, writers: Companion, toolkit: Companion, weakened: bool) -> None:
         """Read the live settings, and wait until the platform is steady and every client is in normal service."""

@@ -9,6 +9,7 @@ from itertools import pairwise
 from typing import Final, Literal
 
 from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
+from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 from chaosblink.judgement.checkers.stock_writes import is_stock
@@ -225,6 +226,8 @@ def bounded_loss(
     lost = {operation for copy in found for operation in copy.lost}
     far, wrong_side = _distances(recorded, lost, side)
     summary = _loss_summary(recorded, found, lost)
+    if lost and (gone := [clause for store, clause in vanished(recorded).items() if store in judged]):
+        return Finding("fail", None, f"{summary}; older data is gone too: {'; '.join(gone)}")
     if strange or far > bound or wrong_side:
         other = "after" if side == "before" else "before"
         kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""

@@ -53,6 +53,7 @@ class RoundFacts(TypedDict, total=False):
     selector: str
     victims: list[str]
     held_until: int | None  # added from hold.json when the round is loaded
+    readiness: dict[str, Any]  # added from readiness.json likewise
     redundant_ms: float | None
     normal_again: bool
     in_doubt_since: int

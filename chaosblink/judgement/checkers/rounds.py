@@ -50,8 +50,8 @@ __all__ = ["Round", "load", "store_of"]
 
 HISTORY, TIMELINE = "history.jsonl", "timeline.jsonl"
 FINAL_READS, EVENT_READS, LOAD = "final_reads.jsonl", "event_reads.jsonl", "logins.jsonl"
-JOURNAL = "journal.json"
-ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE, HOLD, STOCK_READS)
+JOURNAL, READINESS = "journal.json", "readiness.json"
+ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE, HOLD, STOCK_READS, READINESS)
 """Files that early releases did not record or judge. `records` in run.json lists those that a run has."""
 T0 = "t0"
 """What a checker may need: files of the round, and the moment at which the fault hit."""
@@ -251,6 +251,8 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
         recorded.settings = implied | recorded.settings
     if (folder / HOLD).exists():
         recorded.settings["held_until"] = _read(recorded, HOLD, _object, {}).get("until")
+    if (folder / READINESS).exists():
+        recorded.settings["readiness"] = _read(recorded, READINESS, _object, {})
     recorded.operations = _read(recorded, "history.jsonl", read_operations, [])
     recorded.events = _read(recorded, "timeline.jsonl", read_events, [])
     recorded.final_reads = _read(recorded, "final_reads.jsonl", read_final_reads, [])

@@ -15,6 +15,7 @@ from chaosblink.components.signs import Signs
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, LISTED, Instance, PlatformError, name_at, one_line
+from chaosblink.judgement._size import Size
 from chaosblink.products.postgresql._disk import PostgresqlDisk
 from chaosblink.products.postgresql.description import ADVICE, SIGNS, STANDBYS, PoolerEntry, PostgresqlEntry
 
@@ -55,6 +56,10 @@ POSITION = Sql(
 )
 ROLE = Sql(f"SELECT pg_is_in_recovery() AS standby, {IDENTITY} AS identity".encode())
 """What every provider allows. It does not tell whether a standby is attached."""
+_SIZE = Sql(
+    b"SELECT sum(pg_database_size(oid)) AS bytes FROM pg_database "
+    b"WHERE NOT pg_is_in_recovery() AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT')"
+)
 EMPTY_COMMIT = Sql(b"SELECT set_config('synchronous_commit', 'local', true), txid_current()")
 """A transaction with an id logs its commit although it changes nothing. It needs no table and waits for no standby."""
 
@@ -117,6 +122,11 @@ class Postgresql(Server):
         """Commit an empty transaction. A standby on an abandoned timeline may be ahead, but it never moves."""
         ask(EMPTY_COMMIT)
         return True
+
+    def _size_if_leading(self, instance: Instance) -> Size | None:
+        """Return the size of the databases to which the account may connect."""
+        total = self.ask(instance, _SIZE)[0]["bytes"]
+        return None if total is None else Size(int(total))
 
     def healthy(self, instance: Instance) -> bool:
         """With an administrator, a standby must also receive a primary's log and replay it."""

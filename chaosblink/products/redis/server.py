@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -15,6 +16,7 @@ from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA
 from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service
+from chaosblink.judgement._size import Size
 from chaosblink.products.redis._disk import RedisDisk
 from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
 from chaosblink.products.redis.waits import of_sentinels
@@ -44,6 +46,8 @@ class Commands(Question):
         return CommandLink(self, instance, known)
 
 
+_LASTS_MS = 2 * 3600 * 1000
+"""Keys with a longer average time to live are expected to outlast a round."""
 ROLES = {"master": "master", "slave": "replica"}
 REPLICATION = ("INFO", "replication")
 """It tells what ROLE does. Redis Cloud and Redis Enterprise have no ROLE."""
@@ -134,6 +138,15 @@ class Redis(_RedisOrSentinel):
         """Every start of a server has a run id of its own."""
         role, text = self.ask(instance, Commands((REPLICATION, ("INFO", "server"))))
         return replace(self.read([role], instance, self.known), identity=_fields(text).get("run_id", ""))
+
+    def _size_if_leading(self, instance: Instance) -> Size | None:
+        """Return the keys of all databases, and the memory in use."""
+        [text] = self.ask(instance, Commands((("INFO",),)))
+        if (info := _fields(text))["role"] != "master":
+            return None
+        databases = re.findall(r"(?m)^db\d+:keys=(\d+),expires=(\d+)(?:,avg_ttl=(\d+))?", text)
+        expiring = sum(int(expires) for _, expires, ttl in databases if int(ttl or 0) < _LASTS_MS)
+        return Size(int(info["used_memory"]), sum(int(keys) for keys, _, _ in databases), expiring)
 
     @property
     def has_administrator(self) -> bool:

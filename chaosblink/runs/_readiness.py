@@ -1,0 +1,82 @@
+"""Reads the conformance rules and the stores' sizes before a round's fault, and again once service is back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from chaosblink import components, text_files
+from chaosblink.components.conformance import apply_rules
+from chaosblink.components.other_servers import SERVERS
+from chaosblink.history import read_events
+from chaosblink.judgement._size import Size
+from chaosblink.judgement.checkers._readiness import Readiness, Reading
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.rounds import READINESS, TIMELINE
+from chaosblink.judgement.rule_results import FAIL, UNKNOWN, RuleResult
+from chaosblink.platforms import Target
+from chaosblink.waiting import Timeout, until
+
+_SETTLES_WITHIN_S = 60.0
+"""Seconds in which a rule may recover after service is back. A manager needs several of its cycles to tidy up."""
+
+
+def before_fault(target: Target, stores: Collection[str], run: Path, progress: Callable[[str], None]) -> Reading:
+    """Return the first reading, and warn of the rules that fail before the run's first fault."""
+    found = _read(target, stores, [])
+    if any(each.status == UNKNOWN for each in found.rules):
+        found = _read(target, stores, [])
+    if not any(run.glob(f"*/round-*/{READINESS}")):
+        for failed in (each for each in found.rules if each.status == FAIL):
+            progress(f"warning: {failed.line()}")
+    return found
+
+
+def record(target: Target, before: Reading, folder: Path, progress: Callable[[str], None]) -> None:
+    """Read until no rule is worse than `before` or the time is up, and store both readings in the round's folder."""
+    unsettled = _unsettled(target, folder)
+    found = Readiness()
+
+    def settled() -> bool:
+        nonlocal found
+        found = Readiness(before, _read(target, before.sizes, before.rules), unsettled)
+        return not (found.broken() or found.in_doubt())
+
+    if not settled():
+        awaited = names([each.rule for each in (*found.broken(), *found.in_doubt())])
+        progress(f"  waiting up to {_SETTLES_WITHIN_S:g} s for these rules to hold again: {awaited}")
+        with suppress(Timeout):
+            until(settled, _SETTLES_WITHIN_S, "the rules hold again", every=1.0)
+    text_files.write_text(folder / READINESS, msgspec.json.format(msgspec.json.encode(found), indent=1).decode())
+
+
+def _read(target: Target, stores: Collection[str], before: list[RuleResult]) -> Reading:
+    with ThreadPoolExecutor() as pool:
+        sizes = {store: pool.submit(_size, target, store) for store in stores}
+        return Reading(apply_rules(target, before=before), {store: each.result() for store, each in sizes.items()})
+
+
+def _size(target: Target, store: str) -> Size | None:
+    """Return the size that a store's leader reports. `redis-2` is the second set of Redis."""
+    kind, _, number = store.partition("-")
+    servers = components.of(target, kind)
+    if not hasattr(servers, "_size_if_leading"):
+        return None
+    for instance in servers._by_set(servers.instances()).get(int(number or 1), []):
+        with suppress(Exception):  # client libraries raise their own types; the report names the missing size
+            size: Size | None = servers._size_if_leading(instance)
+            if size:
+                return size
+    return None
+
+
+def _unsettled(target: Target, folder: Path) -> list[str]:
+    """Return the components whose redundancy the round has waited for in vain, with those of the same store."""
+    events = (event.data for event in read_events(folder / TIMELINE) if event.kind == "redundant")
+    last = {data["component"]: data["redundant"] for data in events}
+    stores = {components.store_for(name) for name, redundant in last.items() if not redundant}
+    return [name for name in target.components() if {components.store_for(name), SERVERS} & stores]

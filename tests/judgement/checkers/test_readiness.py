@@ -1,0 +1,102 @@
+"""The rules and sizes from before and after a fault: what breaks a promise, and what the report says."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from types import SimpleNamespace
+
+import msgspec
+import pytest
+
+from chaosblink.history import Event, write_lines
+from chaosblink.judgement._size import Size
+from chaosblink.judgement.checkers import rounds
+from chaosblink.judgement.checkers._readiness import Readiness, Reading, rules_still_hold
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.recorded_run import Run, RunExperiment
+from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
+from chaosblink.report import _scope
+from chaosblink.runs import _readiness
+
+
+def reading(status: str | None, **sizes: Size | None) -> Reading:
+    """Return a rule that holds, and one with this status unless it does not apply."""
+    other = [RuleResult("redis-saves", "redis", "", "", status, "saving fails", fix="free the disk")] if status else []
+    return Reading([RuleResult("redis-in-service", "redis", "", "", PASS), *other], sizes)
+
+
+def a_round(before: Reading, after: Reading, path: str = "redis-1/fresh") -> Round:
+    return Round("kill", 1, Path(), {"readiness": msgspec.to_builtins(Readiness(before, after)), "paths": {path: {}}})
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "verdict"),
+    [
+        (PASS, PASS, "pass"),
+        (PASS, FAIL, "fail"),
+        (None, FAIL, "fail"),
+        (PASS, UNKNOWN, "unknown"),
+        (PASS, NOT_CHECKED, "unknown"),
+        (UNKNOWN, FAIL, "unknown"),
+        (FAIL, FAIL, "pass"),
+        (NOT_CHECKED, NOT_CHECKED, "pass"),
+        (OFF, OFF, "pass"),
+    ],
+)
+def test_only_a_rule_that_held_before_can_break_the_promise(before, after, verdict):
+    found = rules_still_hold.judge(a_round(reading(before), reading(after)), 0)
+    assert found.verdict == verdict
+    assert ("free the disk" in found.why) == (verdict == "fail")
+
+
+@pytest.mark.parametrize("stored", [{}, {"before": 3}, {"before": msgspec.to_builtins(reading(PASS))}])
+def test_a_missing_reading_is_unknown(stored):
+    assert rules_still_hold.judge(Round("kill", 1, Path(), {"readiness": stored}), 0).verdict == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("answers", "redundant", "verdict"),
+    [([PASS], True, "pass"), ([FAIL, PASS], True, "pass"), ([FAIL], False, "not run")],
+)
+def test_a_round_reads_again_only_while_a_rule_may_recover(tmp_path, monkeypatch, answers, redundant, verdict):
+    left = iter(answers)
+    monkeypatch.setattr(_readiness, "apply_rules", lambda *_, **__: reading(next(left)).rules)
+    write_lines(tmp_path / rounds.TIMELINE, [Event(1, "redundant", {"component": "redis", "redundant": redundant})])
+    _readiness.record(SimpleNamespace(components=lambda: ["redis"]), reading(PASS), tmp_path, print)
+    assert rules_still_hold.judge(rounds.load(tmp_path), 0).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "gone"),
+    [
+        (Size(9, 10_000), Size(9, 4), True),
+        (Size(9, 10_000), Size(1, 9000), False),
+        (Size(9, 10_000, expiring=9990), Size(9, 10), False),
+        (Size(9, 12), Size(9, 2), False),
+        (Size(10**9), Size(10**7), True),
+        (Size(10**9), None, False),
+    ],
+)
+def test_data_has_vanished_if_most_of_what_should_last_is_gone(before, after, gone):
+    one = a_round(reading(PASS, redis=before), reading(PASS, redis=after))
+    assert bool(_scope.of(Run(Path()), [one]).vanished) == gone
+
+
+def test_the_report_says_what_it_looked_at():
+    run = Run(Path(), {"target": "processes/shop", _scope.OFFERED: 20}, experiments=[RunExperiment("kill")])
+    before, after = (reading(FAIL, postgresql=Size(size), vault=None) for size in (550_000_000, 1_200_000_000))
+    scope = _scope.of(run, [a_round(before, after)])
+    assert scope.warnings == ["Warning: redis: saving fails; free the disk (rule redis-saves)."]
+    assert scope.limits == [
+        "This run left out 19 of 20 experiments.",
+        "Only our own writes were timed: add `paths` to see whether your application had to wait.",
+        "PostgreSQL had 550.0 MB before, and 1.20 GB after.",
+        "The size of Vault is not known.",
+        "The time to rejoin holds only for that much data.",
+    ]
+    assert "`paths`" not in str(_scope.of(run, [a_round(before, after, "http-orders/read")]))
+
+
+def test_a_rule_that_the_first_round_broke_is_no_warning_in_the_second():
+    both = [a_round(reading(PASS), reading(FAIL)), a_round(reading(FAIL), reading(FAIL))]
+    assert _scope.of(Run(Path()), both).warnings == []
