@@ -1548,6 +1548,7 @@ promises:
 
   - id: recording-counts
   - id: normal-service
+  - id: rules-still-hold
 
   # These take their bounds from a platform file. The entries above replace them with BlinkChamber's own.
   - {id: $component-writes-within$suffix, applies_to: none}

@@ -19,7 +19,7 @@ from tests.platforms.described.guide import ROOT, blocks
 from tests.platforms.described.test_file import SHOP, written
 
 IDENTITY = "\nidentity: {namespace: shop, selector: a, service: 'a:80', secret: user, issuer: 'http://id.test'}"
-EVERY = {"fault-bites", "fault-is-gone", "recording-counts", "normal-service"}
+EVERY = {"fault-bites", "fault-is-gone", "recording-counts", "normal-service", "rules-still-hold"}
 
 
 def promised(folder, text, *names, copies=5, **options):
