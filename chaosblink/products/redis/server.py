@@ -83,6 +83,7 @@ class Redis(_RedisOrSentinel):
     title = "Redis"
     port = 6379
     entry = RedisEntry
+    rules_module = "chaosblink.products.redis.rules"
     disk = RedisDisk
     question = Commands((("ROLE",),), otherwise=(REPLICATION,))
     leading = "master"
@@ -299,6 +300,7 @@ class Sentinel(_RedisOrSentinel):
     port = 26379
     store_behind = "redis"
     entry = SentinelEntry
+    rules_module = "chaosblink.products.redis.rules"
     question = Commands((), needs=())
 
     @classmethod
