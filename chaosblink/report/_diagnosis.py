@@ -30,6 +30,7 @@ _IN_HEADLINE = re.compile(
     r"unavailable for|^service for|which does not explain it$|^full redundancy took|\): \d+ lost \([^()]*\)$"
 )
 """Matches the clauses of a reason that add nothing to the headline."""
+_FOLLOWED = "the service followed", "new connections reached it"
 _LIMIT_KEY = re.compile(r"[\w.-]*(?:back|redundant)_within")
 
 
@@ -101,10 +102,10 @@ def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
     stores = one.recorded.stores(str(broken[1].arguments.get("stores", "all")))
     happened = [loss.story for loss in one.evidence.losses if loss.store in stores]
     both = max((each for each in one.overlaps if not each.only_claimed), key=lambda each: each.ms, default=None)
+    fixes = ["Make a leader stop accepting writes before another one is promoted (fencing)."] if both else []
     if both:
         happened.append(f"There were two leaders: {both.old} and {both.new} both led for {both.duration}.")
-        step = "Make a leader stop accepting writes before another one is promoted (fencing)."
-    elif happened:
+    if happened:
         step = "Check that a write is acknowledged only after a second server has stored it."
     else:
         step = (
@@ -112,7 +113,7 @@ def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
         )
     if not happened and broken[1].checker not in _harms.READS:
         happened = _reason(broken, one)
-    return Diagnosis(happened=happened, next_step=step, evidence=_file(one, LOST_WRITES, WALL_EVENTS))
+    return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=_file(one, LOST_WRITES, WALL_EVENTS))
 
 
 def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis:
@@ -124,13 +125,16 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     happened = [*_reason(broken, one), *_failed_requests(broken, one, stages), *in_time]
     if ONLY_AFTER_UNDO in broken[0]["why"]:
         happened.insert(0, "Service returned only when the test ended the fault.")
+    explanation = explanation.replace(" (unexplained)", "").replace(*_FOLLOWED)
     causes = [*re.split(r"(?<=\.) ", explanation)[:1], *(f"{each.cause}." for each in stages if each.cause)]
     obstacles = one.evidence.obstacles
+    since_ms = downtime.worst.ms if in_time and downtime.worst else 0
+    end_ms = max((end for _, end in downtime.worst.outage.spans), default=None) if stages and downtime.worst else None
     accounted = obstacles or (stages and max(stages, key=lambda each: each.ms).cause)
     return Diagnosis(
         happened=happened,
         causes=[*filter(None, causes), *map(_sentence, obstacles)],
-        logged="" if accounted else _clues.most_severe(one.recorded, stages[-1].end_ms if stages else None),
+        logged="" if accounted else _clues.most_severe(one.recorded, since_ms, end_ms),
         fixes=[*one.evidence.remedies, *_shorter_waits(stages)],
         next_step=_where_to_look(one, stages, is_single_point),
         alternative=_higher_limit(broken),
@@ -152,7 +156,7 @@ def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> D
 def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
-        logged=_clues.most_severe(one.recorded, None),
+        logged=_clues.most_severe(one.recorded),
         next_step="Check that the failover's timeouts outlast a brief stall, and that an old leader cannot lead again.",
         evidence=_file(one, WALL_EVENTS),
     )
@@ -206,7 +210,9 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
     if is_single_point:
         return f"Add a server that takes over from {victims}, or list it in `accepted_single_points`."
     if stages:
-        step = f"Look in the servers' logs for what they did in the time {max(stages, key=lambda each: each.ms).words}."
+        longest = max(stages, key=lambda each: each.ms)
+        span = f"from {longest.start_ms / 1000:.0f} to {longest.end_ms / 1000:.0f} s after the fault"
+        step = f"No setting that we know explains the time {span}. Read the servers' logs of that time."
         return step if _clues.server_logs(one.recorded) else f"{step} `log:` in the platform file records them."
     return "Check the timeouts, retries and connection pools of the applications and proxies in front of the store."
 
