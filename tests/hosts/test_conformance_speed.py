@@ -1,0 +1,31 @@
+"""The benchmark of `chaosblink conformance`: ten real servers, from the command's start to its end. `-s` prints it."""
+
+import os
+import signal
+import time
+
+import pytest
+
+from tests.hosts import postgresql_servers, redis_servers
+from tests.hosts.support import chaosblink, written
+
+WITHIN_S = 10
+
+
+@pytest.mark.long
+def test_ten_servers_are_read_within_ten_seconds_even_if_one_is_frozen(tmp_path):
+    def seconds(expected):
+        began = time.monotonic()
+        said = chaosblink("conformance", "--platform", file, "--output", tmp_path / "out").stdout
+        assert "10 servers read" in said
+        assert expected in said
+        return round(time.monotonic() - began, 2)
+
+    with redis_servers.on_loopback(tmp_path) as (content, sentinels), postgresql_servers.on_loopback(4) as postgresql:
+        redis_servers.until_steady(sentinels)
+        file = written(tmp_path, content | {"postgresql": postgresql.entry})
+        usual = [seconds("17 of 21 rules hold, 3 broken, 1 not checked") for _ in range(3)]
+        os.kill(int((tmp_path / "r3/redis.pid").read_text()), signal.SIGSTOP)
+        frozen = seconds("redis-r3 is silent")
+    print(f"ten servers: {usual} s; with a frozen one: {frozen} s")
+    assert max(*usual, frozen) < WITHIN_S

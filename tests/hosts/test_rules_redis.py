@@ -1,0 +1,238 @@
+"""The rules of Redis and Sentinel on real servers, and the command that applies them."""
+
+import os
+import shutil
+import signal
+import tempfile
+import xml.etree.ElementTree as ElementTree
+from contextlib import contextmanager
+from importlib.metadata import EntryPoint
+from pathlib import Path
+
+import pytest
+import redis
+
+from chaosblink import plugins
+from chaosblink.components.rules import LOSS, rule
+from chaosblink.waiting import until
+from tests.hosts import forwarding_api
+from tests.hosts.redis_servers import NAMES, PASSWORD, Machines, on_loopback, until_steady
+from tests.hosts.rule_checks import Rules
+from tests.hosts.support import holds, one_round
+
+pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
+SOUND = "CONFIG SET appendonly yes min-replicas-to-write 1"
+
+
+def client(content, name, kind="redis"):
+    host, port = content[kind]["processes"][name].split(":")
+    return redis.Redis(host, int(port), password=PASSWORD if kind == "redis" else None, decode_responses=True)
+
+
+def send(content, names, command):
+    for name in names:
+        with client(content, name, "sentinel" if command.startswith("SENTINEL") else "redis") as link:
+            link.execute_command(*(word.strip("'") for word in command.split()))
+
+
+@contextmanager
+def only_read(link):
+    """Demand that the server's own record of commands shows our questions, and nothing else."""
+    with link.monitor() as monitor:
+        yield
+        link.echo("end")
+        seen = {line.split()[0].upper() for line in iter(lambda: monitor.next_command()["command"], "ECHO end")}
+    assert {"INFO"} <= seen <= {"INFO", "ROLE", "AUTH", "HELLO", "CLIENT", "PING", "PUBLISH", "SUBSCRIBE", "SELECT"}
+    assert link.info()["rdb_changes_since_last_save"] == 0
+
+
+@pytest.fixture(scope="module")
+def content(tmp_path_factory):
+    with on_loopback(tmp_path_factory.mktemp("redis")) as (made, _):
+        until(lambda: all(client(made, name).info()["master_link_status"] == "up" for name in NAMES[1:]), 60, "linked")
+        until(
+            lambda: all(client(made, name, "sentinel").info()["master0"]["sentinels"] == 3 for name in NAMES), 60, "all"
+        )
+        send(made, NAMES, "SENTINEL SET mymaster down-after-milliseconds 25000")  # no failover on a busy machine
+        send(made, NAMES, SOUND)
+        yield made
+
+
+@pytest.fixture
+def rules(content, tmp_path):
+    return Rules(tmp_path, content)
+
+
+def test_sound_servers_are_ready_and_nothing_is_written(rules, content, tmp_path):
+    with only_read(client(content, "r1")):
+        said, found = rules.command(0, "--strict", "--verbose")
+    assert said.startswith("READY 12 of 12 rules hold 6 servers read")
+    assert all(name in said for name in found)
+    assert not holds(tmp_path, PASSWORD)
+    assert not (tmp_path / "state").exists()
+
+
+@pytest.mark.parametrize(
+    ("name", "servers", "command", "bad", "good", "cause"),
+    [
+        ("redis-candidate", NAMES[1:], "CONFIG SET replica-priority", 0, 100, "0 on every replica"),
+        ("redis-lone-master", ["r2"], "CONFIG SET min-replicas-to-write", 0, 1, "is 0 on r"),
+        ("redis-persistence", ["r1"], "CONFIG SET appendonly", "no", "yes", "is no on redis-r1"),
+        ("redis-masterauth", ["r1"], "CONFIG SET masterauth", "''", PASSWORD, "of redis-r1 is empty"),
+        ("redis-masterauth", ["r1"], "CONFIG SET masterauth", "old", PASSWORD, "wrong for redis-r2, redis-r3"),
+        ("redis-spare-replica", NAMES, "CONFIG SET min-replicas-to-write", 2, 1, "a new master has 1 replica"),
+        ("redis-same-settings", ["r3"], "CONFIG SET maxmemory-policy", "allkeys-lru", "noeviction", "but allkeys-lru"),
+        ("redis-users", ["r1"], "ACL", "SETUSER shop on >x", "DELUSER shop", "shop is missing on redis-r2"),
+        ("redis-users", ["r1"], "ACL SETUSER default", ">new", "<new", "passwords of the user default differ"),
+        ("sentinel-quorum", NAMES, "SENTINEL SET mymaster quorum", 4, 2, "NOQUORUM"),
+        ("sentinel-timeout", NAMES, "SENTINEL SET mymaster down-after-milliseconds", 30000, 25000, "is 30000"),
+    ],
+    ids=lambda value: "right" if value == PASSWORD else None,
+)
+def test_a_rule_objects_until_the_setting_is_fixed(rules, content, name, servers, command, bad, good, cause):
+    send(content, servers, f"{command} {bad}")
+    with rules.until_fixed(name, cause):
+        send(content, servers, f"{command} {good}")
+
+
+def test_a_snapshot_that_cannot_be_saved(rules, content):
+    link = client(content, "r1")
+    snapshot = Path(link.config_get("dir")["dir"], "dump.rdb")
+    snapshot.unlink(missing_ok=True)
+    snapshot.mkdir()
+    link.bgsave()
+    with rules.until_fixed("redis-saving", "rdb_last_bgsave_status of redis-r1 is err"):
+        snapshot.rmdir()
+        link.bgsave()
+
+
+def test_a_frozen_server_is_a_finding_and_lets_no_rule_pass_for_it(rules, content):
+    pids = [client(content, "r3", kind).info()["process_id"] for kind in content]
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        found = rules.command(1)[1]
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+    assert all(f"{kind}-r3 is silent" in found[f"{kind}-in-service"]["why"] for kind in content)
+    assert found["redis-masterauth"]["status"] == "unknown"
+    rules.command(0)
+
+
+def test_every_output_has_the_finding_and_the_reason_for_turning_a_rule_off(rules, tmp_path):
+    rules.content["redis"]["back_within"] = "5s"
+    rules.content["rules_off"] = {"redis-persistence": "Only a <b>cache</b>"}
+    said, found = rules.command(1)
+    page, junit = (tmp_path / "out/index.html").read_text(), ElementTree.parse(tmp_path / "out/junit.xml")
+    [failure], [skipped] = junit.findall(".//failure"), junit.findall(".//skipped")
+    assert said.startswith("NOT READY 10 of 12 rules hold, 1 broken, 1 turned off")
+    for key in ("why", "effect", "fix", "experiment"):
+        assert all(found["sentinel-timeout"][key] in text for text in (said, page, failure.text))
+    assert all("Only a <b>cache</b>" in text for text in (said, skipped.text))
+    assert "Only a &lt;b&gt;cache" in page
+
+
+@pytest.mark.parametrize(
+    ("off", "line"),
+    [
+        ({"redis-persistance": "a cache"}, "did you mean redis-persistence?"),
+        ({"redis-persistence": True}, "it takes a reason"),
+        (["redis-persistence"], "it takes a reason for each rule"),
+    ],
+)
+def test_a_rule_is_turned_off_only_by_its_name_and_with_a_reason(rules, off, line):
+    rules.content["rules_off"] = off
+    assert line in rules.command(2)[0]
+
+
+def test_a_wrong_password_is_bad_input(rules, caller):
+    caller("WRONG", "not-the-password")
+    rules.content = {"redis": rules.content["redis"] | {"account": {"password": "env:WRONG"}}}
+    assert rules.command(2)[0].endswith("correct the account in the platform file")
+
+
+def test_a_rule_without_its_right_names_a_grant_that_works(rules, content):
+    send(content, NAMES, f"ACL SETUSER reader on >{PASSWORD} +info +role")
+    rules.content["redis"]["username"] = "reader"
+    said, found = rules.command(0)
+    assert said.startswith("INCONCLUSIVE")
+    rules.command(1, "--strict")
+    for grant in {each["fix"] for each in found.values() if each["status"] == "not checked"}:
+        send(content, NAMES, grant.split("`")[1])
+    rules.command(0, "--strict")
+
+
+@rule("redis-eviction", LOSS, "Old keys make room", effect="writes fail", fix="evict", experiment="redis-master-kill")
+def eviction(servers):
+    policies = servers.each(lambda component, server: component.client(server).info()["maxmemory_policy"])
+    yield from (f"{name} never evicts" for name, policy in policies.items() if policy == "noeviction")
+
+
+@rule("redis-faulty", LOSS, "It works", effect="", fix="", experiment="")
+def faulty(_servers):
+    raise RuntimeError("a bug")
+
+
+def test_a_plug_in_adds_rules(rules, monkeypatch):
+    points = [*plugins._entry_points(), EntryPoint("ours", __name__, "chaosblink.rules")]
+    monkeypatch.setattr(plugins, "_entry_points", lambda: points)
+    said = rules.command(1)[0]
+    assert "redis-r1 never evicts" in said
+    assert "Unknown: redis-faulty Reason: a bug" in said
+
+
+def test_an_endpoint_is_not_called_ready(rules, content):
+    rules.content = {"redis": {"endpoint": content["redis"]["processes"]["r1"], "account": content["redis"]["account"]}}
+    with only_read(client(content, "r1")):
+        assert rules.command(0)[0].startswith("INCONCLUSIVE 2 of 9 rules hold, 7 not checked")
+
+
+def test_pods_are_reached_through_the_api(rules, content, monkeypatch):
+    """The master does not listen on its pod's loopback."""
+    ports = {name: int(address.split(":")[1]) for name, address in content["redis"]["processes"].items()}
+    pods = {name: {ports["r1"]: port} for name, port in ports.items()} | {"r1": {}}
+    rules.content = {"redis": forwarding_api.ENTRY | {"port": ports["r1"]}}
+    with forwarding_api.serving(monkeypatch, pods, PASSWORD) as api:
+        assert rules.command(0, "--context", "mine")[0].startswith("INCONCLUSIVE 8 of 9 rules hold")
+        until(lambda: api.commands and all(each.returncode == 0 for each in api.commands), 30, "the relays end")
+        api.refused |= {"portforward", "exec"}
+        assert "pods/portforward in shop" in rules.command(2, "--context", "mine")[0]
+
+
+@pytest.mark.long
+@pytest.mark.skipif(bool(os.geteuid()) or not shutil.which("sshd"), reason="needs root and sshd")
+def test_machines_whose_sentinels_must_all_agree(tmp_path):
+    def set_quorum(number):
+        for address in machines.sentinels:
+            redis.Redis(*address).sentinel_set("mymaster", "quorum", number)
+
+    with tempfile.TemporaryDirectory() as folder, Machines(Path(folder)).running() as machines:
+        until_steady(machines.sentinels)
+        rules = Rules(tmp_path, machines.content)
+        set_quorum(3)
+        with rules.until_fixed("sentinel-placement", "3 Sentinels must agree, but r1 leaves 2"):
+            set_quorum(2)
+        with only_read(redis.Redis(machines.addresses["r1"], password=PASSWORD)):
+            assert rules.command(1)[0].startswith("NOT READY 11 of 13 rules hold, 2 broken")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "command", "promise"),
+    [
+        ("redis-masterauth", "CONFIG SET masterauth ''", "redundant"),
+        ("redis-persistence", "SENTINEL SET mymaster down-after-milliseconds 25000", "nothing-acknowledged-is-lost"),
+    ],
+)
+def test_the_prediction_comes_true(tmp_path, name, command, promise):
+    with on_loopback(tmp_path) as (content, sentinels):
+        until_steady(sentinels)
+        send(content, NAMES if command.startswith("SENTINEL") else ["r1"], command)
+        send(content, ["r1"], "CONFIG REWRITE")
+        rules = Rules(tmp_path, content)
+        rules.content["redis"]["redundant_within"] = "30s"
+        judged = one_round(rules.file, rules.until(name, "fail").experiment)[2]
+        assert {verdict for each, verdict in judged.items() if promise in each} == {"fail"}, judged
+        if name == "redis-masterauth":
+            assert client(content, "r1").info()["master_link_status"] == "down"
