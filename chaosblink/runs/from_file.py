@@ -14,6 +14,7 @@ from pathlib import Path
 import click
 
 from chaosblink import components
+from chaosblink.components.conformance import apply_rules
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.injection.driver import undo_all
 from chaosblink.injection.guardian import Guardian
@@ -21,6 +22,7 @@ from chaosblink.injection.injection import TTL_S
 from chaosblink.injection.on_hosts import HostsDriver, _all_kinds
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.judgement.recorded_run import WORDS
+from chaosblink.judgement.rule_results import FAIL
 from chaosblink.platforms import in_cluster, open_target, platform_file
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts import consent
@@ -121,6 +123,8 @@ def check(name: str, file: Path, progress: Progress) -> int:
         default = resolver.choose(Options(), target.parts).possible
         with scratch.renewed(target), target.hold():
             preflight.tried(target, progress, _length_s(default, target.parts, rounds=1))
+            for broken in (each for each in apply_rules(target) if each.status == FAIL):
+                progress(f"warning: {broken.line()}")
         if not parts.in_cluster:
             for why in HostsDriver(target).warnings():
                 progress(f"warning: {why}")

@@ -11,6 +11,8 @@ from redis.exceptions import AuthenticationError, ReadOnlyError
 
 from blinkchamber.components.redis import Redis
 from blinkchamber.conformance.exposure import deployed
+from chaosblink.components.conformance import apply_rules
+from chaosblink.judgement.rule_results import PASS
 from chaosblink.platforms import Instance, Target, name_at
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
@@ -45,6 +47,13 @@ def configured(target: Target, instance: Instance, name: str) -> str:
     with Redis(target).client(instance) as asked:
         answer: Any = asked.config_get(name)
     return str(answer[name])
+
+
+def demand(target: Target, *rules: str) -> None:
+    """Fail unless these conformance rules hold."""
+    found = {each.rule: each for each in apply_rules(target, ["redis"])}
+    for rule in rules:
+        assert found[rule].status == PASS, found[rule].line()
 
 
 def test_there_are_three_sets_of_at_least_two_servers(target: Target) -> None:
@@ -88,10 +97,8 @@ def test_a_replica_refuses_to_write(target: Target) -> None:
 
 def test_persistence_is_on_and_works_on_every_server(target: Target) -> None:
     for instance in deployed(target, "redis"):
-        state = information(target, instance, "persistence")
-        assert state["aof_enabled"] == 1, instance.name
-        assert (state["aof_last_write_status"], state["aof_last_bgrewrite_status"]) == ("ok", "ok"), instance.name
         assert configured(target, instance, "appendfsync") in ("always", "everysec"), instance.name
+    demand(target, "redis-persistence", "redis-saving")
 
 
 def test_a_full_memory_is_an_error_and_never_an_eviction(target: Target) -> None:
@@ -103,8 +110,8 @@ def test_a_full_memory_is_an_error_and_never_an_eviction(target: Target) -> None
 def test_a_master_needs_a_replica_to_write(target: Target) -> None:
     """Check the live setting, for which the Sentinels' lease counts as a replica. It stops a master that is cut off."""
     for instance in deployed(target, "redis"):
-        assert int(configured(target, instance, "min-replicas-to-write")) >= 1, instance.name
-        assert 1 <= int(configured(target, instance, "min-replicas-max-lag")) <= 5, instance.name
+        assert int(configured(target, instance, "min-replicas-max-lag")) <= 5, instance.name
+    demand(target, "redis-lone-master")
 
 
 def test_every_replica_may_be_promoted(target: Target) -> None:

@@ -91,7 +91,8 @@ class TestRedis:
         assert (
             f"{kind}: the servers know members that the file does not name: {content[kind]['processes']['r3']}" in said
         )
-        assert "warning" not in checked(tmp_path, content | {kind: fewer | {"unlisted": 1}})
+        cache = {"rules_off": dict.fromkeys(("redis-lone-master", "redis-persistence"), "It is a cache.")}
+        assert "warning" not in checked(tmp_path, content | cache | {kind: fewer | {"unlisted": 1}})
 
     def test_two_names_for_one_port_are_refused(self, tmp_path, content):
         same = content["redis"]["processes"] | {"r2": content["redis"]["processes"]["r1"]}
