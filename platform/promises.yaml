@@ -104,7 +104,7 @@ promises:
     bound: 50
     unit: "% of the crash"
     reason: >-
-      Both medians come from one run; slow stretches do not count. A crash mostly costs the time to detect it and
+      Both medians come from one run. A crash mostly costs the time to detect it and
       to restart, which a planned change does not need. Up to 1.5 s is cheap in any case.
 
   - id: postgresql-switchover-is-cheap

@@ -44,6 +44,8 @@ from chaosblink.runs.watch import Unwell
 from chaosblink.waiting import Timeout
 
 Progress = Callable[[str], None]
+_LONG_ROUND_S = 120
+"""Caps a round's estimate, because the experiments of a platform file state only their longest possible time."""
 _STOPPED = "the run stopped, because the machine was too slow"
 
 
@@ -118,6 +120,7 @@ def _once(
     terminal = Terminal({each.name: each.title for each in chosen})
     try:
         with opened(target, chosen, options, terminal.show, folder) as session:
+            terminal.expect(session._usual_rounds())
             for name in session.experiments:
                 terminal.decided(session.recording(name).verdicts)
             _try_suites(session)
@@ -228,6 +231,11 @@ class Session:
     def experiments(self) -> list[str]:
         """Return the experiments' names in the order in which they run; those that cannot run here come last."""
         return [*dict.fromkeys(planned.experiment for planned in self._plan), *self._not_run]
+
+    def _usual_rounds(self) -> list[tuple[str, int]]:
+        """Return the experiment and the usual seconds of each planned round."""
+        planned = (self._chosen[each.experiment] for each in self._plan)
+        return [(each.name, each.storm_s + min(each.seconds, _LONG_ROUND_S)) for each in planned]
 
     def recording(self, name: str) -> Recording:
         """Run the experiment's rounds (once a session) and judge them; rounds that are missing are judged unknown."""
