@@ -383,7 +383,7 @@ def seconds(ms: Any) -> str:
 def _allowed(verdict: dict[str, Any]) -> str:
     """Return what may be lost: nothing, or what was written shortly before or after the fault."""
     bound, side = verdict.get("bound"), str(verdict.get("unit")).partition(" ")[2]
-    return f"only within {seconds(bound)} {side}" if bound else "none"
+    return f"only within {seconds(bound)} {side or 'of an interruption'}" if bound else "none"
 
 
 def _importance(judged: Judged) -> tuple[int, bool, float]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from math import inf
 
 from chaosblink.history import OWN_PATH, Operation, WallClock, store_of
+from chaosblink.judgement.checkers._maintenance import facts
 from chaosblink.judgement.checkers.durability import LEADERS, durability
 from chaosblink.judgement.checkers.leaders import Peers, peers
 from chaosblink.judgement.checkers.rounds import Round
@@ -64,6 +65,8 @@ def _story(recorded: Round, store: str, writes: list[Operation]) -> str:
     servers = sorted({_server(group, op) for op in writes} - {""})
     who = " and ".join(servers) or store.removeprefix(OWN_PATH)
     first, last = ((end(op.end for op in writes) - recorded.hit_at) / 1e9 for end in (min, max))
+    if facts(recorded):
+        return f"{who} acknowledged the last one {abs(last):.0f} s {'before' if last < 0 else 'into'} the maintenance."
     if abs(first) < 1 < last and servers and set(servers) <= set(victims_of(recorded)):
         return f"{who} kept acknowledging writes for {last:.0f} s after the fault hit it."
     if first < 0 and abs(last) < 0.1:
