@@ -11,7 +11,7 @@ from statistics import median
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink.judgement import not_timed, own_making, own_tests, slowness, unbegun
+from chaosblink.judgement import _harm, _unwell, not_timed, own_making, own_tests, slowness, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import shortfall, states_its_rate
@@ -73,6 +73,8 @@ class _Checked:
     findings: dict[str, Finding]
     blind_spots: dict[str, str]
     """For each promise that could have been broken unseen, how our clients stood still or sent too little."""
+    harms: dict[str, _harm.Harm | None]
+    """The harm of each promise that was not kept."""
 
 
 def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | None = None) -> list[Verdict]:
@@ -140,7 +142,9 @@ def _checked(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> 
             blind_spots[promise.id] = why
         elif too_light and _rests_on_load(promise, findings[promise.id], too_light):
             blind_spots[promise.id] = too_light
-    return _Checked(outline(recorded), findings, blind_spots)
+    amiss = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
+    harms = {each.id: _harm.measure(recorded, each, findings[each.id]) for each in amiss}
+    return _Checked(outline(recorded), findings, blind_spots, harms)
 
 
 def _too_light(recorded: Round) -> str:
@@ -178,7 +182,8 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
             return early_rounds.reconsidered(recorded, promise, finding, check)
     if not recorded.settings.get(slowness.WATCHED):
         return finding
-    return not_timed.reconsidered(recorded, promise, finding, check)
+    finding = not_timed.reconsidered(recorded, promise, finding, check)
+    return _unwell.reconsidered(recorded, judge.kind, finding, check)
 
 
 def _about(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Promise]:
@@ -280,6 +285,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
     evidence = [
         recorded.folder / name for recorded, _ in judged for name in ("round.json", *checker(promise.checker).NEEDS)
     ]
+    harm = _harm.worst([each.harms[promise.id] for each in checked if promise.id in each.harms])
     return Verdict(
         experiment=experiment.name,
         promise=promise.id,
@@ -288,7 +294,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
         bound=configured if promise.bound is None else promise.bound,
         configured_bound=configured,
         unit=promise.unit,
-        measured=_measured([finding for _, finding in judged]),
+        measured=_measured([finding for _, finding in judged]) | harm,
         verdict="not run" if not_run else word,
         why=not_run or "; ".join(reasons) or "the run holds no round of this experiment",
         evidence=[str(file.relative_to(run.folder)) for file in evidence if file.exists()],

@@ -14,6 +14,7 @@ from chaosblink.judgement._outcome_rules import Case, RunFailure
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.own_tests import TESTS
+from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.judgement.verdicts import MACHINE_CARRIES, OVERRULED
 from chaosblink.report import circumstances
@@ -43,6 +44,7 @@ class Facts:
     overruled: list[Row]
     other_promises: str | None
     """The source of the promises that replace the run's own."""
+    promises: dict[str, Promise]
     checkers: dict[str, str]
     """The checker of each promise."""
     options: dict[str, Any]
@@ -97,6 +99,7 @@ def read(folder: Path, verdicts: list[Row] | None = None) -> Facts:
         missing=missing,
         overruled=overruled,
         other_promises=promises.asked_from(folder),
+        promises={promise.id: promise for promise in used},
         checkers=checkers,
         options=run.facts.get("options") or {},
         left_out=run.plan.get("not_run") or {},
@@ -132,7 +135,7 @@ def _known(
     for row in (row for row in verdicts if word_of(row) in AMISS):
         listed = listing(row, entries) if may_be_known(row, checkers) else []
         if entry := max((each for each in listed if not each.excess(row)), key=lambda each: each.until, default=None):
-            ceiling = "" if entry.ceiling is None else amount(entry.limit(row), row["unit"])
+            ceiling = "" if entry.ceiling is None else amount(entry.limit(row), entry._unit(row))
             known[key(row)] = replace(entry.waivers[0], promise=key(row), ceiling=ceiling)
             continue
         uncovered.add(key(row))

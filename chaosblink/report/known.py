@@ -13,6 +13,7 @@ import msgspec
 
 from chaosblink import scalars, yaml_files
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._harm import HARM
 from chaosblink.report.verdict_view import FAIL, Row, amount
 from chaosblink.signoff.signature import Waiver, is_text
 
@@ -21,8 +22,12 @@ _LONGEST_REASON = 300
 _LONGEST_LIST = 100_000
 """The most characters in a list, which reaches a cluster's Job as one argument."""
 _OFFERED_FOR = timedelta(days=30)
-_HEADROOM = 1.1
-"""An offered ceiling is this factor above a measured time, which differs a little in every run."""
+_HEADROOM = 2
+"""An offered ceiling is this multiple of the worst round, because rounds often differ by half."""
+_OPERATIONS = ("writes", "reads", "logins", "operations", "events", "mails", "chunks", "%")
+"""The units that vary with load and timing. In any other, such as leader changes, one more is a new failure."""
+_FEW = 3
+"""An offered count of operations is at least this much above the worst round, because small counts vary most."""
 
 
 class Known(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -33,7 +38,10 @@ class Known(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
     reason: Annotated[str, msgspec.Meta(max_length=_LONGEST_REASON)]
     verdict: Literal["fail", "unknown"] = "fail"
     ceiling: int | float | str | None = None
-    """The worst figure that a round may have: a number in the promise's unit, or a duration such as `7s`."""
+    """The worst figure that a round may have: a number in the promise's unit, or a duration such as `7s`.
+
+    If the promise counts lost writes or slow clients, a duration limits the time that `judgement._harm` measures.
+    """
 
     def __post_init__(self) -> None:
         if self.ceiling is None:
@@ -48,9 +56,13 @@ class Known(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
             raise ValueError("`ceiling` takes a time such as 7s, or a count such as 2")
 
     def limit(self, row: Row) -> float | None:
-        """Return the ceiling in a verdict's unit; None without one, or if it is a time and the figure is not."""
+        """Return the ceiling as a count or in ms; None without one, or if it is a time and the verdict has none."""
         try:
-            return scalars.duration(self.ceiling, "ms") if _is_time(row) else scalars.number(str(self.ceiling))
+            return (
+                scalars.duration(self.ceiling, "ms")
+                if _is_time(row) or self._limits_harm(row)
+                else scalars.number(str(self.ceiling))
+            )
         except ValueError:
             return None
 
@@ -58,14 +70,28 @@ class Known(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaul
         """Return how a verdict is worse than the ceiling; empty if it is not, or if there is no ceiling."""
         if self.ceiling is None:
             return ""
-        limit, worst = self.limit(row), _worst(row)
+        limit, worst, unit = self.limit(row), _worst(row), self._unit(row)
+        if self._limits_harm(row):
+            if _harm(row)["total_loss"]:
+                return "lost even the oldest writes, and no time covers that"
+            worst = _harm(row)["ms"]
         if worst is None:
             return "has a round that no figure describes, so no ceiling covers it"
         if limit is None:
             return f"counts {row['unit']}, but its ceiling is a time"
         if worst > limit:
-            return f"reached {amount(worst, row['unit'])}, and its ceiling is {amount(limit, row['unit'])}"
+            return f"reached {amount(worst, unit)}, and its ceiling is {amount(limit, unit)}"
         return ""
+
+    def _limits_harm(self, row: Row) -> bool:
+        return self._is_duration and bool(_harm(row)) and not _is_time(row)
+
+    def _unit(self, row: Row) -> str:
+        return "ms" if self._limits_harm(row) else row["unit"]
+
+    @property
+    def _is_duration(self) -> bool:
+        return isinstance(self.ceiling, str) and self.ceiling.strip()[-1].isalpha()
 
     @property
     def waivers(self) -> list[Waiver]:
@@ -86,13 +112,40 @@ def _worst(row: Row) -> float | None:
     return float(max(rounds))
 
 
+def _harm(row: Row) -> Row:
+    return (row["measured"] or {}).get(HARM, {})
+
+
+def _counts_clients(row: Row) -> bool:
+    """Return whether the figure says how many clients suffered, and not how much."""
+    return str(row["unit"]).startswith("clients")
+
+
+def _seconds_with_room(ms: float) -> int:
+    """Return whole seconds that leave room for variation; above 10 s, a multiple of five."""
+    seconds = max(1, math.ceil(_HEADROOM * ms / 1000))
+    return seconds if seconds <= 10 else 5 * math.ceil(seconds / 5)
+
+
+def _offered_ceiling(row: Row) -> str:
+    """Return a ceiling with room for variation; empty if no figure measures the harm."""
+    if (worst := _worst(row)) is None:
+        return ""
+    if harm := _harm(row):
+        return "" if harm["ms"] is None else f"{_seconds_with_room(harm['ms'])}s"
+    if _is_time(row):
+        return f"{_seconds_with_room(worst)}s"
+    if row["unit"].startswith(_OPERATIONS):
+        return str(math.ceil(max(_HEADROOM * worst, worst + _FEW)))
+    return "" if _counts_clients(row) else str(math.ceil(worst))
+
+
 def entry_for(name: str, row: Row, day: date) -> str:
     """Return the line of YAML that lists a broken promise as known. `day` is that of its run."""
     promise = name if re.fullmatch(r"\w[\w./-]*", name) else json.dumps(name, ensure_ascii=False)
     rest = f"until: {day + _OFFERED_FOR}, reason: Seen on {day}"
-    if (worst := _worst(row)) is None:
+    if not (ceiling := _offered_ceiling(row)):
         return f"- {{promise: {promise}, {rest}}}  # it has no figure, so this covers any failure"
-    ceiling = f"{math.ceil(worst * _HEADROOM / 100) / 10:g}s" if _is_time(row) else math.ceil(worst)
     return f"- {{promise: {promise}, ceiling: {ceiling}, {rest}}}"
 
 

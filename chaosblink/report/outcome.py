@@ -14,13 +14,12 @@ from chaosblink.judgement import _outcome_rules
 from chaosblink.judgement._outcome_rules import FAILING, Decision, Rule
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.unbegun import EVERY_ROUND
-from chaosblink.report import _outcome_facts
-from chaosblink.report._outcome_facts import AMISS, Facts, listing, may_be_known
+from chaosblink.report import _outcome_facts, _suggestions
+from chaosblink.report._outcome_facts import AMISS, Facts, listing
 from chaosblink.report._outcome_facts import key as key
 from chaosblink.report.circumstances import Failure
-from chaosblink.report.known import Known, entry_for
+from chaosblink.report.known import Known, _counts_clients, _harm
 from chaosblink.report.verdict_view import (
-    FAIL,
     NOT_RUN,
     NOT_TIMED,
     PASS,
@@ -64,6 +63,8 @@ class Outcome:
     """What the run's own promises found, if it is judged by others. A signature needs waivers for these too."""
     entries: list[str] = field(default_factory=list)
     """Lines for the list of known failures that would cover the broken promises."""
+    suggestions: list[_suggestions.Suggestion] = field(default_factory=list)
+    """What the reports offer: `may_lose` where it applies, and otherwise those lines."""
 
 
 def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
@@ -110,7 +111,6 @@ def _worded(facts: Facts, decision: Decision) -> Outcome:
     let_pass |= {name: _as_known(waiver) for name, waiver in facts.known.items()}
     own = [_row(each) for each in (*facts.failures, *_unjudged(facts, decision))]
     warnings = [*_about_second_thoughts(facts), *_without_ceiling(facts.entries, facts.verdicts)]
-    acceptable = [row for row in failing if word_of(row) == FAIL and may_be_known(row, facts.checkers)]
     return Outcome(
         code=decision.code,
         word=decision.word,
@@ -128,7 +128,8 @@ def _worded(facts: Facts, decision: Decision) -> Outcome:
         warnings=warnings,
         beyond=facts.beyond,
         overruled=facts.overruled,
-        entries=[entry_for(key(row), row, facts.day) for row in acceptable],
+        entries=[*_suggestions.entries(facts, failing).values()],
+        suggestions=_suggestions.suggestions(facts, failing),
     )
 
 
@@ -165,6 +166,11 @@ def _without_ceiling(entries: list[Known], verdicts: list[Row]) -> Iterator[str]
     measured = [row for row in verdicts if row["unit"] and word_of(row) not in (UNKNOWN, NOT_RUN)]
     if found := [key(row) for row in measured if any(each.ceiling is None for each in listing(row, entries))]:
         yield f"Warning: without a ceiling, these known failures pass however bad they get: {names(found)}."
+    slow = [row for row in measured if _counts_clients(row) and _harm(row).get("ms")]
+    if found := [
+        key(row) for row in slow if any(each.ceiling and not each._is_duration for each in listing(row, entries))
+    ]:
+        yield f"Warning: a count of clients passes however slow they get. Use a time as the ceiling of {names(found)}."
 
 
 def _about_second_thoughts(facts: Facts) -> Iterator[str]:

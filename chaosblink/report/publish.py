@@ -39,7 +39,7 @@ TEMPLATES = Path(__file__).with_name("templates")
 STYLES = "report.css"
 """Also a file beside the page: Jenkins serves pages with a policy that forbids inline styles."""
 _OFFERED = 8
-"""The most entries for `--known` that the terminal shows."""
+"""The most lines of a suggestion that the terminal shows."""
 
 
 def publish(run: Path, earlier: Earlier | None = None) -> Path:
@@ -94,13 +94,9 @@ def print_table(run: Path) -> None:
     if not (run / FILE).exists():
         render(run)
     print_summary(read(run))
-    if entries := decide(run).entries:
-        more = [f"# The report has {len(entries) - _OFFERED} more."] if entries[_OFFERED:] else []
-        click.echo(
-            "\n".join(
-                ["\nTo accept a failure for now, add its line to a file for --known:", *entries[:_OFFERED], *more]
-            )
-        )
+    for each in decide(run).suggestions:
+        more = [f"# The report has {len(each.lines) - _OFFERED} more."] if each.lines[_OFFERED:] else []
+        click.echo("\n".join(["", each.sentence, *each.lines[:_OFFERED], *more]))
 
 
 def render(run: Path, earlier: Earlier | None = None, decision: Decision | None = None) -> Path:
@@ -162,7 +158,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         method=compared and comparison_view.method(compared),
         trend=comparison_view.trend_view(own, runs),
         decision=decision,
-        known_entries=outcome.entries,
+        suggestions=outcome.suggestions,
         strips={each.name: strip(downtimes(promised.get(each.name, []), each.rounds)[0]) for each in experiments},
         first=first_page.view(summary, own, compared, decision),
     )

@@ -33,17 +33,23 @@ def measure(monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 @pytest.mark.parametrize(
-    ("fault", "word", "is_new"), [(KILL, "fail", True), (ISOLATE, "fail", False), (ISOLATE, "unknown", True)]
+    ("fault", "word", "lost", "is_new"),
+    [
+        (KILL, "fail", 7, True),
+        (ISOLATE, "fail", 160, False),
+        (ISOLATE, "fail", 4167, True),
+        (ISOLATE, "unknown", None, True),
+    ],
 )
 def test_only_new_findings_and_missing_data_are_reported(
-    measure: Any, tmp_path: Path, fault: str, word: Any, is_new: bool
+    measure: Any, tmp_path: Path, fault: str, word: Any, lost: int | None, is_new: bool
 ) -> None:
-    verdict = Verdict(fault, LOSS, "", "redis", 0, None, "", {}, word, "7 lost", [], "")
+    verdict = Verdict(fault, LOSS, "", "redis", 0, None, "writes", {"rounds": [lost]}, word, "lost", [], "")
     (tmp_path / "verdicts.json").write_text(json.dumps([asdict(verdict)]))
     (tmp_path / "run.json").write_text('{"wall": "2026-01-01"}')
     with circumstances.changed(tmp_path) as stored:
         stored.known = known.read(measure.known_findings("safest"))
-    assert measure.surprises(tmp_path) == [f"{fault}/{LOSS}: {word}: 7 lost"] * is_new
+    assert measure.surprises(tmp_path) == [f"{fault}/{LOSS}: {word}: lost"] * is_new
 
 
 def test_an_experiment_without_a_run_is_reported(measure: Any) -> None:
@@ -54,6 +60,12 @@ def test_known_findings_name_their_experiments(measure: Any) -> None:
     for choice in measure.VALUES:
         waivers = [waiver for entry in known.read(measure.known_findings(choice)) for waiver in entry.waivers]
         assert {waiver.promise.partition("/")[0] for waiver in waivers} <= {*measure.EXPERIMENTS}
+
+
+def test_every_known_outage_and_loss_has_a_ceiling(measure: Any) -> None:
+    entries = [entry for choice in measure.VALUES for entry in known.read(measure.known_findings(choice))]
+    unlimited = [waiver.promise for entry in entries if entry.ceiling is None for waiver in entry.waivers]
+    assert not [name for name in unlimited for word in (LOSS, "writes-within", "applications-within") if word in name]
 
 
 def test_the_safest_values_and_other_images_lie_on_top_of_the_owners(measure: Any, tmp_path: Path) -> None:

@@ -389,4 +389,4 @@ def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
         stored.known = known.read(str(runs / "known.yaml"))
     assert highest_load.step_of(run, 10, "").verdict == "pass"
     said = call(0, "sign", run, "--key", keys / "own")
-    assert f"waived until 2999-01-31: {EXPERIMENT}/vault-writes-back (Seen on 2999-01-01), up to 15," in said
+    assert f"waived until 2999-01-31: {EXPERIMENT}/vault-writes-back (Seen on 2999-01-01), up to 30," in said

@@ -122,14 +122,18 @@ def abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> str:
     before, window = until(client, begun), last_window(client.operations)
     earlier = before.by_request() if client.pause_ms else {"": last_window(before.operations)}
     for request, operations in client.by_request().items():
-        later = [op for op in operations if op.start >= window[0].start]
-        if len(later) < RECENT:
-            later = [op for op in operations[-RECENT:] if op.start > calm]
+        later = _latest(operations, window[0].start, calm)
         if len(later) > STRAYS and all(op.outcome != "ok" for op in later):
             return f"{described(client, request)} failed to the end{commonest_errors(later)}"
         if why := _slower(earlier.get(request, ()), later, margin):
             return f"{described(client, request)} stayed slow: {why}"
     return ""
+
+
+def _latest(operations: Sequence[Operation], since: int, calm: int) -> list[Operation]:
+    """Return the operations from `since` (ns) on or, if they are rare, the last ones after `calm`."""
+    later = [op for op in operations if op.start >= since]
+    return later if len(later) >= RECENT else [op for op in operations[-RECENT:] if op.start > calm]
 
 
 def _slower(earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> str:

@@ -1,56 +1,82 @@
 # The findings of docs/findings.md: for each set of values, a list for `chaosblink run --known`.
-# Only the first entry has a ceiling. The other figures vary too much, depend on the load, or were not recorded.
+# A ceiling is about twice the worst round on that page. Stock clients get twice the outage of their store's writes.
+# The entries without one are symptoms of two leaders, for which no figure was recorded. The ceiling on the lost writes
+# of the same experiment limits their harm.
 owner:
   - reason: The Sentinels wait 60 s
     until: 2027-12-31
-    ceiling: 70s # a tenth above the worst round
+    ceiling: 70s # the timeout is fixed, so rounds hardly differ
     promise:
       - redis-master-kill/redis-writes-within
       - redis-master-freeze/redis-writes-within-after-master-freeze
   - reason: The failover after a kill is too slow
     until: 2027-12-31
+    ceiling: 140s
     promise:
       - postgresql-primary-kill/postgresql-writes-within
       - postgresql-primary-kill/postgresql-applications-within
   - reason: A leader that is cut off is not fenced
     until: 2027-12-31
+    ceiling: 900
+    promise: postgresql-primary-isolate/nothing-acknowledged-is-lost
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    ceiling: 215s
     promise:
-      - postgresql-primary-isolate/nothing-acknowledged-is-lost
+      - postgresql-primary-isolate/postgresql-writes-within-after-primary-isolate
+      - postgresql-primary-isolate/postgresql-applications-within-after-primary-isolate
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    promise:
       - postgresql-primary-isolate/one-leader-acknowledges
       - postgresql-primary-isolate/one-failover-while-held
       - postgresql-primary-isolate/postgresql-old-leader-steps-down
-      - postgresql-primary-isolate/postgresql-writes-within-after-primary-isolate
-      - postgresql-primary-isolate/postgresql-applications-within-after-primary-isolate
       - postgresql-primary-isolate/postgresql-redundant-within-after-primary-isolate
   - reason: A leader that was frozen is not fenced
     until: 2027-12-31
+    ceiling: 900
+    promise: postgresql-primary-freeze/nothing-acknowledged-is-lost
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    ceiling: 235s
     promise:
-      - postgresql-primary-freeze/nothing-acknowledged-is-lost
+      - postgresql-primary-freeze/postgresql-writes-within-after-primary-freeze
+      - postgresql-primary-freeze/postgresql-applications-within-after-primary-freeze
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    promise:
       - postgresql-primary-freeze/one-leader-acknowledges
       - postgresql-primary-freeze/one-failover-while-held
       - postgresql-primary-freeze/postgresql-old-leader-steps-down
-      - postgresql-primary-freeze/postgresql-writes-within-after-primary-freeze
-      - postgresql-primary-freeze/postgresql-applications-within-after-primary-freeze
       - postgresql-primary-freeze/postgresql-redundant-within-after-primary-freeze
       - postgresql-primary-freeze/postgresql-reads-never-go-back
       - postgresql-primary-freeze/postgresql-transfers-keep-their-total
   - reason: The failover after a kill is too slow
     until: 2027-12-31
-    promise:
-      - redis-master-kill/redis-applications-within
+    ceiling: 125s
+    promise: redis-master-kill/redis-applications-within
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    ceiling: 8350
+    promise: redis-master-isolate/nothing-acknowledged-is-lost
   - reason: A leader that is cut off is not fenced
     until: 2027-12-31
     promise:
-      - redis-master-isolate/nothing-acknowledged-is-lost
       - redis-master-isolate/one-leader-acknowledges
       - redis-master-isolate/one-failover-while-held
   - reason: A leader that was frozen is not fenced
     until: 2027-12-31
+    ceiling: 1100
+    promise: redis-master-freeze/nothing-acknowledged-is-lost
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    ceiling: 130s
+    promise: redis-master-freeze/redis-applications-within-after-master-freeze
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
     promise:
-      - redis-master-freeze/nothing-acknowledged-is-lost
       - redis-master-freeze/one-leader-acknowledges
       - redis-master-freeze/one-failover-while-held
-      - redis-master-freeze/redis-applications-within-after-master-freeze
   - reason: Two servers led, but the clients did not try both
     until: 2027-12-31
     verdict: unknown
@@ -62,30 +88,44 @@ owner:
 safest:
   - reason: A leader that is cut off is not fenced
     until: 2027-12-31
+    ceiling: 2000
+    promise: postgresql-primary-isolate/nothing-acknowledged-is-lost
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    ceiling: 160s
     promise:
-      - postgresql-primary-isolate/nothing-acknowledged-is-lost
+      - postgresql-primary-isolate/postgresql-writes-within-after-primary-isolate
+      - postgresql-primary-isolate/postgresql-applications-within-after-primary-isolate
+  - reason: A leader that is cut off is not fenced
+    until: 2027-12-31
+    promise:
       - postgresql-primary-isolate/one-leader-acknowledges
       - postgresql-primary-isolate/one-failover-while-held
       - postgresql-primary-isolate/postgresql-old-leader-steps-down
-      - postgresql-primary-isolate/postgresql-writes-within-after-primary-isolate
-      - postgresql-primary-isolate/postgresql-applications-within-after-primary-isolate
       - postgresql-primary-isolate/postgresql-reads-never-go-back
       - postgresql-primary-isolate/postgresql-transfers-keep-their-total
   - reason: A leader that was frozen is not fenced
     until: 2027-12-31
+    ceiling: 1050
+    promise: postgresql-primary-freeze/nothing-acknowledged-is-lost
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    ceiling: 165s
     promise:
-      - postgresql-primary-freeze/nothing-acknowledged-is-lost
+      - postgresql-primary-freeze/postgresql-writes-within-after-primary-freeze
+      - postgresql-primary-freeze/postgresql-applications-within-after-primary-freeze
+  - reason: A leader that was frozen is not fenced
+    until: 2027-12-31
+    promise:
       - postgresql-primary-freeze/one-leader-acknowledges
       - postgresql-primary-freeze/one-failover-while-held
       - postgresql-primary-freeze/postgresql-old-leader-steps-down
-      - postgresql-primary-freeze/postgresql-writes-within-after-primary-freeze
-      - postgresql-primary-freeze/postgresql-applications-within-after-primary-freeze
       - postgresql-primary-freeze/postgresql-reads-never-go-back
       - postgresql-primary-freeze/postgresql-transfers-keep-their-total
   - reason: A leader that is cut off is not fenced
     until: 2027-12-31
-    promise:
-      - redis-master-isolate/nothing-acknowledged-is-lost
+    ceiling: 350
+    promise: redis-master-isolate/nothing-acknowledged-is-lost
   - reason: Two servers led, but the clients did not try both
     until: 2027-12-31
     verdict: unknown
