@@ -563,16 +563,18 @@ promises:
     sentence: No login fails because of a fault in Redis
     case_name: No login fails because a Redis master is killed
     applies_to: {tags: [one-component], methods: [all-kill, rolling-restart], components: [redis, sentinel]}
+    needs_set: 1
     reason: >-
       Redis is identity's cache. An error counts as a miss and is answered from SQL, and after five errors a circuit
       breaker bypasses Redis for 60 s. A login may take longer by the cache's connection timeout, which is well below
-      its deadline of 5 s.
+      its deadline of 5 s. The cache is in set 1.
     source: "ZITADEL: Redis cache for sessions and frequent queries"
 
   - id: zitadel-uses-its-cache
     sentence: ZITADEL uses Redis before its master goes, and again within {bound}
     component: identity
     applies_to: {methods: [kill, restart, switchover], components: [redis], except: [leader-untouched]}
+    needs_set: 1
     checker: cache_in_use
     bound: 9000
     in_cluster: 13000
