@@ -205,8 +205,8 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
     replaced = course.leader_ms is not None and course.leader_ms < (course.undone_ms or float("inf"))
     if one.maintenance:
         return "Find the step of your command that caused it on the report's timeline."
-    if stages and course.leader_was_hit and not replaced:
-        return f"No server replaced {victims}. Check that your failover detects this fault and can promote one."
+    if stages and course.leader_was_hit and (course.restarted or not replaced):
+        return f"No other server took over from {victims}. Check that your failover reacts to this fault in time."
     if is_single_point:
         return f"Add a server that takes over from {victims}, or list it in `accepted_single_points`."
     if stages:
