@@ -34,6 +34,7 @@ from chaosblink.platforms import Instance
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
 from tests.faults.process_target import ProcessTarget
+from tests.hosts.support import repeated
 
 PASSWORD = "of-this-test"
 
@@ -215,6 +216,25 @@ def test_a_full_disk_fails_writes_also_after_a_restart(pair):
         pair.start(pair.victim)
         until(refused, 20, "writes are refused again")
     until(lambda: ask(pair.victim, "SET", "key", "value"), 20, "writes succeed")
+
+
+@pytest.mark.long
+def test_an_undo_without_an_account_restarts_a_stuck_server_and_says_so(pair, monkeypatch, tmp_path):
+    monkeypatch.setenv(journal.ROUND, str(tmp_path))
+
+    def save_until_it_fails():
+        if not failed:
+            try:
+                ask(pair.victim, "SAVE")
+            except redis.ResponseError:
+                failed.append(time.time())
+
+    ask(pair.victim, "CONFIG", "SET", "appendonly", "no")
+    before, failed = pair.lifetime(pair.victim), []
+    with repeated(save_until_it_fails), active(pair, "full-disk"):
+        until(lambda: failed and time.time() > failed[0] + 2, 10, "the last attempt is in the past")
+    assert pair.lifetime(pair.victim) != before
+    assert '"notes":["redis-0 was stuck' in (tmp_path / "timeline.jsonl").read_text()
 
 
 def test_a_disk_fault_without_effect_is_an_error_and_is_undone(pair, monkeypatch):

@@ -14,12 +14,14 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import httpx
+import psutil
 import psycopg
 import pytest
 import redis
 
 from chaosblink.faults import _storage
 from chaosblink.faults.effect import FaultError
+from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.injection import driver, injection, journal
 from chaosblink.products.postgresql._disk import PostgresqlDisk
 from chaosblink.products.redis.server import connection
@@ -73,6 +75,10 @@ def full(way, disk, target, selector):
         server.shell.run("token=test; is_up || start")
 
 
+def start(folder):
+    subprocess.run(["setsid", "-f", "sh", folder / "start"], cwd="/", check=True, **QUIET)
+
+
 @contextmanager
 def alone(folder, kind, port, command, **more):
     """Yield the platform of one server, and a function that returns its pid while it runs."""
@@ -83,7 +89,7 @@ def alone(folder, kind, port, command, **more):
         def pid():
             return (life := target.servers["one"][1].lifetime()) and life.pid
 
-        subprocess.run(["setsid", "-f", "sh", folder / "start"], cwd="/", check=True, **QUIET)
+        start(folder)
         try:
             yield target, pid
         finally:
@@ -139,6 +145,30 @@ def test_postgresql_panics_and_shuts_down(way, is_newest, disk, tmp_path):
         assert "PANIC:  could not write" in log
         assert "shutting down due to startup process failure" in log
         assert write() if way == "ours" else until(write, 60, "it works again", every=0.5)
+
+
+@pytest.mark.long
+@both_ways
+def test_postgresql_starts_as_a_standby_but_cannot_be_promoted(way, disk, tmp_path):
+    """Patroni tries this after a crash."""
+    log = tmp_path / "log"
+    with a_postgresql(tmp_path, disk, patroni_servers.BIN) as (target, pid, _):
+        with full(way, disk, target, "postgresql/primary"):
+            until(lambda: not pid(), 120, "it has ended", every=0.5)
+            (disk / "data/standby.signal").touch()
+            start(tmp_path)
+            until(lambda: "accept read-only" in log.read_text(), 60, "it is a standby", every=0.5)
+            until(
+                lambda: way == "real" or all(tracer_of(each.pid) for each in psutil.Process(pid()).children()),
+                30,
+                "it is traced",
+            )
+            call(
+                *f"{patroni_servers.AS_POSTGRES} {patroni_servers.BIN}/pg_ctl promote -WD {disk}/data".split(), cwd="/"
+            )
+            until(lambda: not pid(), 60, "it has ended again", every=0.5)
+            assert not list(disk.glob("data/pg_wal/*.history"))
+        until(lambda: log.read_text().count("accept read-only") == 2, 60, "it is a standby again", every=0.5)
 
 
 @pytest.mark.long
@@ -230,7 +260,7 @@ def test_a_postgresql_that_recovers_is_left_alone(disk, tmp_path):
         (disk / "data/recovery.signal").touch()
         os.kill(pid(), signal.SIGQUIT)
         until(lambda: not pid(), 30, "it has ended")
-        subprocess.run(["setsid", "-f", "sh", tmp_path / "start"], cwd="/", check=True, **QUIET)
+        start(tmp_path)
         before = until(pid, 30, "it runs")
         assert _storage.ask("postgresql", [before], "recover 15") == "recovering"
         (disk / "go").touch()

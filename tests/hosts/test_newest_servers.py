@@ -22,7 +22,8 @@ KEEP_THE_LEADER = ("lag", "packet-loss", "slow-disk")
 @contextmanager
 def under_patroni(_folder):
     programs = newest_servers.postgresql()
-    with patroni_servers.on_loopback(programs=programs, ttl=20, synchronous_mode=True) as servers:
+    settings = {"ttl": 20, "synchronous_mode": True, "primary_start_timeout": 0}
+    with patroni_servers.on_loopback(programs=programs, **settings) as servers:
         servers.until_synchronous()
         addresses = list(servers.entry["processes"].values())
         hand_over = f"{programs}/patronictl -c {servers.folder}/db1.yaml switchover --force"

@@ -10,7 +10,7 @@ from chaosblink.components.advice import Failure
 from chaosblink.history import STATES, Event, FinalRead, Operation, WallClock, write_lines
 from chaosblink.judgement.checkers.durability import Tally
 from chaosblink.products.redis.description import ADVICE
-from chaosblink.report._untried import about_lag
+from chaosblink.report._untried import about_disk, about_lag
 from chaosblink.report.figures import figures
 from chaosblink.report.likely_settings import advice_for, evidence_of
 from chaosblink.runs import evidence
@@ -116,6 +116,14 @@ def killed(*lost):
     recorded = losing([*lost], FAILOVER)
     recorded.faults("bitten")[0].data.update(fault="kill", victims=[OLD])
     return figures(recorded)
+
+
+def test_a_restart_by_the_undo_and_the_limits_of_a_full_disk_are_told_once():
+    one = killed()
+    assert not [*about_disk([one])]
+    one.recorded.faults("bitten")[0].data["proof"] = {"victims": [{"differs": "A real one differs."}]}
+    one.recorded.events.append(Event(T0 + SECOND, "fault", {"event": "reverted", "notes": ["db1 was stuck"]}))
+    assert [*about_disk([one, one])] == ["db1 was stuck.", "A real one differs."]
 
 
 def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writes():
