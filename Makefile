@@ -8,11 +8,11 @@ KIND_OPTIONS := --slow-machine
 # ZITADEL=PATH runs `chaos` and `kind` on ZITADEL itself (docs/guides/zitadel.md).
 WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
 
-.PHONY: help help-all chaos chaos-container lock reference packages-kind-only defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean
+.PHONY: help help-all chaos chaos-container nightly lock reference packages-kind-only defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean
 .NOTPARALLEL: # tox needs the packages
 
 help: ## List the targets that most people need
-	@grep -hE '^(chaos|chaos-container|kind|check|test|clean):' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 19
+	@grep -hE '^(chaos|chaos-container|nightly|kind|check|test|clean):' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 19
 	@printf '\n%s\n' '`make help-all` lists every target.'
 
 help-all: ## List every target
@@ -23,6 +23,10 @@ chaos: packages $(TOX) ## Platform up, leaders killed under login load, report, 
 
 chaos-container: ## The same in a privileged Debian container, for other systems with Docker or Podman
 	scripts/chaos-in-container.sh
+
+nightly: packages $(TOX) ## A whole night, with one page: is the platform fit for release? PARTS=suite tests BlinkChaos itself
+	$(TOX) run -q -e chaos --notest
+	.ci/nightly.sh run $(PARTS) $(ROUNDS:%=--rounds %) $(WITH_ZITADEL) $(OPTIONS)
 
 defects: packages $(TOX) ## Broken platforms, each of which the suite must notice
 	$(TOX) run -q -e defects -- $(OPTIONS)

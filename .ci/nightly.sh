@@ -1,19 +1,36 @@
 #!/usr/bin/env bash
-# The commands of the nightly's jobs (.github/workflows/nightly.yml).
+# Starts the nightly (docs/guides/nightly.md), and holds those of its parts that need a shell.
 #
 #   nightly.sh install [TARGET...]         install the suite, and make these targets of the Makefile, such as packages
+#   nightly.sh run [PART...] [OPTION...]   run a night; `run --help` lists the options
+#   nightly.sh part NAME [NUMBER COUNT]    run a part, or a shard of it, into reports/nights/parts; ROUNDS are the gate's
 #   nightly.sh shard REPORT NUMBER COUNT   run one shard of a report of shards.py; ROUNDS overrides the files' rounds
 #   nightly.sh combine REPORT FOLDER       combine the runs below FOLDER, and compare them with the last signed run
 #   nightly.sh hunt STORE                  hunt for ten minutes
 #   nightly.sh cluster                     `make test-kind`, or the part of it that this machine's cores can carry
 #   nightly.sh charts FOLDER               download the pinned vault-helm chart
+#   nightly.sh operators                   `make test-your-platform` with that chart and CloudNativePG
+#   nightly.sh zitadel                     `make chaos` on ZITADEL's release
+#   nightly.sh container                   `make chaos-container`, whose reports must belong to the checkout's owner
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-PATH=$PWD/.tox/chaos/bin:$PATH
+own_path=$PATH:/usr/local/bin:/usr/sbin:/sbin # cron has none of these
+PATH=$PWD/.tox/chaos/bin:$own_path
 
 install() {
   make "$@" .venv/bin/tox
   .venv/bin/tox run -q -e chaos --notest
+}
+
+run() {
+  [[ -x .tox/chaos/bin/chaosblink ]] || install packages
+  PATH=$own_path exec .tox/chaos/bin/python -E -m nightly "$@"
+}
+
+part() {
+  # Interrupt it before GitHub kills the job, so that it still writes its report.
+  PATH=$own_path exec timeout --foreground --kill-after 15m 320m \
+    .ci/nightly.sh run "$1" --night parts --shard "${2:-1}" "${3:-1}" ${ROUNDS:+--rounds "$ROUNDS"}
 }
 
 shard() {
@@ -61,7 +78,32 @@ charts() {
   helm pull vault --untar --untardir "$1" --repo "$(pinned repository)" --version "$(pinned version)"
 }
 
+operators() {
+  export CHAOSBLINK_CNPG_MANIFEST=https://github.com/cloudnative-pg/cloudnative-pg/releases/download/v1.30.0/cnpg-1.30.0.yaml
+  download_folder
+  charts "$downloads"
+  CHAOSBLINK_CHARTS=$downloads make test-your-platform
+}
+
+zitadel() {
+  download_folder
+  .ci/install-zitadel.sh "$downloads"
+  make chaos ZITADEL="$downloads/zitadel" OPTIONS="--set vault.product=vault"
+}
+
+download_folder() {
+  downloads=$(mktemp -d)
+  trap 'rm -rf "$downloads"' EXIT
+  chmod 755 "$downloads" # servers run as other users
+}
+
+container() {
+  make chaos-container ROUNDS=1 OPTIONS="--set vault.product=vault"
+  [[ -z $(find reports/runs ! -uid "$(stat -c %u .)") ]] || { echo "reports/runs has another user's files" >&2 && return 1; }
+}
+
 case "${1:-} $#" in
+"run "* | "part 2" | "part 4" | "operators 1" | "zitadel 1" | "container 1") "$@" ;;
 "install "* | "shard 4" | "combine 3" | "hunt 2" | "cluster 1" | "charts 2") "$@" ;;
 *) sed -n 's/^#   /usage: /p' .ci/nightly.sh >&2 && exit 2 ;;
 esac

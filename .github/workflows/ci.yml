@@ -18,11 +18,11 @@ jobs:
       options: --init --privileged
     steps:
       - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git make procps python3-venv
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2 # it downloads Helm
+      - uses: mamba-org/setup-micromamba@v3 # it downloads Helm
       - run: .ci/run tests
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: reports-of-the-tests
@@ -32,10 +32,10 @@ jobs:
     runs-on: ubuntu-24.04 # it has Docker, so kind uses its stock node image
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: .ci/free-disk.sh
       - run: sudo --preserve-env=CI .ci/run cluster
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: reports-of-the-cluster

@@ -17,7 +17,7 @@ from blinkchamber._moved import present_name
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("chaosblink", "defects", "docs", "examples", "experiments", "loadtests", "measurements", "platform")
-FOLDERS += ("scripts", "suites", "track_record", ".ci")
+FOLDERS += ("nightly", "scripts", "suites", "track_record", ".ci")
 KINDS = {".py", ".sh", ".md", ".yaml", ".toml", ".tpl"}
 ABOUT_OLD_NAMES = re.compile(r"_moved\.py|_left\.py|_retired\w*\.py|upgrading\.md|early-releases\.md")
 ENTRY_POINT_GROUPS = {"chaosblink.checkers", "chaosblink.promises"}

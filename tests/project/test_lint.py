@@ -21,6 +21,7 @@ TYPED = [
     "examples/mongodb",
     "loadtests",
     "measurements",
+    "nightly",
     "platform/blinkchamber/blinkchamber",
     "platform/identity/zitadel_standin",
     "platform/eventrelay/eventrelay",

@@ -1,0 +1,182 @@
+"""The command behind `make nightly`."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import shutil
+import signal
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from blinkchamber.cli.options import values_options
+from chaosblink import subject, terminal, text_files
+from chaosblink.cli.options import clear_errors_of
+from chaosblink.instances import PlatformError
+from chaosblink.interrupts import undisturbed
+from chaosblink.locations import ROOT
+from chaosblink.ownership import give_back_at_exit
+from chaosblink.runs.rates import MOST_LOAD
+from chaosblink.version import commit
+from nightly import nights, page, parts, results, steps
+from nightly.nights import Night
+from nightly.parts import PARTS, Part, Size, Step
+
+_ROUND_MB = 5
+"""The disk space for a round's recording and for its copy in the combined run."""
+_POSITIVE = click.IntRange(1)
+
+
+@click.command()
+@click.argument("words", nargs=-1, metavar="[PART]...")
+@click.option("--list", "listing", is_flag=True, help="List the parts and their groups.")
+@click.option("--rounds", type=_POSITIVE, default=parts.ROUNDS, show_default=True, help="The gate's rounds.")
+@click.option("--only", multiple=True, metavar="EXPERIMENT", help="Leave out all other experiments (repeatable).")
+@click.option(
+    "--load",
+    type=click.IntRange(parts.LOAD, MOST_LOAD),
+    default=parts.LOAD,
+    show_default=True,
+    help="The gate's requests a second.",
+)
+@click.option("--new", is_flag=True, help="Begin a new night even if the last one was interrupted.")
+@click.option(
+    "--folder",
+    "home",
+    type=click.Path(file_okay=False, resolve_path=True, path_type=Path),
+    default=nights.NIGHTS,
+    help="Where the nights are kept [default: reports/nights].",
+)
+@click.option("--night", "name", metavar="NAME", help="Begin the night of this name, or add to it.")
+@click.option("--shard", type=(_POSITIVE, _POSITIVE), metavar="NUMBER COUNT", help="Run one share of --night's steps.")
+@click.option("--page-only", is_flag=True, help="Run nothing, and judge the steps that --night has.")
+@click.option("--prune", type=_POSITIVE, metavar="N", help="Run nothing, and keep only signed nights and the last N.")
+@clear_errors_of("nightly", "the same command goes on from here")
+@values_options
+def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
+    """Run these parts or groups of a night [default: platform], and write one page.
+
+    Exit code 0 if every part passed, 1 if one failed, and otherwise 2 if one is incomplete.
+    """
+    if options["listing"]:
+        click.echo("\n".join(f"{each.group or each.question:10}{each.name:18}{each.title}" for each in PARTS.values()))
+        return
+    _check(options)
+    _pass_on_signals()
+    give_back_at_exit(ROOT)
+    size = Size(options["rounds"], options["load"], tuple(sorted({*options["only"]})))
+    chosen = parts.named(words or [parts.PLATFORM], size)
+    try:
+        with nights.locked(home):
+            if options["prune"]:
+                click.echo("\n".join(nights.prune(home, options["prune"])) or "there is no older night")
+                return
+            night = _night(home, chosen, size, options)
+            if options["shard"]:
+                sys.exit(_shard(night, chosen, *options["shard"]))
+            sys.exit(_whole(night, chosen, options["page_only"]))
+    except OSError as error:
+        raise text_files.unwritten(error.filename or home, error) from None
+
+
+def _check(options: dict[str, Any]) -> None:
+    name, shard = options["name"], options["shard"]
+    modes = [f"--{each.replace('_', '-')}" for each in ("new", "shard", "page_only", "prune") if options[each]]
+    if len(modes) > 1 or (name and modes in (["--new"], ["--prune"])):
+        raise PlatformError(f"{' and '.join([*modes, '--night'][:2])} do not go together: leave out one of them")
+    if name is not None and not re.fullmatch(r"\w[\w.-]*", name):
+        raise PlatformError(f"--night {name!r}: give a name of letters, digits and dashes, and any path with --folder")
+    if (shard or options["page_only"]) and not name:
+        raise PlatformError(f"{modes[0]} needs the night's name: add --night NAME")
+    if shard and shard[0] > shard[1]:
+        raise PlatformError(f"there is no shard {shard[0]} of {shard[1]}: count from 1 to {shard[1]}")
+
+
+def _pass_on_signals() -> None:
+    """Treat a closed terminal as Ctrl-C, and keep the steps of a background job from ignoring Ctrl-C."""
+    interrupt = signal.getsignal(signal.SIGTERM)
+    signal.signal(signal.SIGINT, interrupt)
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as under nohup
+        signal.signal(signal.SIGHUP, interrupt)
+
+
+def _values() -> list[str]:
+    """Return this command's options for the chart."""
+    given = click.get_current_context().params
+    flags = {"--values": map(Path.resolve, given["files"]), "--set": given["sets"], "--set-string": given["texts"]}
+    return [f"{flag}={each}" for flag, own in flags.items() for each in own]
+
+
+def _night(home: Path, chosen: list[Part], size: Size, options: dict[str, Any]) -> Night:
+    digest = hashlib.sha256(repr(options["overrides"]).encode()).hexdigest()[:8]
+    tested, names = nights.Tested(commit(), subject.current(), size, digest), [part.name for part in chosen]
+    if not (options["new"] or options["name"]) and (night := nights.unfinished(home, tested, names)):
+        click.echo(f"going on with the interrupted night {night.folder}")
+        return night
+    return nights.opened(home, options["name"], tested, names)
+
+
+def _steps(night: Night, part: Part) -> list[tuple[Path, Step]]:
+    planned = enumerate(part.steps(night.size, _values()), 1)
+    return [(results.step_folder(night, part, number), step) for number, step in planned]
+
+
+def _run(part: Part, planned: Sequence[tuple[Path, Step]]) -> None:
+    for folder, step in planned:
+        if not nights.read(folder / steps.ENDED, steps.Ended):
+            click.echo(f"{part.name}: running, see {folder / steps.LOG}")
+            steps.run(part, step, folder)
+
+
+def _check_room(night: Night, chosen: list[Part]) -> None:
+    due = [step for part in chosen for folder, step in _steps(night, part) if not (folder / steps.ENDED).exists()]
+    needed, free = _ROUND_MB * sum(step.rounds for step in due), shutil.disk_usage(night.folder).free / 1e6
+    if free < needed:
+        raise PlatformError(f"this night needs about {needed} MB, but {free:.0f} are free: make room, as with --prune")
+
+
+def _shard(night: Night, chosen: list[Part], number: int, count: int) -> int:
+    """Run a share of each part's steps, and return 0 if all succeeded."""
+    ends = []
+    for part in chosen:
+        _run(part, own := _steps(night, part)[number - 1 :: count])
+        ends += [nights.read(folder / steps.ENDED, steps.Ended) for folder, _ in own]
+    failed = [each.said for each in ends if each and each.code != 0]
+    click.echo("\n".join(failed) if failed else "every step of this shard passed")
+    return 1 if failed else 0
+
+
+def _whole(night: Night, chosen: list[Part], page_only: bool) -> int:
+    """Run and judge each part. The page is kept up to date, so that even a killed night leaves one."""
+    judged: dict[str, results.Result] = {}
+
+    def publish() -> page.Summary:
+        every = night.plan.parts
+        return page.write(night, {name: judged.get(name) or results.so_far(night, PARTS[name]) for name in every})
+
+    if not page_only:
+        _check_room(night, chosen)
+    try:
+        for part in chosen:
+            publish()
+            _run(part, [] if page_only else _steps(night, part))
+            result = judged[part.name] = results.concluded(night, part)
+            click.echo(
+                "\n  ".join([f"{part.name}: {result.word} ({page.took(result.seconds)})", *page.details(result)])
+            )
+    finally:
+        with undisturbed():
+            summary = publish()
+        click.echo(f"\n{summary.result}: {summary.about}")
+        click.echo("\n".join(f"{each.question} {each.answer}" for each in summary.answers))
+        click.echo(f"page: {night.folder / 'index.html'}")
+    return summary.exit_code
+
+
+if __name__ == "__main__":
+    terminal.use_utf8()
+    main(prog_name="nightly")
