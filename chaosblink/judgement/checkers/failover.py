@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from dataclasses import dataclass
 from itertools import groupby, pairwise
 from typing import Literal
@@ -202,7 +203,8 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     led_ms = milliseconds(last.last - replaced)
     if group.lasts(last) and last.last > successors[0].since:
         return Finding("fail", None, f"{old.server} still claims to lead, beside its successor")
-    if late := last.after(replaced + round(bound * 1e6)).writes:  # without a figure, slowness cannot excuse it
+    deadline = replaced + round(min(bound * 1e6, sys.maxsize))  # the bound may be infinite
+    if late := last.after(deadline).writes:  # without a figure, slowness cannot excuse it
         until = milliseconds(late[-1].start - replaced)
         return Finding("fail", None, f"{old.server} acknowledged writes until {until:g} ms after {since}")
     proof = next(

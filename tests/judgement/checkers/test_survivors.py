@@ -127,6 +127,7 @@ def test_an_old_leader_that_wakes_steps_down_within_its_bound() -> None:
     finding = steps_down.check(recorded, 6000)
     assert (finding.verdict, finding.measured) == ("pass", 6000)
     assert steps_down.check(recorded, 5999).verdict == "fail"
+    assert steps_down.check(recorded, float("inf")).verdict == "pass", "every late time is also judged without a bound"
     assert failover.check(recorded, 1).measured == 2
     kept = failover.check(recorded, 1, returns=True)
     assert (kept.verdict, kept.measured) == ("pass", 1)
