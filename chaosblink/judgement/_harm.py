@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from math import inf
 from typing import Any
 
-from chaosblink.history import store_of
 from chaosblink.judgement.checkers import checker, durability, service, transfers
+from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
@@ -31,7 +31,7 @@ class Harm:
     ms: float | None = None
     """How far from the fault writes were lost, or how slow clients stayed; None if no time describes the failure."""
     total_loss: bool = False
-    """A server lost most of the writes from before the fault, back to the first."""
+    """A server lost most of its data, or most of our writes from before the fault."""
     may_lose: str = ""
     """The store whose `may_lose` could accept the loss."""
 
@@ -73,7 +73,7 @@ def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
         for copy in durability.durability(written, recorded.final_reads, store)
     ]
     damaged = [copy for copy in held if copy.lost]
-    if any(_is_total(recorded, copy) for copy in damaged):
+    if any(durability._is_total(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
         return Harm(total_loss=True)
     around = durability.bounded_loss(recorded, inf, stores, copies, "around")
     if not damaged or around.verdict != "pass":
@@ -86,13 +86,6 @@ def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
         or durability.bounded_loss(recorded, inf, stores, copies, "before").verdict == "pass"
     )
     return Harm(around.measured, may_lose=(recorded.led if stores == "under-fault" else stores) if fits else "")
-
-
-def _is_total(recorded: Round, copy: durability.Copy) -> bool:
-    writes = [op for op in recorded.written if op.writes and op.outcome == "ok" and store_of(op.path) == copy.store]
-    earlier = sorted((op for op in writes if op.end < recorded.hit_at), key=lambda op: op.end) or writes
-    lost = {*copy.lost, *copy.lost_plain}
-    return earlier[0].id in lost and 2 * sum(op.id in lost for op in earlier) > len(earlier)
 
 
 def _latency(recorded: Round) -> float | None:

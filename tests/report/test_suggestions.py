@@ -28,7 +28,9 @@ def losing(since_s, until_s, twice=0):
     """Return a round that lost the writes between these seconds after the fault."""
     writes = history([("ok", 72)], "postgresql/fresh", 200, T0 - 12 * SECOND)
     held = [op.id for op in writes if not T0 + since_s * SECOND < op.end < T0 + until_s * SECOND]
-    return a_round(writes, reads=[FinalRead("postgresql", "postgresql-1", "primary", 9, held + held[:twice])])
+    return a_round(
+        writes, reads=[FinalRead("postgresql", "postgresql-1", "primary", 9, held + held[:twice])], locust_rate=0
+    )
 
 
 def slow_logins(ms):
@@ -62,6 +64,7 @@ def test_may_lose_is_offered_for_lost_writes(tmp_path, experiment, first, offere
     assert yaml.safe_load("\n".join(found.lines)) == {"experiments": {experiment: {"may_lose": offered}}}
     assert described(tmp_path / "similar", experiment, losing(*similar), found.lines).code == 0
     assert described(tmp_path / "worse", experiment, losing(*worse), found.lines).code == 1
+    assert described(tmp_path / "total", experiment, losing(-13, 0), found.lines).code == 1
 
 
 def test_may_lose_is_not_offered_for_writes_after_a_kill(tmp_path):

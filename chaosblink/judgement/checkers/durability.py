@@ -10,6 +10,7 @@ from typing import Final, Literal
 
 from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
 from chaosblink.judgement.checkers._readiness import vanished
+from chaosblink.judgement.checkers._sent_load import states_its_rate
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 from chaosblink.judgement.checkers.stock_writes import is_stock
@@ -233,9 +234,20 @@ def bounded_loss(
         kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
         figure = None if strange or wrong_side else far  # the distance says nothing about these
         return Finding("fail", figure, f"{summary}, up to {far:g} ms {side} the fault (allowed: {bound:g} ms){kind}")
+    judges_total_loss = states_its_rate(recorded)  # rounds of earlier releases keep their verdicts
+    if judges_total_loss and any(copy.lost and _is_total(recorded, copy) for copy in found):
+        return Finding("fail", None, f"{summary}; even our first write is gone, so older data may be gone too")
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
     return Finding("pass", far, f"{summary}, up to {far:g} ms {side} the fault{_caveats(recorded, judged)}")
+
+
+def _is_total(recorded: Round, copy: Copy) -> bool:
+    """Return whether a copy lost most of the writes from before the fault, back to the first."""
+    writes = [op for op in recorded.written if op.writes and op.outcome == "ok" and store_of(op.path) == copy.store]
+    earlier = sorted((op for op in writes if op.end < recorded.hit_at), key=lambda op: op.end) or writes
+    lost = {*copy.lost, *copy.lost_plain}
+    return earlier[0].id in lost and 2 * sum(op.id in lost for op in earlier) > len(earlier)
 
 
 def _distances(recorded: Round, lost: set[str], side: str) -> tuple[float, int]:
