@@ -17,7 +17,7 @@ from pathlib import Path as File
 
 import uvloop
 
-from chaosblink.clients import stores
+from chaosblink.clients import _budget, stores
 from chaosblink.clients.paths import path_of
 from chaosblink.clients.prober import PatientProber, Prober, Recorder, watchdog
 from chaosblink.clients.spec import Spec, read_spec
@@ -40,7 +40,8 @@ async def run(spec: Spec) -> None:
     follows = follow(spec.book, partial(update_instances, spec.instances))
     prefix = f"{time.monotonic_ns() // 1_000_000:x}"
     probers = [
-        (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix) for path in spec.paths
+        (PatientProber if path.patient else Prober)(path, path_of(spec, path), recorder, prefix, most_open)
+        for path, most_open in (_budget.fitted(spec, each) for each in spec.paths)
     ]
     asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, _lighten, probers)
     chores = [

@@ -8,6 +8,7 @@ import json
 import time
 from collections import defaultdict
 from functools import partial
+from math import inf
 from pathlib import Path as File
 
 from chaosblink.clients.connections import Attempt, Path
@@ -108,8 +109,9 @@ class Brake:
 class Prober:
     """Drives one path in an open loop: every due operation is issued, even if the last one waits, and recorded once."""
 
-    def __init__(self, spec: PathSpec, path: Path, recorder: Recorder, prefix: str) -> None:
-        """`prefix` makes ids unique over all processes that share a run."""
+    def __init__(self, spec: PathSpec, path: Path, recorder: Recorder, prefix: str, most_open: int = 0) -> None:
+        """`prefix` makes ids unique over all processes that share a run. `most_open` limits the open operations."""
+        self._most_open = most_open or inf
         self._spec = spec
         self._path = path
         self._recorder = recorder
@@ -150,7 +152,7 @@ class Prober:
 
     def _issue(self, due: int) -> None:
         attempt = self._attempt(due)
-        if not self._brake.lets_through(attempt.start, len(self._open)):
+        if len(self._open) >= self._most_open or not self._brake.lets_through(attempt.start, len(self._open)):
             self._record(attempt, "fail", HELD_BACK)
             return
         task = asyncio.ensure_future(self._path.operate(attempt))

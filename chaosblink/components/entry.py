@@ -32,6 +32,8 @@ class Setting:
 
 
 USERNAME = Setting("a name", from_account=True)
+_BUDGET = "connection_budget"
+_BUDGET_SETTING = Setting("a number from 24 to 99999", r"2[4-9]|[3-9][0-9]|[1-9][0-9]{2,4}")
 TLS = "tls"
 """The key that demands TLS and a certificate for the service's name, by default from one of the system's CAs."""
 TLS_SETTING = Setting("true or false", "yes|no", in_cluster=False)
@@ -80,6 +82,10 @@ class Entry:
     """The schemes of its connection URLs, each with its usual port."""
     endpoint_may_be_a_list: ClassVar[bool] = False
     """Whether its clients can find the leader among several hosts of a managed service."""
+    _usual_budget: ClassVar[int] = 0
+    """The default of its setting `connection_budget`; 0 if it has none."""
+    _counts_connections: ClassVar[bool] = False
+    """Whether its writers keep that budget themselves, because its servers hold connections that we have closed."""
 
     @classmethod
     def from_url(cls, url: Url) -> Values:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from chaosblink.instances import Services
+from chaosblink.platforms import _rotation
 from chaosblink.platforms.redaction import without_secrets
 
 READ = 8_000_000
@@ -27,7 +28,9 @@ def cleaned(log: str, secrets: Iterable[str]) -> str:
 
 def secrets_of(services: Services) -> Iterator[str]:
     """Yield each line of the accounts' private files, and each value of those that are JSON, as headers are."""
-    for content in (service.value(name) for service in services.values() for name in service.files):
+    present = [service.value(name) for service in services.values() for name in service.files]
+    files = [file for service in services.values() for file in service.files.values()]
+    for content in dict.fromkeys([*present, *(each for file in files for each in _rotation.other_values(file))]):
         yield from (line for line in content.splitlines() if not line.startswith("-----"))
         with suppress(ValueError):
             yield from _values(json.loads(content))

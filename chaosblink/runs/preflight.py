@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 import aiohttp
 
 from chaosblink import components
-from chaosblink.clients import stores, workload
+from chaosblink.clients import _budget, stores, workload
 from chaosblink.clients.connections import Attempt, Refused
 from chaosblink.clients.https import read_back
 from chaosblink.clients.https.own_path import LOGINS_APART_S, HttpPath
@@ -66,6 +66,7 @@ class Checked:
     """The scratch data of earlier runs that the check has removed."""
     logins: bool = False
     """Whether logins were tried."""
+    connection_budget: int = 0
 
 
 def tried(target: FileTarget, progress: Callable[[str], None], run_s: float = 0) -> dict[str, Checked]:
@@ -98,6 +99,8 @@ def _lines(kind: str, checked: Checked) -> Iterator[str]:
             line += "; logins work"
         settings = ", ".join(f"{name} {value}" for name, value in checked.settings.items())
         yield f"{line} ({settings})" if settings else line
+        if budget := checked.connection_budget:
+            yield f"{kind}: our clients hold at most {budget} connections at each address (connection_budget)"
     yield from (f"warning: {warning}" for warning in checked.warnings)
 
 
@@ -146,6 +149,7 @@ def _store(target: FileTarget, spec: Spec, leader: Instance, demand: Demand, che
     kind = leader.component
     [name] = [name for name in stores.written_to(spec) if name.partition("-")[0] == kind]
     store = stores.of(spec, name)
+    checked.connection_budget = _budget.of(spec, name)
     concerns = dict.fromkeys(store.concerns(leader, demand))
     checked.warnings += [f"{kind}: {each.text}" for each in concerns if not isinstance(each, Obstacle)]
     if obstacles := [f"{kind}: {each.text}" for each in concerns if isinstance(each, Obstacle)]:

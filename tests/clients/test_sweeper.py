@@ -17,6 +17,7 @@ import pytest
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.companions.companion import Companion
 from chaosblink.history import PATIENT, read_operations
+from chaosblink.instances import Service
 from chaosblink.platforms import Instance
 from chaosblink.products.postgresql.libpq import PostgresqlRoute, connect, parameters
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
@@ -105,6 +106,7 @@ def test_abandoned_commits_are_cancelled_but_patient_and_foreign_ones_are_not(sp
 def test_the_limit_holds_if_the_sweeper_cannot_reach_the_server(spec, postgresql, administrator):
     paths = [PathSpec("postgresql/fresh", 30, 500)]
     elsewhere = replace(spec, paths=paths, instances=[replace(spec.instances[0], port=1)])
+    elsewhere = replace(elsewhere, services={"postgresql": Service(settings={"connection_budget": "200"})})
 
     def refused():
         return [op for op in read_operations(Path(spec.folder, "history.jsonl")) if op.reason == "too-many-waiting"]

@@ -10,7 +10,7 @@ from pathlib import Path
 from string import Template
 
 from chaosblink.instances import PlatformError, Service, authority, joined
-from chaosblink.platforms import urls
+from chaosblink.platforms import _rotation, urls
 from chaosblink.platforms.hosts import engine
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.server import HostedServer, resolved, split_address
@@ -28,6 +28,16 @@ def service_of(part: Part, server: HostedServer, private: Path) -> Service:
     for name in (each for each in needed if each not in values):
         key = name if name in part.entry.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
         raise PlatformError(f"{part.kind}: its clients need a {name}; add `{key}` to the entry")
+    service, directory = _reached(part, values, private), server.entry.get("directory", "")
+    for name, copy in service.files.items():
+        if name in sources:
+            _rotation.note_source(copy, sources[name], directory)
+        elif name == "password":
+            _rotation.note_source(copy, server.entry.get(urls.FROM_URL, ""), directory, url_of=part.kind)
+    return service
+
+
+def _reached(part: Part, values: dict[str, str], private: Path) -> Service:
     if not part.service:
         return part.for_clients(values, ("", 0), "", private)
     located = [(resolved(host), port) for host, port in part.entrances]

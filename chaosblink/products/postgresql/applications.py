@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Self
 
 import psycopg
 import psycopg_pool
@@ -14,7 +14,7 @@ from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.instances import Service, entrances
 from chaosblink.products.postgresql.description import TIMEOUTS
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, for_libpq
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, _renew_password, for_libpq
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
 from chaosblink.products.postgresql.writer import TABLE
@@ -25,7 +25,9 @@ INSERT = f"INSERT INTO chaos_ops (run, id) SELECT %(run)s, %(id)s WHERE {HAS_ROO
 def psycopg_pool_client(spec: Spec) -> Write:
     """Return a write through psycopg's own pool, which checks each connection before use."""
     check = psycopg_pool.ConnectionPool.check_connection
-    pool = psycopg_pool.ConnectionPool(kwargs=_database(spec), min_size=2, check=check, open=True)
+    pool = psycopg_pool.ConnectionPool(
+        connection_class=_renewing(spec), kwargs=_database(spec), min_size=2, check=check, open=True
+    )
     insert = PostgresqlRoute.of(spec).sql(INSERT)
 
     def write() -> Acknowledged:
@@ -38,6 +40,8 @@ def psycopg_pool_client(spec: Spec) -> Write:
 def sqlalchemy_client(spec: Spec) -> Write:
     """Return a write through SQLAlchemy, whose pool checks each connection before use."""
     engine = sqlalchemy.create_engine("postgresql+psycopg://", connect_args=_database(spec), pool_pre_ping=True)
+    connect = _renewing(spec).connect
+    sqlalchemy.event.listen(engine, "do_connect", lambda _dialect, _record, words, options: connect(*words, **options))
     insert = PostgresqlRoute.of(spec).sql(INSERT)
 
     def write() -> Acknowledged:
@@ -45,6 +49,24 @@ def sqlalchemy_client(spec: Spec) -> Write:
             return _written(connection.exec_driver_sql(insert, {"run": spec.run, "id": stock_id()}).fetchone())
 
     return write
+
+
+def _renewing(spec: Spec) -> type[psycopg.Connection[Any]]:
+    """Return psycopg's class of connections, which also reads the password's file again if its login is refused."""
+    file, newer = PostgresqlRoute.of(spec).password_file, dict[str, Any]()
+
+    class Renewing(psycopg.Connection[Any]):
+        @classmethod
+        def connect(cls, *words: Any, **options: Any) -> Self:
+            options |= newer
+            try:
+                return super().connect(*words, **options)
+            except psycopg.OperationalError as error:
+                if not _renew_password(newer, file, options["password"], error):
+                    raise
+            return cls.connect(*words, **options)
+
+    return Renewing
 
 
 def _written(row: Sequence[Any] | None) -> Acknowledged:

@@ -83,7 +83,9 @@ ORDER BY 3 LIMIT 1
 """
 
 
-def concerns(route: PostgresqlRoute, leader: Instance, servers: list[Instance], demand: Demand) -> Iterator[Concern]:
+def concerns(
+    route: PostgresqlRoute, leader: Instance, servers: list[Instance], demand: Demand, budget: int = WAITING_LIMIT
+) -> Iterator[Concern]:
     """Yield what speaks against a run. The trials with tables and sessions follow only if the settings allow them."""
     found: list[Concern] = []
     for server in servers:  # a standby has its own slots, and may lead next
@@ -94,7 +96,7 @@ def concerns(route: PostgresqlRoute, leader: Instance, servers: list[Instance], 
         link.execute("SET statement_timeout = 0")
         found += [*_if_allowed("publications", _publications(link, route)), *_transactions(link)]
         found += _if_allowed("the password's expiry", _password(link, demand))
-        found += _if_allowed("free connections", _free_sessions(link))
+        found += _if_allowed("free connections", _free_sessions(link, budget))
         found += _if_allowed("abandoned writes, which cannot be cancelled", _tried(link, SWEEPING))
         found += _if_allowed("event triggers", _tried(link, EVENT_TRIGGERS))
         for what, query in OF_FOLLOWERS.items() if len(servers) > 1 else ():
@@ -178,13 +180,13 @@ def _password(link: Link, demand: Demand) -> Iterator[Concern]:
         yield Obstacle(f"the account's password expires at {end}, and {lasts}; extend its VALID UNTIL")
 
 
-def _free_sessions(link: Link) -> Iterator[Concern]:
+def _free_sessions(link: Link, budget: int) -> Iterator[Concern]:
     [(name, limit, free)] = link.execute(FREE_SESSIONS)
     summary = f"{name} is {limit}, which leaves {max(free, 0)} connections"
     if free < SESSIONS:
         yield Obstacle(f"{summary}; the clients need {SESSIONS} and would lock your applications out, so raise it")
-    elif free < WAITING_LIMIT:
-        yield Concern(f"{summary}; up to {WAITING_LIMIT} of the suite's writes can wait for a synchronous standby")
+    elif free < budget:
+        yield Concern(f"{summary}; our clients may hold {budget} during an outage, so lower connection_budget")
 
 
 def _rehearsal(link: Link, route: PostgresqlRoute) -> Iterator[Concern]:

@@ -11,7 +11,19 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
 from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure
-from chaosblink.components.entry import CA, TLS, TLS_SETTING, USERNAME, Entry, Setting, Url, Values, with_system_ca
+from chaosblink.components.entry import (
+    _BUDGET,
+    _BUDGET_SETTING,
+    CA,
+    TLS,
+    TLS_SETTING,
+    USERNAME,
+    Entry,
+    Setting,
+    Url,
+    Values,
+    with_system_ca,
+)
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
 
@@ -71,9 +83,11 @@ class PostgresqlEntry(Entry):
         "dbname": Setting("a name", from_account=True),
         "schema": Setting("a name of letters, digits and _ $ . -", _SCHEMA),
         "standbys": Setting("streaming or synchronous", "streaming|synchronous"),
+        _BUDGET: _BUDGET_SETTING,
         TLS: TLS_SETTING,
         **LIBPQ_SETTINGS,
     }
+    _usual_budget, _counts_connections = 50, True
     needs_account = True
     account = ("username", "password", "dbname")
     optional_account = (CA, *ADMINISTRATOR, *CLIENT_CERTIFICATE)

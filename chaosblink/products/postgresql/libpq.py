@@ -18,6 +18,8 @@ from chaosblink.components import names
 from chaosblink.components.questions import Known, Link
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import LISTED, Instance, Service, entrances
+from chaosblink.platforms import _rotation
+from chaosblink.products.postgresql._budget import Budgets
 from chaosblink.products.postgresql.description import CLIENT_CERTIFICATE
 
 if TYPE_CHECKING:
@@ -31,6 +33,9 @@ REFUSALS = (
     psycopg.errors.ObjectNotInPrerequisiteState,
 )
 """How a hardened server or a managed service refuses a function or a view. Aurora uses the second and the last."""
+
+_UNANSWERED = 3
+"""The most questions that one process leaves waiting at a server or pooler."""
 
 _turn = threading.Lock()
 _kept: dict[str, str] = {}
@@ -146,6 +151,13 @@ async def connect_async(**options: Any) -> Connection:
         )
 
 
+def _renew_password(options: dict[str, Any], file: str, refused: str, error: psycopg.Error) -> bool:
+    """Put a newer password into the options if this error has refused the old one, and return whether there is one."""
+    if newer := "authentication failed" in str(error) and _rotation.renewed(file, refused):
+        options["password"] = newer
+    return bool(newer)
+
+
 def cut(connection: psycopg.BaseConnection[Any]) -> None:
     """End a connection under a pending query: the kernel reports end of file and psycopg raises at once.
 
@@ -229,6 +241,8 @@ class SqlLink(Link):
         else:
             account, own = map(str, ("chaos", "chaos", known.secret("chaos-password"))), {}
         self._parameters = parameters(instance.address, instance.port, *account) | own
+        self._password_file = service.files.get("password", "") if service else ""
+        self._budgets = Budgets("questions", _UNANSWERED, counts=False)
         self._link: Connection | None = None
         self._login: asyncio.Task[Connection] | None = None
 
@@ -243,7 +257,7 @@ class SqlLink(Link):
                 self._login.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
             self._link = await asyncio.shield(self._login)
         asked = self._link
-        self.abort = lambda: cut(asked)
+        self.abort = lambda: self._abandon(asked)
         try:
             try:
                 cursor = await asked.execute(self._query)
@@ -257,8 +271,17 @@ class SqlLink(Link):
         finally:
             self.abort = None
 
+    def _abandon(self, asked: Connection) -> None:
+        self._budgets.of(asked).abandon(asked)
+        cut(asked)
+
     async def _log_in(self) -> Connection:
-        self._link = await connect_async(**self._parameters)
+        try:
+            self._link = await self._budgets.connect(connect_async, _located(self._parameters))
+        except psycopg.OperationalError as error:
+            if not _renew_password(self._parameters, self._password_file, self._parameters["password"], error):
+                raise
+            return await self._log_in()
         return self._link
 
     async def close(self) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 
 import psycopg
 
-from chaosblink.clients import quotes
+from chaosblink.clients import _budget, quotes
 from chaosblink.clients.connections import Attempt, Kept, Refused, judge, turns
 from chaosblink.clients.prober import RETRY_AFTER_S
 from chaosblink.clients.search import Search
@@ -22,8 +22,17 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.history import DIRECT, TRANSFERS, Outcome, Transfer, kind_of, write_lines
 from chaosblink.instances import ENDPOINT, Service, entrances
+from chaosblink.products.postgresql._budget import Budgets
 from chaosblink.products.postgresql.issuer import narrowed
-from chaosblink.products.postgresql.libpq import Connection, PostgresqlRoute, connect_async, cut, parameters
+from chaosblink.products.postgresql.libpq import (
+    Connection,
+    PostgresqlRoute,
+    _located,
+    _renew_password,
+    connect_async,
+    cut,
+    parameters,
+)
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, Sweeper, own_sweeper
 
@@ -163,6 +172,7 @@ class PostgresqlPath:
             self._options["sslrootcert"] = narrowed(route.ca_file, *places[0])
         self._fresh = path.path.endswith("/fresh")
         self._kept: Kept[Connection] = Kept(self._connect, path.connections, RECONNECT_APART_S)
+        self._budgets = Budgets(spec.folder, _budget.of(spec, "postgresql") - _budget.FIXED)
         self._transfer_at = inf
 
     async def open(self) -> None:
@@ -198,6 +208,8 @@ class PostgresqlPath:
     def verdict(self, error: BaseException, attempt: Attempt) -> tuple[Outcome, str]:
         """An autocommit INSERT is its own COMMIT: once sent, only a SQLSTATE on the list proves failure."""
         attempt.said = quotes.safe(_own_words(error), [self._options.get("password", "")])
+        if isinstance(error, TimeoutError) and not attempt.sent and self._budgets.are_spent:
+            return "fail", "deadline-behind-unanswered-writes"
         return judge(error, attempt, is_certain(error), reason(error))
 
     async def _take(self) -> Connection:
@@ -219,8 +231,10 @@ class PostgresqlPath:
     async def _dial(self, **place: object) -> Connection:
         options, every_ca = self._options | place, self._route.ca_file
         try:
-            return await connect_async(**options)
+            return await self._budgets.connect(connect_async, _located(options))
         except psycopg.OperationalError as error:
+            if _renew_password(self._options, self._route.password_file, options["password"], error):
+                return await self._dial(**place)
             if not every_ca or options["sslrootcert"] == every_ca or "certificate verify failed" not in str(error):
                 raise
         self._options["sslrootcert"] = every_ca  # this server has another CA than the first
@@ -230,6 +244,7 @@ class PostgresqlPath:
         """Return whether the row was written; False if too many writes already wait on the server."""
 
         def abandon() -> None:
+            self._budgets.of(connection).abandon(connection)
             cut(connection)
             self._sweeper.wake()
 
@@ -246,6 +261,7 @@ class PostgresqlPath:
             row = await cursor.fetchone()
         finally:
             connection.remove_notice_handler(warned)
+        self._budgets.of(connection).served()
         if row and row[1]:
             write_lines(Path(self._spec.folder) / TRANSFERS, [Transfer(attempt.id, row[1])])
         attempt.server = self._server(row[0], row[2]) if row else ""
@@ -272,6 +288,8 @@ class PostgresqlPath:
             await connection.close()
         elif sound:
             self._kept.give(connection)
+            if not self._patient and self._budgets.of(connection).is_spent:  # the other paths need some room too
+                await self.close()
         else:
             # Reconnect after any error, so that the proxy chooses again: a standby would answer 25006 forever.
             self._kept.drop()

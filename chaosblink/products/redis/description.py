@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
 from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure
-from chaosblink.components.entry import CA, TLS, Entry, Setting, Url, Values, with_system_ca
+from chaosblink.components.entry import _BUDGET, _BUDGET_SETTING, CA, TLS, Entry, Setting, Url, Values, with_system_ca
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
@@ -36,9 +36,11 @@ class RedisEntry(Entry):
     settings: ClassVar = {
         "username": USERNAME,
         "db": Setting("a database's number", r"\d{1,5}", in_cluster=False),
+        _BUDGET: _BUDGET_SETTING,
         **dict.fromkeys(TIMEOUTS, _SECONDS),
         TLS: Setting("true, false or unverified", "yes|no|unverified", in_cluster=False),
     }
+    _usual_budget = 400
     has_service, may_have_service = False, True
     account = ("password",)
     optional_account = ("username", CA, "tls.crt", "tls.key")

@@ -11,13 +11,14 @@ from redis.asyncio import Connection as RedisConnection
 from redis.asyncio import SSLConnection
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
+from redis.exceptions import AuthenticationError, NoPermissionError, ResponseError
 from redis.exceptions import ConnectionError as RedisConnectionError
-from redis.exceptions import NoPermissionError, ResponseError
 
 from chaosblink.clients.spec import Route, Spec
 from chaosblink.components import names
 from chaosblink.components.questions import Known, Link
 from chaosblink.instances import ENDPOINT, Instance, Service
+from chaosblink.platforms import _rotation
 from chaosblink.products.redis.server import Commands, for_redis
 
 
@@ -75,6 +76,7 @@ class CommandLink(Link):
                 names.prepare(instance.address)
         else:
             self._username, self._password = "", known.secret(question.needs[0]) if question.needs else ""
+        self._password_file = service.files.get("password", "") if service else ""
         self._link: RedisConnection | None = None
 
     async def reply(self) -> list[Any]:
@@ -84,7 +86,7 @@ class CommandLink(Link):
         if self._link is None:
             place = (self._instance.address, self._instance.port)
             made = self._connection(*place, self._password, TIMEOUT_S, self._username)
-            await made.connect()
+            self._password = await _log_in(made, self._password_file)
             self._link = made
         try:
             return [await command(self._link, *words) for words in self._commands]
@@ -172,6 +174,18 @@ def _context(
     if ssl_certfile:
         context.load_cert_chain(ssl_certfile)
     return context
+
+
+async def _log_in(link: RedisConnection, password_file: str) -> str:
+    """Connect, with a newer password if the server refuses the link's own. Return the one that it has accepted."""
+    try:
+        await link.connect()
+    except AuthenticationError:
+        if not (newer := _rotation.renewed(password_file, link.password or "")):
+            raise
+        link.password = newer
+        await link.connect()
+    return link.password or ""
 
 
 async def command(link: RedisConnection, *words: str) -> object:

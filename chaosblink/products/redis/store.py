@@ -300,8 +300,20 @@ def _write(spec: Spec, client: redis.Redis) -> str:
     return stored
 
 
+class _FromFile(redis.CredentialProvider):
+    """An account whose password is read for each connection. The probers renew that file when they are refused."""
+
+    def __init__(self, username: str, password_file: str) -> None:
+        self.username, self._file = username, password_file
+
+    def get_credentials(self) -> Any:
+        return (self.username, secret(self._file)) if self.username else (secret(self._file),)
+
+
 def _account(username: str, password_file: str) -> dict[str, Any]:
-    return {"username": username or None, "password": (password_file and secret(password_file)) or None, **for_redis()}
+    if password_file and secret(password_file):
+        return {"credential_provider": _FromFile(username, password_file), **for_redis()}
+    return {"username": username or None, "password": None, **for_redis()}
 
 
 def _timeouts(spec: Spec) -> dict[str, Any]:

@@ -19,7 +19,7 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.history import DIRECT, PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance, entrances, reached_at
-from chaosblink.products.redis.link import RedisRoute, command, connection, endpoint_connection
+from chaosblink.products.redis.link import RedisRoute, _log_in, command, connection, endpoint_connection
 
 CODES = {
     "READONLY": "a replica took no write: the client holds a stale master",
@@ -92,11 +92,18 @@ SHORTEST_IDLE_TIMEOUT_S = 1.0
 class MasterOfSet:
     """The master of one set, according to the first Sentinel that answers; cached until `doubt`."""
 
-    def __init__(self, name: str, sentinels: Callable[[], list[Instance]], password: str, username: str = "") -> None:
+    def __init__(
+        self,
+        name: str,
+        sentinels: Callable[[], list[Instance]],
+        password: str,
+        username: str = "",
+        password_file: str = "",
+    ) -> None:
         """`name` is the Sentinels' name of the set, `set-1`; `sentinels` tells where they are now."""
         self._name = name
         self._sentinels = sentinels
-        self._password, self._username = password, username
+        self._password, self._username, self._password_file = password, username, password_file
         self._known: tuple[str, int] | None = None
         self._asked = 0.0
         self._asking = asyncio.Lock()
@@ -147,7 +154,7 @@ class MasterOfSet:
         if link is None:
             link = connection(sentinel.address, sentinel.port, self._password, ANSWER_WITHIN_S, self._username)
             self._links[sentinel.name] = link
-            await link.connect()
+            self._password = await _log_in(link, self._password_file)
         return await command(link, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self._name)
 
     async def _forget(self, sentinel: Instance) -> None:
@@ -269,7 +276,7 @@ class RedisPath(Path):
         arguments = (address, port, self._password, self._timeout_s, self._route.username)
         link = endpoint_connection(*arguments, db=self._route.db) if self._route.managed else connection(*arguments)
         try:
-            await link.connect()
+            self._password = await _log_in(link, self._route.password_file)
             if self._asks_who:
                 self._behind_edge[link] = await self._who_answers(link)
         except BaseException:
@@ -293,7 +300,9 @@ def _master(spec: Spec, route: RedisRoute, path: str) -> MasterOfSet | None:
         return None
     password = secret(route.sentinel_password_file) if route.sentinel_password_file else ""
     name = route.master or store.replace("redis-", "set-")
-    return MasterOfSet(name, lambda: spec.of("sentinel"), password, route.sentinel_username)
+    return MasterOfSet(
+        name, lambda: spec.of("sentinel"), password, route.sentinel_username, route.sentinel_password_file
+    )
 
 
 MEMBER_WITHIN_S = 0.3
@@ -361,7 +370,7 @@ class RedisReadPath(Path):
 
     async def _read(self, member: Instance, link: Connection) -> None:
         try:
-            await link.connect()
+            self._password = await _log_in(link, self._route.password_file)
             await command(link, "LLEN", self._key)
         except BaseException:
             await link.disconnect(nowait=True)

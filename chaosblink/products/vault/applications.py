@@ -11,7 +11,7 @@ from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.components.https import Named
 from chaosblink.instances import authority
-from chaosblink.products.vault.writer import VaultRoute, folder
+from chaosblink.products.vault.writer import VaultRoute, _newer_token, folder
 
 
 def hvac_client(spec: Spec) -> Write:
@@ -40,7 +40,13 @@ def _client(spec: Spec, route: VaultRoute) -> Write:
 
     def write() -> Acknowledged:
         # A guest's token may create secrets but not update them, and the engine may have `cas_required`.
-        store(f"{folder(spec.run)}/{(stored := stock_id())}", cas=0)
+        try:
+            store(f"{folder(spec.run)}/{(stored := stock_id())}", cas=0)
+        except hvac.exceptions.Forbidden:
+            if not (newer := _newer_token(route, client.token)):
+                raise
+            client.token = newer
+            return write()
         return Acknowledged("", stored)
 
     return write

@@ -6,7 +6,18 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
 from chaosblink.components.advice import Advice, Failure
-from chaosblink.components.entry import CA, TLS, TLS_SETTING, Entry, Setting, Url, Values, with_system_ca
+from chaosblink.components.entry import (
+    _BUDGET,
+    _BUDGET_SETTING,
+    CA,
+    TLS,
+    TLS_SETTING,
+    Entry,
+    Setting,
+    Url,
+    Values,
+    with_system_ca,
+)
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import INSTANCE, NAME, Door, Members, Product, Seen, Signs, Told
 
@@ -25,8 +36,10 @@ class VaultEntry(Entry):
     settings: ClassVar = {
         "mount": Setting("the path of a KV v2 engine, as in secret", r"[\w-]+(/[\w-]+)*", default="secret"),
         "host": Setting("a name in lower case", "[a-z0-9][a-z0-9.-]*"),
+        _BUDGET: _BUDGET_SETTING,
         TLS: TLS_SETTING,
     }
+    _usual_budget = 100
     needs_account = True
     account = ("token",)
     optional_account = (CA, ADMIN_TOKEN)

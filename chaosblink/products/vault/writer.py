@@ -20,6 +20,7 @@ from chaosblink.components import names
 from chaosblink.components.asking import NO_TLS
 from chaosblink.history import Outcome
 from chaosblink.instances import LISTED, Service, authority, entrances
+from chaosblink.platforms import _rotation
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,6 +145,11 @@ async def log_in(client: aiohttp.ClientSession, route: VaultRoute) -> str:
         return str((await answer.json())["auth"]["client_token"])
 
 
+def _newer_token(route: VaultRoute, refused: str) -> str:
+    """Return the token that has replaced a refused one in its file; empty if there is none."""
+    return _rotation.renewed(route.token_file, refused, str.strip)
+
+
 def url(route: VaultRoute, path: str, port: int = 0) -> str:
     """Return the URL of an API path under the route's host name, at the route's port unless another is given."""
     # aiohttp connects to an address in a URL without asking its resolver
@@ -210,6 +216,10 @@ class VaultPath:
             trace_request_ctx=attempt,
         ) as answer:
             body = await answer.read()
+            if answer.status == 403 and (newer := _newer_token(self._route, headers["X-Vault-Token"])):
+                self._token = newer
+                await self._write(client, attempt, way, direct)
+                return
             if not 200 <= answer.status < 300:
                 attempt.said = quotes.safe(_own_words(body), [headers.get("X-Vault-Token", "")])
                 raise Answered(answer.status)

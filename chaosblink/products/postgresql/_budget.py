@@ -1,0 +1,196 @@
+"""Keeps a process's connections to one address within a limit, including those that it has given up.
+
+A pooler does not read from a client that waits, and neither does a session that waits for a lock or a standby. They
+hold its connection although it is closed. So a connection counts until the server has answered or closed it too.
+That happens when the outage ends, and the next write then starts at once.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import threading
+import time
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from functools import partial
+from math import inf, log2
+from typing import Any
+from weakref import WeakKeyDictionary, WeakSet
+
+import psycopg
+
+from chaosblink.products.postgresql.issuer import SSL_REQUEST
+
+Connection = psycopg.AsyncConnection[tuple[Any, ...]]
+Options = dict[str, Any]
+_PATIENT = {"connect_timeout": 86_400}
+"""Leaves it to the budget when a login is given up."""
+_LOOK_EVERY_S = 0.02
+"""Seconds between two looks at the abandoned connections, while a client waits for room."""
+_SLOW_LOGIN_S, _GREETS_WITHIN_S = 0.5, 1.0
+"""Seconds after which a login makes us ask whether the server accepts connections at all, and for its answer."""
+
+
+class Budget:
+    """The connections to one address.
+
+    A fifth of them is a reserve, in case the address leads to a new server while the old one holds all others.
+    One is released after 4 s without service, the next after 8 s, and so on.
+    """
+
+    def __init__(self, address: str, port: int, limit: int) -> None:
+        self._place, self._limit = (address, port), limit
+        self._reserve, self._served_at = limit // 5, time.monotonic()
+        self._in_use: WeakSet[Connection] = WeakSet()
+        self._logins: set[asyncio.Task[Connection]] = set()
+        self._giving_up: set[asyncio.Task[None]] = set()
+        self._abandoned: list[socket.socket] = []
+        self._line: list[object] = []
+        self._greeting: asyncio.Task[bool] | None = None
+        self._greeted_at = -inf
+        self._lock = threading.Lock()  # questions come from several threads, each with its own event loop
+
+    async def connect(self, log_in: Callable[[], Coroutine[Any, Any, Connection]], counts: bool) -> Connection:
+        """Wait for room and log in. Unless the connection `counts`, it takes room only once it is abandoned."""
+        await self._room()
+        login, greeting = asyncio.create_task(log_in()), None
+        self._logins.add(login)
+        try:
+            if not (await asyncio.wait([login], timeout=_SLOW_LOGIN_S))[0]:
+                greeting = self._greet()
+                await asyncio.wait([login])
+        except asyncio.CancelledError:
+            if login.cancelling():  # the event loop is ending
+                self._logins.discard(login)
+            else:
+                self._giving_up.add(rest := asyncio.create_task(self._give_up(login, greeting)))
+                rest.add_done_callback(partial(self._forget, login))
+            raise
+        self._logins.discard(login)
+        if counts:
+            self._in_use.add(login.result())
+        return login.result()
+
+    def abandon(self, connection: Connection) -> None:
+        """Go on counting a connection that is about to be cut under its statement."""
+        self._in_use.discard(connection)
+        with self._lock, suppress(OSError, psycopg.Error):  # it is already closed
+            self._abandoned.append(socket.socket(fileno=os.dup(connection.pgconn.socket)))
+
+    def served(self) -> None:
+        """Note that a write has succeeded."""
+        self._reserve, self._served_at = (self._limit - self._held() - len(self._giving_up)) // 5, time.monotonic()
+
+    @property
+    def is_spent(self) -> bool:
+        """Whether clients wait because of connections that the server still holds."""
+        return bool(self._line and (self._abandoned or self._giving_up))
+
+    async def _room(self) -> None:
+        """Wait for room. As in `Kept`, the newest client goes first, because the oldest has no time left."""
+        self._line.append(turn := object())
+        try:
+            while not (self._line[-1] is turn and self._has_room()):
+                await asyncio.sleep(_LOOK_EVERY_S)
+        finally:
+            self._line.remove(turn)
+
+    def _has_room(self) -> bool:
+        released = int(log2(max(1, (time.monotonic() - self._served_at) / 2)))
+        used = self._held() + len(self._logins) + sum(not each.closed for each in self._in_use)
+        return used < self._limit - max(0, self._reserve - released)
+
+    def _held(self) -> int:
+        """Return how many abandoned connections the server holds. Keepalives end those to a machine that is gone."""
+        with self._lock:
+            for each in list(self._abandoned):
+                try:
+                    each.getpeername()
+                except OSError:
+                    self._abandoned.remove(each)
+                    each.close()
+            return len(self._abandoned)
+
+    async def _give_up(self, login: asyncio.Task[Connection], greeting: asyncio.Task[bool] | None) -> None:
+        """Count a login to its end if a server holds it, as a paused PgBouncer does before its `auth_query`.
+
+        A frozen server accepts no connection. To count its logins would leave no room to find its successor.
+        """
+        if login.done() or await asyncio.shield(greeting or self._greet()) or login.done():
+            with suppress(psycopg.Error):
+                await (await login).close()
+
+    def _forget(self, login: asyncio.Task[Connection], giving_up: asyncio.Task[None]) -> None:
+        login.cancel()
+        self._logins.discard(login)
+        self._giving_up.discard(giving_up)
+
+    def _greet(self) -> asyncio.Task[bool]:
+        """Return the present or a recent greeting, or else start one."""
+        last, now = self._greeting, time.monotonic()
+        is_ours = last and last.get_loop() is asyncio.get_running_loop()
+        if not last or not is_ours or (last.done() and now - self._greeted_at > _SLOW_LOGIN_S):
+            last = asyncio.create_task(self._accepts())
+            self._greeting, self._greeted_at = last, now
+        return last
+
+    async def _accepts(self) -> bool:
+        """Ask whether the server speaks TLS, which even a paused pooler answers at once."""
+        with suppress(OSError):
+            async with asyncio.timeout(_GREETS_WITHIN_S):
+                reader, writer = await asyncio.open_connection(*self._place)
+                try:
+                    writer.write(SSL_REQUEST)
+                    return bool(await reader.read(1))
+                finally:
+                    writer.close()
+        return False
+
+
+_budgets: dict[tuple[str, str, int], Budget] = {}
+
+
+class Budgets:
+    """One client's view of the budgets that all clients of a `group` share within this process."""
+
+    def __init__(self, group: str, limit: int, counts: bool = True) -> None:
+        self._group, self._limit, self._counts = group, limit, counts
+        self._of: WeakKeyDictionary[Connection, Budget] = WeakKeyDictionary()
+
+    def of(self, connection: Connection) -> Budget:
+        """Return the budget of a connection that `connect` has made."""
+        return self._of[connection]
+
+    @property
+    def are_spent(self) -> bool:
+        """Whether clients wait at some address because of connections that its server still holds."""
+        return any(budget.is_spent for key, budget in list(_budgets.items()) if key[0] == self._group)
+
+    async def connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
+        """Try each host of libpq's parameters in turn, as psycopg does, but within that host's budget."""
+        errors: list[psycopg.Error] = []
+        for one in _each_host(options):
+            try:
+                return await self._connect(log_in, one)
+            except psycopg.Error as error:
+                errors.insert(0, error)
+        raise errors[0] if len(errors) == 1 else type(errors[0])("\n".join(map(str, errors)))
+
+    async def _connect(self, log_in: Callable[..., Coroutine[Any, Any, Connection]], options: Options) -> Connection:
+        place = options.get("hostaddr") or options["host"], int(options["port"])
+        if (key := (self._group, *place)) not in _budgets:
+            _budgets[key] = Budget(*place, self._limit)
+        try:
+            async with asyncio.timeout(options["connect_timeout"]):
+                made = await _budgets[key].connect(partial(log_in, **options | _PATIENT), self._counts)
+        except TimeoutError:
+            raise psycopg.errors.ConnectionTimeout("connection timeout expired") from None
+        self._of[made] = _budgets[key]
+        return made
+
+
+def _each_host(options: Options) -> list[Options]:
+    lists = {key: str(options[key]).split(",") for key in ("host", "hostaddr", "port") if key in options}
+    return [options | {key: each[n % len(each)] for key, each in lists.items()} for n in range(len(lists["host"]))]
