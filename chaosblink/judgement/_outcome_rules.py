@@ -31,6 +31,9 @@ class Case:
     """The run proves nothing without it: it shows that the fault took effect, or that the data is intact."""
     own_test: bool = False
     """It is the result of one of the user's tests."""
+    experiment: str = ""
+    follows_promises: bool = False
+    """It is the result of a test that only repeats the verdict on a promise of its experiment."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +57,7 @@ class Rule(Enum):
     PASSED_AGAIN = auto()
     LATE_TIME_ACCEPTED = auto()
     NOT_KEPT = auto()
+    EXCUSED_WITH_ITS_PROMISE = auto()
 
 
 FAILING = frozenset({Rule.MACHINE_TOO_SLOW, Rule.ABOVE_CEILING, Rule.STRICT_NEEDS_EVERY_TIME, Rule.NOT_KEPT})
@@ -74,7 +78,7 @@ def decide(
     cases: Sequence[Case], failures: Sequence[RunFailure] = (), *, strict: bool = False, slow_machine: bool = False
 ) -> Decision:
     """Decide a run."""
-    rules = [_rule(case, strict, slow_machine) for case in cases]
+    rules = _with_tests_excused(cases, [_rule(case, strict, slow_machine) for case in cases])
     too_slow = Rule.MACHINE_TOO_SLOW in rules
     nothing_judged = all(case.own_test or case.verdict in ("not run", "not timed") for case in cases)
     if nothing_judged and not too_slow:
@@ -104,6 +108,18 @@ def _rule(case: Case, strict: bool, slow_machine: bool) -> Rule:
         Rule.NOT_KEPT: True,
     }
     return next(rule for rule, applies in rules.items() if applies)
+
+
+def _with_tests_excused(cases: Sequence[Case], rules: list[Rule]) -> list[Rule]:
+    """Let a test that repeats a promise's verdict fail the run only if such a promise does."""
+    ruled = list(zip(cases, rules, strict=True))
+    failing = {(case.experiment, case.verdict) for case, rule in ruled if rule in FAILING and not case.own_test}
+    return [
+        Rule.EXCUSED_WITH_ITS_PROMISE
+        if rule in FAILING and case.follows_promises and (case.experiment, case.verdict) not in failing
+        else rule
+        for case, rule in ruled
+    ]
 
 
 def _exit_code(failing: Sequence[Case], failures: Sequence[RunFailure], too_slow: bool) -> int:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from pathlib import Path
 
 import msgspec
@@ -12,6 +13,8 @@ from chaosblink.judgement.checkers.finding import WORST_FIRST, Judgement
 FILE = "tests.jsonl"
 TESTS = "tests"
 """Stands for the experiment of a test that names none."""
+_FOLLOWS = "follows_promises"
+"""The key of a verdict's `measured` that holds this flag of its `Result`."""
 
 
 class Result(msgspec.Struct, frozen=True):
@@ -22,6 +25,8 @@ class Result(msgspec.Struct, frozen=True):
     message: str = ""
     experiment: str = TESTS
     seconds: float | None = None
+    follows_promises: bool = False
+    """Whether it only repeats that a promise of its experiment was not kept. What excuses that excuses it too."""
 
 
 def record(
@@ -35,6 +40,11 @@ def record(
             file.write(line + b"\n")
     except OSError as error:
         raise text_files.unwritten(run / FILE, error) from None
+
+
+def _store(run: Path, results: Iterable[Result]) -> None:
+    """Replace the results of a run whose tests have ended."""
+    text_files.write_text(run / FILE, msgspec.json.Encoder().encode_lines(results).decode())
 
 
 def read(run: Path) -> list[Result]:

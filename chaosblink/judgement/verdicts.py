@@ -88,7 +88,7 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     verdicts = [_nothing("", "plan", f"{unplanned}: planned rounds may be missing")] if unplanned else []
     for experiment in recorded.experiments:
         verdicts += judge_experiment(recorded, experiment, known)
-    verdicts += [*_conformance(run), *map(_of_test, own_tests.read(run))]
+    verdicts += [*_conformance(run), *(_of_test(test, verdicts) for test in own_tests.read(run))]
     if why := recorded.plan.get(STOPPED):
         stopped = _nothing("", MACHINE_CARRIES, str(why))
         verdicts.append(replace(stopped, sentence="This machine can carry the platform", verdict="not timed"))
@@ -97,9 +97,16 @@ def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | 
     return verdicts
 
 
-def _of_test(test: own_tests.Result) -> Verdict:
+def _of_test(test: own_tests.Result, promised: list[Verdict]) -> Verdict:
     blank, sentence = _nothing(test.experiment, test.name, test.message), f"{test.name} passes"
-    return replace(blank, sentence=sentence, component=own_tests.TESTS, verdict=test.result, seconds=test.seconds)
+    made = replace(blank, sentence=sentence, component=own_tests.TESTS, verdict=test.result, seconds=test.seconds)
+    if not test.follows_promises:
+        return made
+    words = {each.verdict for each in promised if each.experiment == test.experiment}
+    for word in (test.result, "unknown"):  # a test also fails if its promise lacks evidence
+        if word in words:
+            return replace(made, verdict=word, measured=made.measured | {own_tests._FOLLOWS: True})
+    return replace(made, verdict="not run")
 
 
 def _conformance(run: Path) -> list[Verdict]:

@@ -19,6 +19,7 @@ from chaosblink.report.verdict_view import (
     ORDER,
     UNKNOWN,
     Row,
+    _follows_promises,
     amount,
     sentence,
     word_of,
@@ -78,7 +79,8 @@ def _broken(verdicts: Iterable[Row], about_data: Collection[str] = ()) -> list[B
             lost_data=word_of(verdict) == FAIL and verdict.get("promise") in about_data,
         )
         for verdict in verdicts
-        if word_of(verdict) in (FAIL, UNKNOWN, NOT_TIMED) and not _is_skipped_test(verdict)
+        if word_of(verdict) in (FAIL, UNKNOWN, NOT_TIMED)
+        and not (_is_skipped_test(verdict) or _follows_promises(verdict))
     ]
     return sorted(found, key=_urgency)
 

@@ -25,6 +25,7 @@ from chaosblink.report.verdict_view import (
     NOT_TIMED,
     UNKNOWN,
     Row,
+    _follows_promises,
     amount,
     read_rows,
     word_of,
@@ -73,6 +74,8 @@ class Facts:
                 too_small=bool((row["measured"] or {}).get("too_small")),
                 essential=row["promise"] == MACHINE_CARRIES or self.checkers.get(row["promise"]) in essential,
                 own_test=row["component"] == TESTS,
+                experiment=row["experiment"],
+                follows_promises=_follows_promises(row),
             )
             for row in self.verdicts
         ]
@@ -156,7 +159,7 @@ def may_be_known(row: Row, checkers: Mapping[str, str]) -> bool:
     """Return whether an entry may cover a row. None covers a fault that did not happen, or data that was not read."""
     name = checkers.get(row["promise"])
     if word_of(row) == FAIL:
-        return name not in of_kind(Kind.PROOF)
+        return name not in of_kind(Kind.PROOF) and not _follows_promises(row)
     return name is not None and name not in of_kind(Kind.PROOF, Kind.LOSS)
 
 

@@ -25,7 +25,7 @@ class Scope:
 
     vanished: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    """One for each rule that already failed before the faults."""
+    """One for each rule that fails, and was not seen to hold before the faults."""
     limits: list[str] = field(default_factory=list)
     """The experiments that were left out, whose writes were timed, and the amount of data."""
     rules: list[str] = field(default_factory=list)
@@ -86,12 +86,15 @@ def _total(reading: Reading, kind: str) -> Size | None:
 
 
 def _warnings(every: Sequence[Readiness]) -> list[str]:
-    """Word each rule that failed before a fault, unless a fault of this run had broken it."""
+    """Word each rule that failed, unless a fault of this run is known to have broken it."""
     broken = {rule.rule for each in every for rule in each.broken()}
     found: dict[str, str] = {}
     for each in every:
         later = {rule.rule: rule for rule in each.after.rules if rule.status == FAIL}
-        for rule in (rule for rule in each.before.rules if rule.status == FAIL and rule.rule not in broken):
+        settled = [rule for rule in later.values() if rule.component not in each.unsettled]
+        for rule in (
+            rule for rule in (*each.before.rules, *settled) if rule.status == FAIL and rule.rule not in broken
+        ):
             now = later.get(rule.rule, rule)
             since = f" Afterwards: {now.why}." if {*rule.present} - {*now.present} else ""
             found.setdefault(rule.rule, f"Warning: {rule.line()} (rule {rule.rule}).{since}")

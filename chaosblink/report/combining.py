@@ -88,8 +88,8 @@ def write(shards: Sequence[Shard], absent: Sequence[str], folder: Path) -> None:
         _dump(folder / promises.ASKED, {"source": source, "promises": [*map(asdict, asked)]})
     _dump(folder / PLAN, _plan(shards, [name for name in absent if name != SUITES]))
     _dump(folder / RUN, _facts(shards))
-    for test in (test for shard in shards for test in own_tests.read(shard.run.folder)):
-        own_tests.record(folder, test.name, test.result, test.message, test.experiment, test.seconds)
+    if tests := [test for shard in shards for test in own_tests.read(shard.run.folder)]:
+        own_tests._store(folder, tests)
     _join_circumstances(shards, folder)
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from chaosblink.judgement import _outcome_rules
 from chaosblink.judgement._outcome_rules import FAILING, Decision, Rule
 from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.unbegun import EVERY_ROUND
 from chaosblink.report import _outcome_facts, _suggestions
 from chaosblink.report._outcome_facts import AMISS, Facts, listing
@@ -20,12 +21,14 @@ from chaosblink.report._outcome_facts import key as key
 from chaosblink.report.circumstances import Failure
 from chaosblink.report.known import Known, _counts_clients, _harm
 from chaosblink.report.verdict_view import (
+    FAIL,
     NOT_RUN,
     NOT_TIMED,
     PASS,
     UNKNOWN,
     WORDS,
     Row,
+    _is_conformance,
     counted,
     word_of,
 )
@@ -33,9 +36,12 @@ from chaosblink.signoff.signature import Waiver
 
 BROKEN, NOT_POSSIBLE, INTERRUPTED = _outcome_rules.BROKEN, _outcome_rules.NOT_POSSIBLE, _outcome_rules.INTERRUPTED
 JUDGED = "run-is-judged"
+_KINDS = ("promises", "conformance tests", "failover tests")
+"""What the headline counts separately."""
 _EXCUSES = {
     Rule.LATE_TIME_ACCEPTED: "--slow-machine ignores it",
     Rule.PASSED_AGAIN: "--confirm ran it again, and the second run passed",
+    Rule.EXCUSED_WITH_ITS_PROMISE: "Its promise is excused",
 }
 
 
@@ -92,9 +98,26 @@ def headline(rows: list[Row], too_slow: bool = False) -> str:
 
 def tally(verdicts: list[Row], left_out: Collection[str] = ()) -> str:
     """Count the verdicts in words. The experiments in `left_out` are counted as faults, not by their promises."""
-    found = Counter(map(word_of, verdicts))
-    if found[NOT_RUN] + found[NOT_TIMED] == len(verdicts):
+    if all(word_of(each) in (NOT_RUN, NOT_TIMED) for each in verdicts):
         return "nothing was judged"
+    promised, conformance, failover = ([each for each in verdicts if _kind(each) == kind] for kind in _KINDS)
+    parts = [_tally_promises(promised, left_out)] if promised else []
+    return "; ".join([*parts, *(_tally_tests(tests) for tests in (conformance, failover) if tests)])
+
+
+def _kind(row: Row) -> str:
+    promise, conformance, failover = _KINDS
+    return conformance if _is_conformance(row) else failover if row.get("component") == TESTS else promise
+
+
+def _tally_tests(tests: list[Row]) -> str:
+    found, words = Counter(map(word_of, tests)), WORDS | {FAIL: "failed"}
+    others = [f"{found[word]} {words[word]}" for word in (*AMISS, NOT_RUN) if found[word]]
+    return ", ".join([f"{found[PASS]} of {len(tests) - found[NOT_RUN]} {_kind(tests[0])} passed", *others])
+
+
+def _tally_promises(verdicts: list[Row], left_out: Collection[str]) -> str:
+    found = Counter(map(word_of, verdicts))
     others = [f"{found[word]} {WORDS[word]}" for word in AMISS if found[word]]
     untested = sum(word_of(each) == NOT_RUN and each.get("experiment") not in left_out for each in verdicts)
     tallies = {"fault": len(left_out), "promise": untested}

@@ -16,7 +16,17 @@ from chaosblink.judgement.verdicts import write_verdicts
 from chaosblink.report.outcome import JUDGED, Outcome, decide
 from chaosblink.report.outcome import key as _key
 from chaosblink.report.publish import mirror, render
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, UNKNOWN, Row, read_rows, word_of
+from chaosblink.report.verdict_view import (
+    FAIL,
+    NOT_RUN,
+    NOT_TIMED,
+    PASS,
+    UNKNOWN,
+    Row,
+    _follows_promises,
+    read_rows,
+    word_of,
+)
 from chaosblink.signoff import signature
 from chaosblink.signoff.files import SIGNATURE, SPECIAL, STATEMENT, digest, digests, digests_with_lf, is_litter
 from chaosblink.signoff.signature import Decision, Scope, Statement
@@ -132,7 +142,8 @@ def _check_waivers(decision: Decision, rows: list[Row]) -> None:
         return
     if f"/{JUDGED}" in words or {*words.values()} <= {NOT_RUN, NOT_TIMED}:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
-    amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED)]
+    repeated = {_key(row) for row in rows if _follows_promises(row)}
+    amiss = [key for key, word in words.items() if word in (FAIL, UNKNOWN, NOT_TIMED) and key not in repeated]
     if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
         named = names([key.lstrip("/") for key in left])
         if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):

@@ -15,6 +15,7 @@ from chaosblink.components import KNOWN, Server
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
 from chaosblink.judgement.checkers.durability import WEAKER
+from chaosblink.judgement.own_tests import _FOLLOWS
 from chaosblink.judgement.verdicts import read_verdicts, write_verdicts
 from chaosblink.locations import EXPERIMENTS
 from chaosblink.report.canvas import is_number
@@ -77,6 +78,11 @@ def word_of(verdict: Row) -> str:
 def _is_conformance(verdict: Row) -> bool:
     """Return whether a verdict is that of a conformance test. A user's experiment of that name has rounds."""
     return verdict.get("experiment") == "conformance" and "round.json" not in str(verdict.get("evidence"))
+
+
+def _follows_promises(verdict: Row) -> bool:
+    """Return whether a verdict is that of a test which only repeats that a promise was not kept."""
+    return bool((verdict.get("measured") or {}).get(_FOLLOWS))
 
 
 def counts(verdicts: list[Row]) -> list[tuple[str, int]]:

@@ -16,6 +16,7 @@ def test_both_nodes_are_back_in_time(kill: Result) -> None:
 
 def test_no_write_and_no_session_is_lost(kill: Result) -> None:
     assert kill.lost_writes == []
+    kill.keeps("bystanders-lose-nothing")
     kill.keeps("sessions-last")
 
 

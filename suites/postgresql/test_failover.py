@@ -12,10 +12,12 @@ def kill(chaos: Chaos) -> Result:
 
 def test_writes_are_back_in_time(kill: Result) -> None:
     assert kill.outage_s <= kill.promised_s("postgresql-writes-back")
+    kill.keeps("postgresql-writes-back")
 
 
 def test_no_acknowledged_commit_is_lost(kill: Result) -> None:
     assert kill.lost_writes == []
+    kill.keeps("nothing-acknowledged-is-lost")
 
 
 def test_logins_are_back_in_time(kill: Result) -> None:

@@ -12,10 +12,12 @@ def kill(chaos: Chaos) -> Result:
 
 def test_writes_are_back_in_time(kill: Result) -> None:
     assert kill.outage_s <= kill.promised_s("redis-writes-back")
+    kill.keeps("redis-writes-back")
 
 
 def test_no_confirmed_write_is_lost(kill: Result) -> None:
     assert kill.lost_writes == []
+    kill.keeps("nothing-acknowledged-is-lost")
 
 
 def test_no_login_fails(kill: Result) -> None:

@@ -10,6 +10,7 @@ KEPT, BROKEN, UNKNOWN, NOT_RUN = Case("pass"), Case("fail"), Case("unknown"), Ca
 LATE, NOT_TIMED = Case("fail", only_late=True), Case("not timed", only_late=True)
 TOO_SMALL, NEVER_BACK = replace(NOT_TIMED, too_small=True), Case("not timed", too_small=True)
 DATA_UNREAD = Case("not timed", essential=True)
+ITS_TEST = Case("fail", own_test=True, follows_promises=True)
 WORSE, NO_BASELINE = RunFailure("fail"), RunFailure(code=2)
 CRASHED, INTERRUPTED = RunFailure(code=2, ended_run=True), RunFailure(code=130)
 PLAIN, STRICT, SLOW = {}, {"strict": True}, {"slow_machine": True}
@@ -56,6 +57,8 @@ MANUAL = {
     "a ceiling overrides --slow-machine": ([above_ceiling(LATE)], SLOW, 1, "BROKEN"),
     "a ceiling holds on a slow machine": ([KEPT, above_ceiling(NOT_TIMED)], PLAIN, 1, "INCONCLUSIVE"),
     "a ceiling holds on a small machine": ([KEPT, above_ceiling(TOO_SMALL)], SLOW, 2, "INCONCLUSIVE"),
+    "a failover test fails with its promise": ([BROKEN, ITS_TEST], PLAIN, 1, "BROKEN"),
+    "a failover test is excused with its promise": ([known(BROKEN), ITS_TEST], PLAIN, 0, "BROKEN"),
     # The run itself
     "no comparison was possible": ([KEPT, NO_BASELINE], PLAIN, 2, "UNKNOWN"),
     "a broken promise matters more than that": ([BROKEN, NO_BASELINE], PLAIN, 1, "BROKEN"),

@@ -68,6 +68,9 @@ CASES = {
     "fails again": Case(1, "BROKEN", "", LATE, CONFIRM, second=LATE),
     "passes again, own test": Case(1, "BROKEN", "not our criterion", LATE, CONFIRM, "test fails"),
     "own test": Case(1, "BROKEN", "not our criterion", then="test fails"),
+    "failover test": Case(1, "BROKEN", "1 of 2 failover tests passed, 1 failed", LATE, then="test follows"),
+    "failover test, known": Case(0, "BROKEN", "promise is excused", LOST, listed(DATA), "test follows", signs=True),
+    "failover test, no evidence": Case(1, "UNKNOWN", "", {TIME: "unknown"}, then="test follows"),
     "own suite": Case(1, "UNKNOWN", "exit code 4", then="suite fails"),
     "interrupted": Case(130, "UNKNOWN", "it was interrupted", then="interrupt"),
     "error": Case(2, "UNKNOWN", "ended with an error", then="error"),
@@ -133,6 +136,8 @@ def ran(tmp_path, monkeypatch, key):
             if case.then == "test fails" and session.folder.name == name:
                 own_tests.record(session.folder, TEST, "fail", "not our criterion", OTHER)
                 return 1
+            if case.then == "test follows":
+                own_tests._store(session.folder, [own_tests.Result(TEST, "fail", "", KILL, follows_promises=True)])
             own_tests.record(session.folder, "test_more", "pass")
             return {"suite fails": 4, "interrupt": 130}.get(case.then, 0)
 

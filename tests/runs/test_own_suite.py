@@ -54,10 +54,8 @@ sys.exit(suites.try_own(SimpleNamespace(folder=Path("run"), experiments=["vault-
 
 
 @pytest.mark.changes_checkout
-@pytest.mark.parametrize(("verdict", "code", "ours"), [("pass", 0, 3), ("fail", 1, 0), ("not timed", 0, 2)])
-def test_it_is_judged_whatever_settings_the_current_folder_has(
-    verdict: str, code: int, ours: int, tmp_path: Path
-) -> None:
+@pytest.mark.parametrize(("verdict", "code"), [("pass", 0), ("fail", 1), ("not timed", 0)])
+def test_it_is_judged_whatever_settings_the_current_folder_has(verdict: str, code: int, tmp_path: Path) -> None:
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --no-such-option\n")
     run = synthetic_run.build(tmp_path / "run", ["vault-leader-kill"], rounds=1)
     with tempfile.TemporaryDirectory(dir=SUITES, prefix="own-") as folder:
@@ -69,8 +67,8 @@ def test_it_is_judged_whatever_settings_the_current_folder_has(
     assert "1 deselected" in done.stdout
     stored = own_tests.read(run)
     assert {each.experiment for each in stored} == {"vault-leader-kill"}
-    skipped = [verdict] if verdict == "not timed" else []
-    assert [each.result for each in stored if "test_failover" in each.name] == skipped + ["pass"] * ours
+    assert [each.result for each in stored if "test_failover" in each.name] == [verdict, "pass", "pass"]
+    assert sum(each.follows_promises for each in stored) == (verdict == "fail")
     assert [each.result for each in stored if "test_own" in each.name] == [verdict.replace("timed", "run")]
 
 

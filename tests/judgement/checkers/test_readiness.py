@@ -97,6 +97,10 @@ def test_the_report_says_what_it_looked_at():
     assert "`paths`" not in str(_scope.of(run, [a_round(before, after, "http-orders/read")]))
 
 
+def test_a_failure_that_could_not_be_checked_before_is_a_warning():
+    assert _scope.of(Run(Path()), [a_round(reading(NOT_CHECKED), reading(FAIL))]).warnings
+
+
 def test_a_rule_that_the_first_round_broke_is_no_warning_in_the_second():
     both = [a_round(reading(PASS), reading(FAIL)), a_round(reading(FAIL), reading(FAIL))]
     assert _scope.of(Run(Path()), both).warnings == []

@@ -76,6 +76,7 @@ def test_the_only_report_has_every_result(words, tmp_path, environment, eviction
     assert (done.exit_code, done.stdout.splitlines()[-1]) == (code, f"report: {folder / 'index.html'}")
     found = {each.promise: each.verdict for each in read_verdicts(folder)}
     assert (found["vault-writes-back"], found["conformance"], found.get("procedures")) == ("pass", "pass", evictions)
+    assert f"promises kept; 1 of {1 + code} conformance tests passed" in " ".join(done.stdout.split())
     assert "Test of conformance" in (folder / "index.html").read_text()
 
 

@@ -9,10 +9,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from blinkchamber.locations import SUITES
 from chaosblink.environment import DESCRIPTION
+from chaosblink.judgement import own_tests
 from chaosblink.locations import ROOT
 from chaosblink.platforms import TARGET
 from chaosblink.pytest_plugin import UNDER_WAY
@@ -79,16 +81,31 @@ def try_own(session: object) -> int:
     if not files:
         return 0
     code = try_files(files, ["-n", "0", "-q", "-rN", "--tb=line", "--no-header", "--disable-warnings"], session=session)
+    _tie_to_promises(session)
     return 0 if code == pytest.ExitCode.NO_TESTS_COLLECTED else code
 
 
 def _failovers(session: Any) -> list[Path]:
-    """Return our tests of the run's experiments, unless the servers are not BlinkChamber.
-
-    They assert promises, so they are left out where one is broken: a known failure would have to be listed twice.
-    """
+    """Return our tests of the run's experiments, unless the servers are not BlinkChamber."""
     if os.environ.get(DESCRIPTION) or os.environ.get(TARGET, "local") not in ("local", "kind", "kubernetes"):
         return []
-    judged = {file: session.recording(name).verdicts for file, name in _FAILOVER.items() if name in session.experiments}
-    words = {file: {each.verdict for each in verdicts} for file, verdicts in judged.items()}
-    return [ROOT / file for file, found in words.items() if "pass" in found and not found & {"fail", "unknown"}]
+    return [ROOT / file for file, name in _FAILOVER.items() if _words(session, name) & {"pass", "fail"}]
+
+
+def _tie_to_promises(session: Any) -> None:
+    """Mark our tests that repeat a broken promise, so that a known failure need not be listed twice."""
+    files = [file for file, name in _FAILOVER.items() if _words(session, name) & {"fail", "unknown"}]
+    results = own_tests.read(session.folder)
+    tied = [each for each in results if each.name.partition("::")[0] in files and each.result != "pass"]
+    if tied:
+        marked = (msgspec.structs.replace(each, follows_promises=each in tied) for each in results)
+        own_tests._store(session.folder, marked)
+
+
+def _words(session: Any, experiment: str) -> set[str]:
+    """Return the verdicts on an experiment's promises; none if the run lacks it."""
+    return (
+        {each.verdict for each in session.recording(experiment).verdicts}
+        if experiment in session.experiments
+        else set()
+    )
