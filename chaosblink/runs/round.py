@@ -323,7 +323,7 @@ class RoundUnderWay:
         self._extras.record(self._experiment.name, self._experiment.component, now, since)
         write_lines(self._folder / "final_reads.jsonl", reads := read_all(now))
         written = read_operations(self._folder / "history.jsonl") + read_operations(self._folder / PATIENT)
-        stock, stock_reads = self._streams.read_stock_writes()
+        stock, stock_reads = self._streams.read_stock_writes(reads)
         write_lines(self._folder / STOCK_READS, stock_reads)
         began = min((op.start for op in written), default=0)
         stock = [op for op in stock if op.start > began]

@@ -22,7 +22,7 @@ from chaosblink.clients import locust, stores, workload
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
-from chaosblink.components import store_for
+from chaosblink.components import KNOWN, store_for
 from chaosblink.environment import DESCRIPTION
 from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, Tail, read_operations
 from chaosblink.judgement.checkers.finding import names
@@ -184,12 +184,18 @@ class Streams:
         self._recovered = self.watch if normal else None
         self.count_from_here()
 
-    def read_stock_writes(self) -> tuple[list[Operation], list[FinalRead]]:
-        """Return the stock clients' writes that can be looked for, and what each server holds."""
+    def read_stock_writes(self, earlier: Iterable[FinalRead] = ()) -> tuple[list[Operation], list[FinalRead]]:
+        """Return the stock clients' writes that can be looked for, and what each server holds.
+
+        A follower whose `earlier` read is incomplete stays so, and is not waited for again.
+        """
         assert self.told is not None
         every = [stores.of(self.told, name) for name in stores.written_to(self.told)]
         paths = [PathSpec(f"{store.name}/applications", 0, 0) for store in every if store.finds_stock_writes]
-        began, now = time.monotonic_ns(), replace(self.told, paths=paths, instances=self._target.instances())
+        failed = {(read.store.partition("-")[0], read.instance): read.role for read in earlier if not read.complete}
+        behind = {(kind, name) for (kind, name), role in failed.items() if _follows(kind, role)}
+        servers = [one for one in self._target.instances() if (one.component, one.name) not in behind]
+        began, now = time.monotonic_ns(), replace(self.told, paths=paths, instances=servers)
         reads = [replace(read, at=began) for read in read_all(now)]
         return looked_for(read_operations(self._folder / APPLICATIONS), reads), reads
 
@@ -304,3 +310,7 @@ def _text(line: dict[str, Any]) -> str:
 
 def _lines(path: Path) -> Iterator[dict[str, Any]]:
     return Tail(path, from_start=True).new_lines()
+
+
+def _follows(kind: str, role: str) -> bool:
+    return bool(role) and kind in KNOWN and KNOWN[kind].leading not in ("", role)
