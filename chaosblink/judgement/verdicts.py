@@ -11,7 +11,7 @@ from statistics import median
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink.judgement import _harm, _unwell, not_timed, own_making, own_tests, slowness, unbegun
+from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making, own_tests, slowness, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import shortfall, states_its_rate
@@ -177,6 +177,8 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")
     finding, judge = check(recorded), checker(promise.checker)
+    if unseen := _out_of_sight.reconsidered(recorded, promise, finding):
+        return unseen
     if refused := own_making.refusal(recorded, finding, check):
         return refused
     if finding.verdict == "fail" and judge.TIMING and judge.kind is not Kind.COMPARISON:

@@ -49,6 +49,10 @@ def promises(spec: Spec, description: Description, copies: dict[str, int]) -> li
     if logins_of(spec).offered:
         promise = _outages("logins", "Logins", "each_outage", bounds.back_within, paths=[LOGIN_PATH])
         found.append(replace(promise, component=logins_of(spec).component))
+    if ms := 1000 * description.settings(SERVERS, NAME).total_outage:
+        sentence = "All interruptions together last at most {bound}"
+        total = _promise("total-outage-during-maintenance", sentence, "total_outage", ms, "ms")
+        found.append(replace(total, reason="total_outage"))
     sentence = "Every server is back in service within {bound} after the maintenance"
     whole = _promise("redundant-again", sentence, "redundancy", 1000 * bounds.redundant_within, "ms", since="heal")
     found.append(replace(whole, reason="The longest redundant_within"))

@@ -18,19 +18,21 @@ from chaosblink.clients import stores, workload
 from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.history import MAINTENANCE, Tail
 from chaosblink.injection.journal import TO_USER, mark
-from chaosblink.instances import Instance, PlatformError, one_line
+from chaosblink.instances import Instance, PlatformError, Services, one_line
 from chaosblink.judgement.checkers._maintenance import OUTPUT, changes
-from chaosblink.maintenance import mailbox, output
+from chaosblink.maintenance import _sight, mailbox, output
 from chaosblink.platforms import Target, in_cluster, logs, open_target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
-from chaosblink.waiting import repeated, until
+from chaosblink.waiting import Timeout, repeated, until
 
 BEGINS_WITHIN_S = 300
 """Seconds for the first message to arrive. The maintenance may begin by restarting a cluster's API."""
 RELOCATE_EVERY_S = 1.0
 """Seconds between two looks at the containers, because a new one may have another address."""
+_LOOK_EVERY_S = 3.0
+"""Seconds between two looks for stores that are out of our sight, while some server is not back."""
 SHOWN = 300
 """Characters of a line that the timeline keeps."""
 
@@ -43,25 +45,49 @@ def watch(longest_s: float, redundant_within: float) -> None:
             raise PlatformError("no maintenance is waiting for this round: use `chaosblink watch`")
         folder.mkdir(mode=0o700, exist_ok=True)
         mark(MAINTENANCE, {"before": (before := _servers(target))})
-        listener = _Listener(folder, _secrets(target))
+        listener = _Listener(folder, _secrets(target), target.services() if isinstance(target, FileTarget) else {})
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS}/*", "victims": []}
     for event in ("injecting", "bitten"):
         mark("fault", fault | {"event": event}, listener.since)
     with repeated(partial(_relocate, target), RELOCATE_EVERY_S, PlatformError, ends_within=10):
         listener.listen(longest_s)
         mark("fault", fault | {"event": "reverted"})
-        with suppress(ActivityFailed):  # the timeline has the answer, and a promise judges it
-            probes.becomes_redundant(SERVERS, redundant_within)
+        with suppress(ActivityFailed, Timeout):  # the timeline has the answer, and a promise judges it
+            _until_redundant(target, redundant_within)
     with failing():
         mark(MAINTENANCE, {"after": (after := _servers(target))})
     victims = list(dict.fromkeys(key.partition("/")[2] for key in changes(before, after)))
     mark("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
 
 
+def _until_redundant(target: Target, within: float) -> None:
+    """Wait until every server is in service, except those of a store that is out of our sight."""
+    if not isinstance(target, FileTarget):
+        probes.becomes_redundant(SERVERS, within)
+        return
+    unseen: list[str] = []
+
+    def look() -> None:
+        unseen[:] = _sight.look(target)
+
+    def redundant() -> bool:
+        if not unseen:
+            probes.becomes_redundant(SERVERS, _LOOK_EVERY_S)
+            return True
+        others = [components.of(target, name) for name in target.parts if components.store_for(name) not in unseen]
+        why = "; ".join(line for each in others for line in each.troubles())
+        mark("redundant", {"component": SERVERS, "redundant": not why, "why": why or "those in sight are in service"})
+        return not why
+
+    with repeated(look, _LOOK_EVERY_S):
+        until(redundant, within, "every server is back", every=0.2)
+
+
 class _Listener:
     """Copies the mailbox's messages to the timeline."""
 
-    def __init__(self, folder: Path, secrets: list[str]) -> None:
+    def __init__(self, folder: Path, secrets: list[str], services: Services) -> None:
+        self._services = services
         self._folder, self._secrets, self._messages = folder, secrets, Tail(folder / mailbox.MESSAGES)
         self._offset: int | None = None
         """What turns the sender's clock into ours; None before its first message."""
@@ -97,6 +123,8 @@ class _Listener:
 
     def _read(self) -> None:
         messages = list(self._messages.new_lines())
+        if messages:  # the command may have replaced a secret
+            self._secrets = [*{*self._secrets, *logs.secrets_of(self._services)}]
         keys = [next(key for key in ("begins", "line", "ends") if key in each) for each in messages]
         texts = output.cleaned([each[key] for each, key in zip(messages, keys, strict=True)], self._secrets)
         for message, key, text in zip(messages, keys, texts, strict=True):

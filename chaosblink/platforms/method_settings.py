@@ -45,6 +45,8 @@ class Settings:
     """Further probes of the steady state, for experiments that need a cluster."""
     configuration: Mapping[str, Any] = field(default_factory=dict)
     """Other values for the `configuration` of a method."""
+    total_outage: int = 0
+    """The limit on the sum of a watched maintenance's interruptions; 0 for none."""
 
 
 def _seconds(value: Any) -> int:
@@ -61,7 +63,7 @@ def _components(names: Any) -> tuple[str, ...]:
     return tuple(names)
 
 
-TIMES, SWITCHES = (*BOUNDS, "hold_for", "ttl"), ("restarts_at_once", "redis_wait")
+TIMES, SWITCHES = (*BOUNDS, "hold_for", "ttl", "total_outage"), ("restarts_at_once", "redis_wait")
 READERS: dict[str, Callable[[Any], Any]] = {
     **dict.fromkeys(TIMES, _seconds),
     **dict.fromkeys(SWITCHES, scalars.switch),

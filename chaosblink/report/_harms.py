@@ -27,6 +27,7 @@ SERVICE = {
     "served_without": "there was no service without {victims}",
     **dict.fromkeys(("outage", "after_heal", "each_outage"), "{clients} {down}"),
     **dict.fromkeys(("applications", "each_stock_outage"), "client libraries{libraries} {down}"),
+    "total_outage": "the interruptions added up to more than allowed",
     "logins": "logins failed, although none may",
     "recovers_unaided": "service did not recover by itself",
     "normal_service": "service stayed worse than before the fault",

@@ -10,12 +10,12 @@ from math import inf
 from typing import Any, NamedTuple
 
 from chaosblink.history import MAINTENANCE, OWN_PATH, Event, Operation, store_of
-from chaosblink.judgement.checkers._maintenance import OUTPUT, changes, facts
+from chaosblink.judgement.checkers._maintenance import OUTPUT, changes, facts, interruptions, measuring
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.leaders import peers
-from chaosblink.judgement.checkers.outage import commonest_errors, outage_of
+from chaosblink.judgement.checkers.outage import commonest_errors
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, joined
 from chaosblink.report.verdict_view import class_of, counted
@@ -60,8 +60,15 @@ def watched(recorded: Round) -> Watched | None:
         for key in sorted({**before, **(after or {})})
     ]
     parts = [_changed(servers) if after else "The servers were not compared afterwards."]
+    if unseen := [each["why"] for each in recorded.settings.get("unseen", {}).values()]:
+        parts = [*(f"{why[0].upper()}{why[1:]}." for why in unseen), *(parts if changed else ())]
     parts += [f"The leader changed {'once' if len(leaders) == 1 else f'{len(leaders)} times'}."] if leaders else []
-    return Watched(found.get("begins", ""), " ".join([*parts, *_longest(entries)]), [*_shortened(entries)], servers)
+    return Watched(
+        found.get("begins", ""),
+        " ".join([*parts, *_longest(entries), *_total(recorded)]),
+        [*_shortened(entries)],
+        servers,
+    )
 
 
 def _runs(server: dict[str, Any] | None) -> str:
@@ -82,6 +89,12 @@ def _longest(entries: list[Entry]) -> Iterator[str]:
         yield f"The longest interruption began at {worst.seconds:.1f} s{step}."
 
 
+def _total(recorded: Round) -> Iterator[str]:
+    if spans := interruptions(measuring(recorded), recorded.hit_at):
+        total_s = sum(end - start for start, end in spans) / 1e9
+        yield f"In all, {counted(len(spans), 'interruption')} took {total_s:.1f} s."
+
+
 def _seconds(recorded: Round, at: int) -> float:
     return (at - recorded.hit_at) / 1e9
 
@@ -100,12 +113,8 @@ def _output(recorded: Round) -> Iterator[Entry]:
 
 def _interruptions(recorded: Round) -> Iterator[Entry]:
     """Yield one entry for each time in which any prober of a store, a path or the logins was without service."""
-    stock = {op.path for op in recorded.applications}
-    clients = [client for path, client in sorted(recorded.clients.items()) if path not in stock]
-    for store, same in groupby(clients, key=lambda client: store_of(client.path)):
-        group, t0 = list(same), recorded.hit_at
-        away = (span for client in group for span in outage_of(client, t0).spans)
-        spans = joined((t0 + int(start * 1e6), t0 + int(end * 1e6)) for start, end in away)
+    for store, same in groupby(measuring(recorded), key=lambda client: store_of(client.path)):
+        spans = interruptions(group := list(same), recorded.hit_at)
         bad: list[list[Operation]] = [[] for _ in spans]
         for op in (op for client in group for op in client.operations if op.outcome != "ok"):
             if later := bisect_right(spans, (op.start + 100_000, inf)):  # the spans are rounded to 0.1 ms

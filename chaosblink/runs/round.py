@@ -42,12 +42,14 @@ from chaosblink.injection.journal import GO, TO_USER, awaited
 from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers._unseen import without_bypasses
 from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
 from chaosblink.judgement.checkers.round_facts import PathFacts, RoundFacts
 from chaosblink.judgement.checkers.stock_writes import merged
 from chaosblink.judgement.checkers.windows import FEWEST
+from chaosblink.maintenance import _sight, definition
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
 from chaosblink.runs import _readiness, evidence, false_start, ledger, scratch, storm_plan, wholeness
@@ -172,7 +174,9 @@ class RoundUnderWay:
                 before = _readiness.before_fault(self._target, stores.written_to(self.told), self._run, self._progress)
                 self._prepare(writers, toolkit, weakened)
                 fault = self._inject(toolkit)
+            self._look()
             self._wait(fault)
+            self._look()  # a name may move some time after the command has ended
         self._read(began.timestamp(), log_ends)
         write_round(self._run, self._planned, self._experiment, self._facts | self._outcome(fault["bitten"]))
         _readiness.record(self._target, before, self._folder, self._progress)
@@ -213,6 +217,18 @@ class RoundUnderWay:
             self._mark("mark", text=f"the experiment was not over within {within:g} s and was ended")
         toolkit.stop(ENDED_WITHIN)
         return self._fault()
+
+    def _look(self) -> None:
+        """After a maintenance, note the stores that are out of our sight, so that nothing waits for them."""
+        if self._experiment.name != definition.NAME:
+            return
+        known, unseen = self._facts.get("unseen", {}), _sight.look(self._target)
+        unseen = {name: each for name, each in known.items() if "moved_to" in each} | unseen  # a look may time out
+        for name in (name for name in unseen if unseen[name] != known.get(name)):
+            self._progress(f"warning: {unseen[name]['why']}")
+            self._mark("redundant", component=name, redundant=False, why=unseen[name]["why"])
+        self._facts["unseen"] = unseen
+        self._streams.watch._locked_out = [name for name, each in unseen.items() if "errors" in each]
 
     def _wait(self, fault: dict[str, int]) -> None:
         """Wait until every client is served as before the fault."""
@@ -317,13 +333,18 @@ class RoundUnderWay:
         return at
 
     def _final_reads(self, since: float) -> None:
-        now = replace(self.told, instances=self._target.instances())  # a pod may have been replaced meanwhile
+        unseen = self._facts.get("unseen", {})
+        now = replace(self.told, instances=_sight.to_read(self._target.instances(), unseen))  # a pod may be new
         used, self._facts["logins"] = self._logins.use_sessions()
         write_lines(self._folder / SESSIONS, used)
         self._extras.record(self._experiment.name, self._experiment.component, now, since)
-        write_lines(self._folder / "final_reads.jsonl", reads := read_all(now))
+        reads = read_all(now)
         written = read_operations(self._folder / "history.jsonl") + read_operations(self._folder / PATIENT)
-        stock, stock_reads = self._streams.read_stock_writes(reads)
+        if unseen:
+            written = without_bypasses(written, unseen, t0 := self._fault()["bitten"])
+            reads = [_sight.doubted(read, unseen, [op for op in written if op.end < t0]) for read in reads]
+        write_lines(self._folder / "final_reads.jsonl", reads)
+        stock, stock_reads = self._streams.read_stock_writes(reads, now.instances if unseen else None)
         write_lines(self._folder / STOCK_READS, stock_reads)
         began = min((op.start for op in written), default=0)
         stock = [op for op in stock if op.start > began]

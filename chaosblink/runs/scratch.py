@@ -15,8 +15,10 @@ from chaosblink import components
 from chaosblink.clients import stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.instances import PlatformError, one_line
+from chaosblink.instances import Instance, PlatformError, one_line
 from chaosblink.interrupts import undisturbed
+from chaosblink.judgement.checkers.round_facts import _Unseen
+from chaosblink.maintenance import _sight
 from chaosblink.platforms import Target
 from chaosblink.runs import ledger
 from chaosblink.runs.ledger import Note
@@ -52,7 +54,9 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
     finally:
         if streams.told:
             with undisturbed():
-                left = remove(target, [*written, streams.told], within)
+                unseen, specs = _unseen(written), [*written, streams.told]
+                left = _remove_moved(target, specs, unseen)
+                left += remove(target, [], within=0) if unseen else remove(target, specs, within)
                 sessions = logins_of(streams.told).end_remaining()
                 advised = [f"{line}; {NEXT_STEP}" for line in left]
                 advised += [f"{line}; end them at the provider, or let them expire" for line in sessions]
@@ -61,6 +65,30 @@ def removed(target: Target, streams: Streams, progress: Callable[[str], None]) -
             if left and written and (file := Path(written[-1].folder, "round.json")).exists():
                 about = json.loads(file.read_text())
                 file.write_text(json.dumps(about | {"residue": about.get("residue", []) + left}, indent=1))
+
+
+def _unseen(written: list[Spec]) -> dict[str, _Unseen]:
+    """Return the stores that the last round has lost sight of. To wait for their servers would not help."""
+    try:
+        return dict(json.loads(Path(written[-1].folder, "round.json").read_text())["unseen"])
+    except (LookupError, OSError, ValueError):
+        return {}
+
+
+def _remove_moved(target: Target, written: list[Spec], unseen: dict[str, _Unseen]) -> list[str]:
+    """Remove these clients' data where their service has moved to, and return a line for each leftover."""
+    left: dict[str, None] = {}
+    for leader in _sight.to_read([], unseen):
+        servers = components.of(target, leader.component)
+        roles = {servers.role(each) for each in servers.instances()}
+        for note in (note for spec in written for note in ledger.notes_of(target, spec) if note.kind == servers.name):
+            try:
+                _clean_at(target, note, leader)
+                if any(roles) and servers.leading not in roles:  # the listed servers follow the new one
+                    ledger.strike(target, note)
+            except Exception as error:  # client libraries raise their own types
+                left[f"{described(note)} on {leader.name} ({one_line(error)})"] = None
+    return list(left)
 
 
 def _report(run: Path, left: list[str], progress: Callable[[str], None]) -> None:
@@ -116,10 +144,14 @@ def _clean(target: Target, due: list[Note]) -> None:
     if len(leaders) != 1 and not (leaders and servers.all_write):
         raise PlatformError(f"{len(leaders)} servers say that they lead")
     for note in list(due):
-        spec = workload.clients(target, note.run, target.state, [PathSpec(path, 0, 0) for path in note.paths])
-        stores.of(spec, note.store).clean(leaders[0])
+        _clean_at(target, note, leaders[0])
         ledger.strike(target, note)
         due.remove(note)
+
+
+def _clean_at(target: Target, note: Note, leader: Instance) -> None:
+    spec = workload.clients(target, note.run, target.state, [PathSpec(path, 0, 0) for path in note.paths])
+    stores.of(spec, note.store).clean(leader)
 
 
 @contextmanager

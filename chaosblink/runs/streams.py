@@ -29,7 +29,7 @@ from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.judgement.slowness import about_machine
-from chaosblink.platforms import Target
+from chaosblink.platforms import Instance, Target
 from chaosblink.runs import ledger, specs
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.rates import HALF, Rates, of_run
@@ -184,7 +184,9 @@ class Streams:
         self._recovered = self.watch if normal else None
         self.count_from_here()
 
-    def read_stock_writes(self, earlier: Iterable[FinalRead] = ()) -> tuple[list[Operation], list[FinalRead]]:
+    def read_stock_writes(
+        self, earlier: Iterable[FinalRead] = (), servers: list[Instance] | None = None
+    ) -> tuple[list[Operation], list[FinalRead]]:
         """Return the stock clients' writes that can be looked for, and what each server holds.
 
         A follower whose `earlier` read is incomplete stays so, and is not waited for again.
@@ -194,7 +196,7 @@ class Streams:
         paths = [PathSpec(f"{store.name}/applications", 0, 0) for store in every if store.finds_stock_writes]
         failed = {(read.store.partition("-")[0], read.instance): read.role for read in earlier if not read.complete}
         behind = {(kind, name) for (kind, name), role in failed.items() if _follows(kind, role)}
-        servers = [one for one in self._target.instances() if (one.component, one.name) not in behind]
+        servers = [one for one in servers or self._target.instances() if (one.component, one.name) not in behind]
         began, now = time.monotonic_ns(), replace(self.told, paths=paths, instances=servers)
         reads = [replace(read, at=began) for read in read_all(now)]
         return looked_for(read_operations(self._folder / APPLICATIONS), reads), reads

@@ -9,7 +9,7 @@ from itertools import chain, count, takewhile
 from pathlib import Path
 from typing import Any
 
-from chaosblink.history import Operation, Tail
+from chaosblink.history import Operation, Tail, store_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers import relapses, service
 from chaosblink.judgement.checkers.clients import Client, as_operation, gathered
@@ -37,6 +37,8 @@ class Watch:
         self._probes: list[Operation] = []
         self._stock: list[Operation] = []
         self._load: list[Operation] = []
+        self._locked_out: Collection[str] = ()
+        """The components that refuse our clients, which are therefore not waited for."""
         self._numbers = count()
         self._begun, self._since = 0, time.monotonic_ns()
 
@@ -90,7 +92,8 @@ class Watch:
         self._probes = [op for op in chain(self._probes, probes) if op.request or needed(op)]
         self._stock = [*filter(needed, chain(self._stock, stock))]
         self._load = [*filter(needed, chain(self._load, load))]
-        return list(gathered(self._paths, self._probes, self._stock, self._load).values())
+        clients = gathered(self._paths, self._probes, self._stock, self._load).values()
+        return [each for each in clients if store_of(each.path).partition("-")[0] not in self._locked_out]
 
 
 def _without(victims: Collection[str], client: Client) -> Client:

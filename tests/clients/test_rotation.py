@@ -1,7 +1,8 @@
-"""A client whose login is refused reads the secret's file again, and records no failure."""
+"""Clients read a secret's file again when they are refused, and stores notice that their service has moved."""
 
 import asyncio
 import time
+from dataclasses import replace
 
 import pytest
 import redis
@@ -9,10 +10,12 @@ import redis
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.clients.stores.store import _LockedOut
 from chaosblink.components import asking
-from chaosblink.instances import Instance, Service
+from chaosblink.instances import Instance, Service, entrances
 from chaosblink.platforms import _rotation, logs
 from tests.clients.conftest import HERE, PASSWORD
+from tests.hosts.vault_servers import BAO, Vaults
 
 
 def store_with(folder, name, port, url="", **settings):
@@ -64,3 +67,58 @@ def test_the_clients_of_redis_take_the_new_password(redis_server, tmp_path):
             link.client_kill_filter(_type="normal")
 
     survives(store_with(tmp_path, "redis-1", redis_server.port, endpoint="yes"), rotate, ["redis-py"])
+
+
+def listing(store, *servers):
+    return stores.of(replace(store.spec, instances=[*servers]), store.name)
+
+
+def test_a_master_that_only_the_sentinels_know_is_named(redis_server, replica, sentinel, tmp_path):
+    store = store_with(tmp_path, "redis-1", redis_server.port)
+    (tmp_path / "none").touch()
+    store.spec.services["sentinel"] = Service(settings={"master": "set-1"}, files={"password": str(tmp_path / "none")})
+    master, asked = store.servers[0], Instance("s", "sentinel", 0, HERE, sentinel.port, "")
+    for proxy in (HERE, ""):
+        store.spec.services["redis"] = replace(store.service, address=proxy)
+        assert listing(store, master, asked)._unlisted_leader() is None
+        assert (
+            listing(store, replace(master, port=replica.port), asked)._unlisted_leader().name == f"{HERE}:{master.port}"
+        )
+
+
+def test_a_new_primary_is_named_even_without_our_tables(postgresql, administrator, tmp_path):
+    store = store_with(tmp_path, "postgresql", postgresql.port, username="chaos", dbname="chaos", tables="moved_")
+    assert store._unlisted_leader() is None
+    moved = listing(store, replace(store.servers[0], port=1))
+    with pytest.raises(_LockedOut, match=f"moved to {HERE}:{postgresql.port}.*copy the tables"):
+        moved._unlisted_leader()
+    administrator.execute("CREATE TABLE moved_ops AS SELECT 'run' AS run, 'found' AS id")
+    leader = moved._unlisted_leader()
+    assert moved.ids(leader) == ["found"]
+    moved.clean(leader)
+    assert administrator.execute("SELECT to_regclass('moved_ops')").fetchone() == (None,)
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not BAO, reason="needs OpenBao")
+def test_vaults_clients_take_the_new_token_and_name_an_unlisted_leader(tmp_path):
+    async def write(writer):
+        await writer.open()
+        await writer.operate(Attempt("id", 0, time.monotonic_ns(), 30))
+        await writer.close()
+
+    with Vaults(tmp_path).running() as vaults:
+        servers = [Instance(name, "vault", 0, *entrances(at)[0], "") for name, at in vaults.addresses.items()]
+        (copy := tmp_path / "copy").write_text("revoked")
+        _rotation.note_source(str(copy), "file:token", str(tmp_path))
+        service = Service(servers[0].address, servers[0].port, {"mount": "secret", "host": HERE}, {"token": str(copy)})
+        store = stores.of(Spec("run", str(tmp_path), [], servers, services={"vault": service}), "vault")
+        with pytest.raises(_LockedOut, match="our token"):
+            store._unlisted_leader()
+        stock = store.stock_client("hvac")
+        asyncio.run(write(store.writer(PathSpec("vault/persistent", 0, 30_000, connections=1))))
+        assert stock().id
+        assert store._unlisted_leader() is None
+        leader = vaults.ask("v1", "sys/leader").json()["leader_address"].removeprefix("http://")
+        others = [each for each in servers if vaults.addresses[each.name] != leader]
+        assert listing(store, *others)._unlisted_leader().name == leader

@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+import yaml
 
 from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
 from tests.hosts.support import chaosblink, holds, written
@@ -77,3 +78,17 @@ def test_the_guides_block_is_watched(file):
     page = Path(re.findall(r"\S+/index.html", said)[-1]).read_text()
     assert "<samp>restarting r3" in page
     assert "Restarted: redis-r3." in page
+
+
+def test_a_password_that_we_are_not_told_makes_the_run_unknown(file):
+    content = yaml.safe_load(Path(file).read_text()) | {"experiments": {"watched-maintenance": {"total_outage": "10s"}}}
+    Path(file).write_text(yaml.safe_dump(content))
+    rotate = """
+    export REDISCLI_AUTH=$(cat servers/password)
+    for port in $(sed -n 's/^port //p' servers/*/redis.conf); do redis-cli -p $port config set requirepass other; done
+    """
+    done, _, verdicts = watch(file, "sh", "-ec", rotate)
+    assert (done.returncode, verdicts.pop("maintenance-succeeds")) == (1, "pass")
+    assert verdicts["redis-loses-nothing"] == verdicts["total-outage-during-maintenance"] == "unknown"
+    assert "fail" not in verdicts.values()
+    assert "Redis no longer accepts our password" in done.stdout

@@ -6,8 +6,10 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement import verdicts
+from chaosblink.judgement.checkers import _unseen, checker
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.maintenance import _sight, definition
 from chaosblink.report._maintenance import watched
 
 TENTH = 100_000_000
@@ -74,3 +76,48 @@ def test_the_timeline_shows_what_followed_a_line():
     ]
     assert found.servers == [["a", "replaced", "15.1", "15.2"]]
     assert 'changed 2 times. The longest interruption began at 10.0 s, after the line "stop a"' in found.summary
+    assert found.summary.endswith("In all, 2 interruptions took 10.0 s.")
+
+
+@pytest.mark.parametrize(("bound", "verdict"), [(60_000, "fail"), (421_000, "pass")])
+def test_thirty_short_outages_add_up(bound, verdict):
+    leaders = ["a"] * 200 + ([""] * 140 + ["a"] * 40) * 30 + ["a"] * 100
+    writes = [write(*each, path) for each in enumerate(leaders) for path in (PATH, "postgresql/fresh")]
+    paths = {op.path: {"interval_ms": 100} for op in writes}
+    found = checker("total_outage")(replace(recording(), operations=writes, settings={"paths": paths}), bound)
+    assert (found.verdict, found.measured) == (verdict, 420_000)
+
+
+def test_an_outage_without_an_end_has_no_sum():
+    cut = replace(recording(), operations=recording().operations[:420])
+    assert checker("total_outage")(cut, 60_000).verdict == "unknown"
+
+
+MOVED = {"postgresql": {"why": "it has moved to green", "moved_to": {}}}
+LOCKED = {"postgresql": {"why": "it refuses our password", "errors": ["28P01"]}}
+
+
+def judged(recorded, unseen, name, bound, **arguments):
+    promise = replace(definition._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
+    excused = _unseen.locked_out(recorded.operations, unseen)
+    return verdicts._finding(
+        replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {}
+    )
+
+
+@pytest.mark.parametrize(("lost", "verdict"), [((), "pass"), ((199,), "fail"), (range(200), "unknown")])
+def test_the_writes_are_looked_for_where_the_service_has_moved(lost, verdict):
+    made = recording(lost=lost)
+    made.patient = _unseen.without_bypasses([write(500, "old", "postgresql/patient-direct")], MOVED, made.t0)
+    made.final_reads = [_sight.doubted(made.final_reads[0], MOVED, made.operations[:100])]
+    assert judged(made, MOVED, "durability", 0, stores="postgresql", copies={"postgresql": 2}).verdict == verdict
+    assert judged(made, MOVED, "leaders_take_turns", 0, stores="postgresql").why == "it has moved to green"
+
+
+@pytest.mark.parametrize(("bound", "verdict", "why"), [(6000, "unknown", "our password"), (4000, "fail", "5000 ms")])
+def test_a_refused_password_is_no_outage_and_hides_no_earlier_one(bound, verdict, why):
+    refused = [replace(write(tenth, ""), reason="28P01") for tenth in range(600, 900)]
+    made = replace(recording(), operations=recording().operations + refused)
+    found = judged(made, LOCKED, "each_outage", bound, paths=[PATH])
+    assert found.verdict == verdict
+    assert why in found.why

@@ -60,6 +60,10 @@ class Obstacle(Concern):
     """A concern that ends the run before it writes to the store."""
 
 
+class _LockedOut(Exception):
+    """The service answers, but no longer takes our writes. The message says why, and what the user can do."""
+
+
 class Reader:
     """Reads back what was written. Every method may raise its client library's errors."""
 
@@ -100,6 +104,9 @@ class Store(Reader):
     """Whether each of them stores a `stock_id` under `run`, where `ids` finds it."""
     standby_reads = True
     """False if a follower cannot be read, so that `wait` must prove that it has its leader's data."""
+
+    _refusals: ClassVar[tuple[str, ...]] = ()
+    """The reasons that its writers record while they are locked out."""
 
     def __init__(self, spec: Spec, store: str) -> None:
         """`store` is its name in the history: the server's name, followed by the set's number if it has sets."""
@@ -218,3 +225,7 @@ class Store(Reader):
     def aliases(self) -> list[Instance]:
         """Return each server again under any other address at which the writers may reach it."""
         return []
+
+    def _unlisted_leader(self) -> Instance | None:
+        """Return the leader that clients now reach if it is none of `servers`, at the address that leads to it."""
+        return None

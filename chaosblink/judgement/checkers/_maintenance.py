@@ -7,10 +7,12 @@ from typing import Any
 
 from chaosblink.history import APPLICATIONS, MAINTENANCE, PATIENT, store_of
 from chaosblink.judgement.checkers import outage
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
+from chaosblink.judgement.checkers.clients import Client
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.single_leader import one_at_a_time
+from chaosblink.judgement.checkers.windows import Span, joined
 
 OUTPUT = "output: "
 """The beginning of a mark that holds a line of the user's command."""
@@ -69,3 +71,29 @@ def each_stock_outage(recorded: Round, bound: float, stores: str) -> Finding:
     if used := [path for path in paths if path in recorded.clients]:
         return outage.each_outage(recorded, bound, used)
     return Finding("not run", None, "you use other libraries") if paths else unknown(f"no client wrote to {stores}")
+
+
+def measuring(recorded: Round) -> list[Client]:
+    """Return the clients that time the interruptions, by path. A stock client's own waits would lengthen them."""
+    stock = {op.path for op in recorded.applications}
+    return [client for path, client in sorted(recorded.clients.items()) if path not in stock]
+
+
+def interruptions(clients: list[Client], t0: int) -> list[Span]:
+    """Return the times (ns) after `t0` in which any of these clients was without service."""
+    away = (span for client in clients for span in outage.outage_of(client, t0).spans)
+    return joined((t0 + int(start * 1e6), t0 + int(end * 1e6)) for start, end in away)
+
+
+@checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE)
+def total_outage(recorded: Round, bound: float) -> Finding:
+    """Check that all interruptions add up to at most `bound` ms. Those that overlap count once."""
+    clients = measuring(recorded)
+    spans = interruptions(clients, recorded.hit_at)
+    total = milliseconds(sum(end - start for start, end in spans))
+    told = f"service was interrupted {'once' if len(spans) == 1 else f'{len(spans)} times'}, for {total:g} ms in all"
+    if total > bound:
+        blind_ms = len(spans) * max(client.blind_ms for client in clients)
+        return Finding("fail" if total - blind_ms > bound else "not timed", total, f"{told} (allowed: {bound:g} ms)")
+    each = outage.each_outage(recorded, bound, [client.path for client in clients])
+    return Finding("pass", total, told) if each.verdict == "pass" else each

@@ -15,6 +15,14 @@ class PathFacts(TypedDict, total=False):
     focus: bool
 
 
+class _Unseen(TypedDict, total=False):
+    """Why a store is out of our sight after a maintenance."""
+
+    why: str
+    moved_to: dict[str, Any]  # the `Instance` that its service now leads to
+    errors: list[str]  # only if it refuses our clients: the reasons that they record for that
+
+
 class RoundFacts(TypedDict, total=False):
     """What a round did. Any key may be missing if the round ended early, or an earlier release recorded it."""
 
@@ -58,6 +66,7 @@ class RoundFacts(TypedDict, total=False):
     normal_again: bool
     in_doubt_since: int
     not_back: list[str]
+    unseen: dict[str, _Unseen]  # by component
     residue: list[str]
     ended_early: str
     not_begun: bool

@@ -42,6 +42,7 @@ from chaosblink.history import (
     read_transfers,
     store_of,
 )
+from chaosblink.judgement.checkers._unseen import locked_out, without_bypasses
 from chaosblink.judgement.checkers.clients import Client, by_path, gathered
 from chaosblink.judgement.checkers.round_facts import RoundFacts
 from chaosblink.judgement.checkers.stock_writes import looked_for, merged
@@ -269,6 +270,9 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     recorded.transfers = _added(recorded, TRANSFERS, read_transfers)
     if recorded.settings.get("patient_paths") or (folder / PATIENT).exists():
         recorded.patient = _read(recorded, PATIENT, read_operations, [])
+    if unseen := recorded.settings.get("unseen"):
+        recorded.excused = locked_out([*recorded.operations, *recorded.applications], unseen)
+        recorded.patient = without_bypasses(recorded.patient, unseen, recorded.t0 or 0)
     return recorded
 
 

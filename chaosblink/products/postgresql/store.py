@@ -13,7 +13,9 @@ import psycopg
 from chaosblink.clients import _budget
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.stores.store import Concern, Demand, Settings, Store, Write
+from chaosblink.clients.stores.store import Concern, Demand, Settings, Store, Write, _LockedOut
+from chaosblink.components import asking
+from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.server import CATCHES_UP_S
 from chaosblink.instances import Instance, PlatformError, authority, entrances, one_line
 from chaosblink.products.postgresql import check as postgresql_check
@@ -32,6 +34,10 @@ SELECT pg_cancel_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
 WHERE locktype = 'advisory' AND classid = {PLACES} AND datname = current_database() AND usename = current_user
 """
 """Ends the writes of a killed run that still wait for a standby, and keep the tables locked."""
+_WHO_SERVES = f"""
+SELECT {postgresql.IDENTITY} AS identity, pg_is_in_recovery() AS standby, host(inet_server_addr()) AS address,
+  inet_server_port() AS port, to_regclass('chaos_ops') IS NOT NULL AS has_table
+"""
 
 
 class Postgresql(Store):
@@ -43,6 +49,7 @@ class Postgresql(Store):
     stock_clients = ("psycopg_pool", "SQLAlchemy")
     place_keys = ("dbname",)
     names_servers = finds_stock_writes = True
+    _refusals = ("28P01", "28000", "42P01", "login-refused")
 
     def writer(self, path: PathSpec) -> Path:
         return PostgresqlPath(self.spec, path)
@@ -91,9 +98,26 @@ class Postgresql(Store):
         return PostgresqlRoute.of(self.spec)
 
     def _ask(self, instance: Instance, query: str, *values: str) -> list[Any]:
-        with self._route.connect(instance) as link:
-            link.execute("SET statement_timeout = 0")
+        with self._route.connect(instance) as link, link.transaction():  # a pooler would pass a plain SET on to others
+            link.execute("SET LOCAL statement_timeout = 0")
             return [row[0] for row in link.execute(self._route.sql(query).encode(), values).fetchall()]
+
+    def _unlisted_leader(self) -> Instance | None:
+        service, known = Instance("", self.name, 0, self._route.address, self._route.port, ""), self.spec.known
+        question = postgresql.Sql(self._route.sql(_WHO_SERVES).encode())
+        [said] = asking.reply_or_raise(question, service, known, PATIENCE_S)
+        for listed in self.servers:
+            identity = asking.answer(self.server, listed, known, PATIENCE_S).identity
+            is_there = listed.is_at(said["address"] or "") and said["port"] in (listed.port, listed.own_port)
+            if identity == said["identity"] or (is_there and not identity):
+                return None
+        if said["standby"] or [said] != asking.reply_or_raise(question, service, known, PATIENCE_S):  # it has restarted
+            return None
+        name = authority(said["address"], said["port"]) if said["address"] else said["identity"]
+        if not said["has_table"]:
+            moved = f"the service of PostgreSQL has moved to {name}, which the platform file does not list"
+            raise _LockedOut(f"{moved}; copy {self.scratch} there too")
+        return replace(service, name=name)
 
     def version(self, instance: Instance) -> str:
         return str(self._ask(instance, "SHOW server_version")[0])
@@ -150,8 +174,9 @@ class Postgresql(Store):
 
     def clean(self, leader: Instance) -> None:
         """Drop the tables without waiting for a standby, which may be missing, or for a pooler, which may be full."""
-        with self._route.connect(leader) as link:
-            link.execute("SET statement_timeout = 0; SET lock_timeout = '5s'; SET synchronous_commit = local")
-            with suppress(*REFUSALS):
+        with self._route.connect(leader) as link, link.transaction():
+            for setting in ("statement_timeout = 0", "lock_timeout = '5s'", "synchronous_commit = local"):
+                link.execute(f"SET LOCAL {setting}".encode())
+            with suppress(*REFUSALS), link.transaction():
                 link.execute(CANCEL_WAITING.encode())
             link.execute(self._route.sql("DROP TABLE IF EXISTS chaos_ops, chaos_accounts, chaos_check").encode())

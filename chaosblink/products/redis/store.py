@@ -25,7 +25,7 @@ from chaosblink.history import (
     read_operations,
     store_of,
 )
-from chaosblink.instances import Instance, PlatformError, Service, entrances, reached_at
+from chaosblink.instances import Instance, PlatformError, Service, authority, entrances, reached_at
 from chaosblink.products.redis import check as redis_check
 from chaosblink.products.redis.description import TIMEOUTS
 from chaosblink.products.redis.link import RedisRoute
@@ -44,6 +44,7 @@ class Redis(Store):
     stock_clients = ("redis-py", "redis-py+Sentinel")
     place_keys = ("db",)
     names_servers = may_lose = finds_stock_writes = True
+    _refusals = ("WRONGPASS", "NOAUTH", "no-master")
 
     def __init__(self, spec: Spec, store: str) -> None:
         super().__init__(spec, store)
@@ -153,6 +154,29 @@ class Redis(Store):
                     if self._run_id(one) == there
                 ]
         return found
+
+    def _unlisted_leader(self) -> Instance | None:
+        if not (leader := self._reached_by_clients()):
+            return None
+        run_id = self._run_id(leader)
+        for listed in self.servers:
+            with suppress(redis.RedisError):
+                if leader.name == authority(listed.address, listed.port) or self._run_id(listed) == run_id:
+                    return None
+        return leader if self._replication(leader)["role"] == "master" and self._run_id(leader) == run_id else None
+
+    def _reached_by_clients(self) -> Instance | None:
+        """Return the server behind the proxy, or else the one that a Sentinel names. Its name is its own address."""
+        if self._route.is_proxied:
+            proxy = Instance("", "redis", 0, *entrances(self._route.edge_address, self._route.edge_port)[0], "")
+            with self._connect(proxy) as link:
+                return replace(proxy, name=str(link.client_info()["laddr"]))
+        for sentinel in self.spec.of("sentinel"):
+            with suppress(PlatformError):
+                watched = self._watched(sentinel)
+                place = reached_at(self.servers, watched["ip"], int(watched["port"]))
+                return Instance(authority(*place), "redis", 0, *place, "")
+        return None
 
     def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
         replicas = []

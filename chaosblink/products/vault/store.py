@@ -6,13 +6,14 @@ import contextlib
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from typing import Any
 
 import httpx
 import tenacity
 
 from chaosblink.clients.connections import Path
 from chaosblink.clients.spec import PathSpec, Spec, secret
-from chaosblink.clients.stores.store import Concern, Demand, Obstacle, Settings, Store, Write
+from chaosblink.clients.stores.store import Concern, Demand, Obstacle, Settings, Store, Write, _LockedOut
 from chaosblink.components import https
 from chaosblink.components.server import PATIENCE_S
 from chaosblink.history import DIRECT, kind_of
@@ -39,6 +40,7 @@ class Vault(Store):
     libraries = ("hvac",)
     stock_clients = ("hvac",)
     finds_stock_writes = True
+    _refusals = ("http-403",)
 
     def __init__(self, spec: Spec, store: str) -> None:
         super().__init__(spec, store)
@@ -110,6 +112,30 @@ class Vault(Store):
         link = https.plain(instance.address, instance.port)
         link.timeout = httpx.Timeout(LIST_WITHIN_S)
         return link
+
+    def _unlisted_leader(self) -> Instance | None:
+        for way in self._route.ways():
+            with contextlib.suppress(httpx.HTTPError):
+                return self._unlisted_behind(Instance("", self.name, 0, way.address, way.port, ""))
+        return None
+
+    def _unlisted_behind(self, service: Instance) -> Instance | None:
+        self._token = self._log_in(service)
+        with self._as_client(service) as link:
+            if link.request("LIST", self._folder, timeout=PATIENCE_S).status_code == 403:
+                raise _LockedOut("Vault no longer accepts our token; keep the current one in a `file:`, or use another")
+        address = self._leader_of(service)["leader_address"]
+        for listed in self.servers:
+            with contextlib.suppress(httpx.HTTPError):
+                if (said := self._leader_of(listed))["is_self"] and said["leader_address"] == address:
+                    return None
+        stays = address and self._leader_of(service)["leader_address"] == address
+        return replace(service, name=httpx.URL(address).netloc.decode()) if stays else None
+
+    def _leader_of(self, instance: Instance) -> dict[str, Any]:
+        with self._connect(instance) as link:
+            said = link.get("/v1/sys/leader", timeout=PATIENCE_S).raise_for_status().json()
+        return {"is_self": False, "leader_address": "", **said}
 
     def version(self, instance: Instance) -> str:
         with self._connect(instance) as link:
