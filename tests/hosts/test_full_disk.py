@@ -10,7 +10,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import httpx
@@ -24,6 +24,7 @@ from chaosblink.faults.effect import FaultError
 from chaosblink.faults.sidecars.disk_tracer import tracer_of
 from chaosblink.injection import driver, injection, journal
 from chaosblink.products.postgresql._disk import PostgresqlDisk
+from chaosblink.products.redis._disk import RedisDisk
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
 from tests.hosts import newest_servers, patroni_servers
@@ -65,7 +66,7 @@ def full(way, disk, target, selector):
         with injected(target, "full-disk", selector) as effect:
             assert "real full disk" in effect.proof["victims"][0]["differs"]
             yield
-        assert not journal.load(journal.path(target, effect.id)).why
+        assert not re.search("stuck|recover", journal.load(journal.path(target, effect.id)).why)
         return
     with pytest.raises(OSError, match="No space left"):
         (disk / "filler").write_bytes(bytes(101 << 20))
@@ -182,6 +183,29 @@ def test_redis_refuses_writes_or_exits(way, settings, disk, tmp_path):
         until(lambda: write() == "accepted", 30, "it works again", every=0.2)
         assert re.search("No space left on device|Short write", (tmp_path / "log").read_text())
         assert (pid() != before) == exits
+
+
+@pytest.mark.long
+@both_ways
+def test_a_demoted_redis_crashes_if_it_catches_up_before_it_has_saved(way, disk, tmp_path, monkeypatch):
+    monkeypatch.setattr(RedisDisk, "prompt", lambda *_: True)
+    log, port = tmp_path / "log", free_port()
+    words = f"redis-server --bind 127.0.0.1 --port {port} --repl-diskless-sync-delay 0"
+    with ExitStack() as stack, a_redis(tmp_path, disk, "") as (target, _, write):
+        stack.callback(stack.enter_context(subprocess.Popen(words.split(), cwd=tmp_path, **QUIET)).kill)
+        old = stack.enter_context(connection("127.0.0.1", target.instances()[0].port, None))
+
+        def use_both():
+            with suppress(redis.RedisError), connection("127.0.0.1", port, None) as new:
+                new.incr("counter")
+                return write() == "accepted" and old.bgsave()
+
+        with repeated(use_both), full(way, disk, target, "redis/master"):
+            until(lambda: write() == "refused", 30, "it has noticed", every=0.2)
+            old.replicaof("127.0.0.1", port)
+            until(lambda: log.read_text().count("Full resync") > 1, 30, "it cannot catch up", every=0.2)
+        until(lambda: "Replica was unable to write command" in log.read_text(), 30, "it has crashed", every=0.2)
+        assert way == "real" or until(lambda: write() == "accepted", 10, "the undo has started it")
 
 
 @pytest.mark.long

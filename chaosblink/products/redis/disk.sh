@@ -24,11 +24,18 @@ plan_full_disk() (
   fi
 )
 
-# After a failed snapshot, Redis refuses writes until one succeeds. It retries one that was due every 5 s, but not one
-# that we asked for, and a timer has no account to ask again. Each attempt changes the folder.
+may_have_failed_to_save() { saver=$(redis_pid) && echo "$hit_pids" | grep -qw "$saver" && [ -z "$(append_only_files)" ]; }
+
+# A replica crashes if it catches up before its next snapshot succeeds, and it retries both within 6 s.
+works() {
+  ! may_have_failed_to_save || { [ "$(date +%s)" -gt $((ended + 6)) ] && ! open_files 200 | grep -q '/temp-.*\.rdb$'; }
+}
+
+# After a failed snapshot, Redis refuses writes until one succeeds. It retries one that was due, but not one that we
+# asked for, and a timer has no account to ask again. Each attempt changes the folder.
 signs_of_being_stuck() {
-  pid=$(redis_pid) && echo "$hit_pids" | grep -qw "$pid" && [ -z "$(append_only_files)$(titled -rdb-)" ] &&
-    [ "$(stat -Lc %Y "/proc/$pid/cwd")" -lt "$ended" ] && echo "$pid"
+  may_have_failed_to_save && [ -z "$(titled -rdb-)" ] && [ "$(stat -Lc %Y "/proc/$saver/cwd")" -lt "$ended" ] &&
+    echo "$saver"
 }
 
 # It saves its data before it ends, and waits up to 10 s for its replicas.

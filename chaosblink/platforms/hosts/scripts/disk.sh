@@ -45,8 +45,10 @@ end_disk() {
 }
 
 # A timer leaves these empty folders for the run, which tells the user. Unlike a write, mkdir follows no link.
-leave_state() { case $1 in stuck | recovering) mkdir -m 700 "$(folder)-$1" 2>/dev/null || : ;; esac }
-collect_states() { for each in stuck recovering; do if rmdir "$(folder)-$each" 2>/dev/null; then echo "$each"; fi; done; }
+leave_state() { case $1 in down | stuck | recovering) mkdir -m 700 "$(folder)-$1" 2>/dev/null || : ;; esac }
+collect_states() {
+  for each in down stuck recovering; do if rmdir "$(folder)-$each" 2>/dev/null; then echo "$each"; fi; done
+}
 
 is_gone() { ! is_up; }
 has_started() { is_up || has_failed_to_start; }
