@@ -242,13 +242,22 @@ class PostgresqlAdvice(Advice):
     """Also explains lost writes."""
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
-        """Name what lets a commit end before a standby has it."""
+        """Name what lets a commit end before a standby has it, and a pooler's wait."""
+        if "server_login_retry" in failure.why:
+            yield (
+                "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s. "
+                "Set `server_login_retry = 1` in pgbouncer.ini."
+            )
         if not failure.lost_writes or failure.restarted or settings.get("replication") != "asynchronous":
             return
         name = STANDBYS if settings.get(STANDBYS) == "empty" else "synchronous_commit"
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
         if name == STANDBYS and settings.get(MANAGED_BY) == PATRONI:
-            cause += " Patroni fills it in once its setting synchronous_mode is true (patronictl edit-config)."
+            cause += " Run `patronictl edit-config --set synchronous_mode=true`."
+        elif name == STANDBYS:
+            cause += " Turn on synchronous replication in your chart or operator, or set it to `ANY 1 (*)`."
+        else:
+            cause += " Set `synchronous_commit = on`."
         yield cause
 
 

@@ -193,12 +193,19 @@ class RedisAdvice(Advice):
         if failure.lost_writes and settings.get("appendonly") == "no" and restarted:
             yield (
                 "Redis probably lost writes because its master restarted without them before any failover, and the "
-                "replicas copied it: appendonly is no. Turn it on, or keep a dead master down until it is replaced."
+                "replicas copied it: appendonly is no. "
+                "Set `appendonly yes`, or keep a dead master down until it is replaced."
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
             yield (
-                "Redis probably lost writes because its master acknowledges them before a replica has them; "
-                f"min-replicas-to-write ({settings.get('min-replicas-to-write')}) can only limit that loss."
+                "Redis probably lost writes because its master acknowledges them before a replica has them. "
+                "Let applications send `WAIT` after writes that must survive. "
+                f"Raising `min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss."
+            )
+        if "NOQUORUM" in failure.why and not failure.lost_writes:
+            yield (
+                "The Sentinels had no majority for a failover. "
+                "Start the missing ones or, if they are gone for good, run `SENTINEL RESET *` on each of the others."
             )
 
 

@@ -98,6 +98,7 @@ class VaultAdvice(Advice):
         if settings.get("seal") == "shamir" and "is sealed" in failure.why:
             yield (
                 "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir. "
+                "Unseal it, and configure auto-unseal. "
                 "Outside a cluster, the entry's after_start can name a command that unseals it."
             )
 
