@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.judgement import promises
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.reruns import about_data, is_late, to_repeat
+from chaosblink.judgement.reruns import _is_final, about_data, is_late, to_repeat
 from chaosblink.judgement.verdicts import Verdict, Word
 
 
@@ -43,6 +43,7 @@ def test_only_failed_experiments_are_repeated_and_only_once(tmp_path: Path) -> N
         ("one-leader-in-a-storm", "fail"),
         ("backups-bring-back", "fail"),
         ("sessions-last", "fail"),
+        ("rules-still-hold", "fail"),
         ("plan", "unknown"),
     ],
 )
@@ -100,4 +101,4 @@ def test_a_new_checker_gets_no_second_chance_by_oversight() -> None:
     untimed = {promise.checker for promise in promises.load() if not checker(promise.checker).TIMING}
     repeated = {"alert", "configured", "metric", "proof", "recording", "normal_service", "residue", "restored_within"}
     repeated |= {"recovers_unaided", "failover", "leader_stays"}
-    assert {name for name in untimed if not about_data(name)} == repeated
+    assert {name for name in untimed if not _is_final(name)} == repeated

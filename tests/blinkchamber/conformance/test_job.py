@@ -70,6 +70,32 @@ def test_a_failed_test_is_reported_and_sets_the_exit_code(held: bool, code: int,
     assert json.loads((tmp_path / "run/run.json").read_text())["duration_s"] > 0
 
 
+AFTER_FAULTS = """
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+from blinkchamber.conformance import _after_faults, job
+from blinkchamber.runs.suites import try_files
+
+files = [Path(sys.argv[1])]
+try_files(files, ["-n0"])  # as the failover tests do, in the same process
+job.suites, job.WORKERS, _after_faults.survey = lambda: files, 1, lambda *_: ([], {})
+target = SimpleNamespace(name="x", kind="local", state=Path(), secret_file=lambda name: Path("secrets", name))
+_after_faults._run_suites(False, print, target, Path())
+"""
+
+
+@pytest.mark.changes_checkout
+def test_the_suites_add_their_verdicts_to_a_chaos_run(tmp_path: Path) -> None:
+    (tmp_path / "secrets").mkdir()
+    with tempfile.TemporaryDirectory(dir=SUITES, prefix="tried-") as folder:
+        file = Path(folder) / "test_conformance.py"
+        file.write_text(TRIED.format(held=False))
+        subprocess.run([sys.executable, "-c", AFTER_FAULTS, file], cwd=tmp_path, check=True)
+    found = {each.sentence: each.verdict for each in _suite_results.stored(tmp_path / CONFORMANCE)}
+    assert (found["Every node votes"], found["Redis is led"]) == ("pass", "fail")
+
+
 def test_a_repeat_in_one_folder_hides_no_failure(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     first = {"a": "fail", "b": "unknown", "c": "pass", "d": "unknown", "e": "pass"}
     for words in (first, {"a": "pass", "b": "pass", "c": "fail", "d": "not run"}):

@@ -229,6 +229,14 @@ def bounded(recorded: Round, side: Any, bound: float = 3000) -> Any:
     return bounded_loss.check(recorded, bound, stores="under-fault", copies=COPIES, side=side)
 
 
+def test_no_bound_allows_the_loss_of_older_data() -> None:
+    recorded, keys = redis_round([500]), {"before": 10_000, "after": 3}
+    recorded.settings["readiness"] = {when: {"sizes": {"redis-2": {"bytes": 1, "keys": keys[when]}}} for when in keys}
+    finding = bounded(recorded, "after")
+    assert (finding.verdict, finding.measured) == ("fail", None)
+    assert "had 10,000 keys" in finding.why
+
+
 def test_loss_within_the_bound_is_counted_and_allowed() -> None:
     finding = bounded(redis_round([500, 510, 2500]), "after")
     assert (finding.verdict, finding.measured) == ("pass", 2502)
