@@ -207,6 +207,7 @@ def test_a_signed_decision_lists_what_was_not_run(runs, keys):
 
 def test_a_signed_decision_lists_what_was_not_timed():
     rows = [{"experiment": "kill", "promise": "back", "verdict": "not timed", "why": "a busy machine"}]
+    rows.append({"experiment": "kill", "promise": "recording-counts", "verdict": "pass", "why": ""})
     assert signing._scope(rows) == signature.Scope(["kill"], {}, {"a busy machine": ["kill/back"]})
 
 
