@@ -149,7 +149,8 @@ def killed_in_a_fault(file, selector, is_active, action, more):
         run.wait()
     [victim] = journal.load(place).victims
     assert is_active(victim)
-    until(lambda: not timer_of(victim).exists(), TTL_S + 30, "the timer has undone the fault", every=0.5)
+    until(lambda: not is_active(victim), TTL_S + 30, "the timer has ended the fault", every=0.5)
+    until(lambda: not timer_of(victim).exists(), 90, "the timer has seen the server work", every=0.5)
     assert not is_active(victim)
     assert journal.load(place).open, "nothing on the run's side has undone it"
     back = chaosblink("rollback", "--platform", file)
