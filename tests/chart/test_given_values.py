@@ -137,7 +137,7 @@ GIVEN_BY_THE_PLATFORM = """
     VAULT_PRODUCT CLIENTS_FILE
 """
 OF_THE_SCRIPT_ITSELF = {"LEADER", "POSTGRES", "SESSION_PID"}
-WITHOUT_EFFECT = {"postgresql-ha.pgpool.env": {"PGPOOL_STUCK_TIMEOUT"}}
+WITHOUT_EFFECT = {"postgresql-ha.pgpool.env": {"PGPOOL_STUCK_TIMEOUT", "PGPOOL_SEARCH_PRIMARY_TIMEOUT"}}
 """Still accepted, because earlier releases read them."""
 
 

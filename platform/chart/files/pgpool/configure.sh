@@ -29,7 +29,6 @@ write_passwords() {
     echo "$user:TEXT$(<"$file")"
   done >"$DATA/pool_passwd"
   echo "pgpool:$(md5sum < <(printf %s "$(<"$SECRETS/pgpool-password")") | cut -d' ' -f1)" >"$DATA/pcp.conf"
-  pass_line "$ADDRESS:$PGPOOL_PCP_PORT:pgpool" >"$PCPPASSFILE"
   pass_line "*:*:*:pgpool" >"$PGPASSFILE"
 }
 
@@ -118,7 +117,6 @@ failover_command = ''
 failover_on_backend_error = off
 failover_on_backend_shutdown = off
 auto_failback = off
-search_primary_node_timeout = $PGPOOL_SEARCH_PRIMARY_TIMEOUT
 detach_false_primary = off
 sr_check_period = $PGPOOL_SR_CHECK_PERIOD
 sr_check_user = 'pgpool'
