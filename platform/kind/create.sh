@@ -142,7 +142,7 @@ refuse_second() {
 
 # All nodes share this machine's CPU, so give the suite's node priority: delays there would distort the measurements.
 # The control plane carries Kubernetes as well as a third of the servers. A node's usual weight is 1024.
-favour_suite() {
+weight_nodes() {
   ((${#NODES[@]} > 1)) || return 0
   "$1" update --cpu-shares 16384 "$NAME-worker3" >/dev/null && "$1" update --cpu-shares 2048 "$NAME-control-plane" >/dev/null
 }
@@ -155,7 +155,7 @@ stock() {
   write_definition
   timed "create cluster $NAME" kind create cluster --name "$NAME" --config "$CACHE/$NAME.yaml" --wait 120s \
     --image "$STOCK_NODE_IMAGE"
-  favour_suite docker || say "this Docker cannot give the suite's node priority, so times may be less exact"
+  weight_nodes docker || say "this Docker cannot give the suite's node priority, so times may be less exact"
   # metrics-server is in the same registry as Kubernetes' own images
   local image
   image=$(kubectl --context "kind-$NAME" --namespace kube-system get pod "kube-apiserver-$NAME-control-plane" \
@@ -205,7 +205,7 @@ registry_free() {
     --wait 120s
   registry_up
   timed "routes to pods" routes_up "$NAME"
-  favour_suite podman
+  weight_nodes podman
 }
 
 nodes_ready() { kubectl --context "kind-$NAME" wait --for=condition=Ready nodes --all --timeout=120s; }
