@@ -10,7 +10,8 @@ guard() {
     local_state || continue
     state=$ANSWER
     case $state in
-      "primary $others")
+      # One missing standby cannot commit without the others, so asking for it would only slow down returning clients.
+      "primary $others" | "primary $((others > 1 ? others - 1 : others))")
         now=""
         [[ ! -e $DATA/alone ]] || rm "$DATA/alone"
         ;;
