@@ -52,7 +52,7 @@ def test_two_promotions(trial: Trial) -> None:
     """After a switchover, the other standby's repmgrd finds no rival and promotes it too."""
     trial.misconfigure("postgresql/promote.sh", "if leads_already || ! win_votes;", "if false;")
     trial.misconfigure("postgresql/promote.sh", '$(detach "$INSTANCE $followers")', '"$INSTANCE 0 0"')
-    trial.misconfigure("postgresql/hand-over.sh", " FROM repmgr.notify_follow_primary($id)", "")
+    trial.misconfigure("postgresql/hand-over.sh", 'restart_repmgrd "$successor $followers"', ":")
     primary = started(trial)[0]
     trial.observe_postgresql()
     asked = time.monotonic_ns()

@@ -1,10 +1,12 @@
-"""Planned hand-overs while one standby's logins take 6 s: one primary at any time, and no acknowledged write is lost.
+"""Planned hand-overs, also with a slow standby or a crash: one primary at any time, and no acknowledged write is lost.
 
 `--rounds 20` hands over twenty times; three are the default.
 """
 
 from __future__ import annotations
 
+import os
+import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -20,6 +22,7 @@ from chaosblink.instances import Instance
 from chaosblink.platforms import open_target
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
+from tests.platform.core.test_standby_follows import _kill, _log_from_now, _postgresql
 
 LOGIN_TAKES_S = 6
 STREAMING = (
@@ -55,6 +58,44 @@ def test_one_primary_at_a_time_and_no_write_lost(
     for instance in postgresql.instances():
         assert set(written) <= rows(postgresql, instance), f"{instance.name} lost writes"
     told(f"{len(written)} writes acknowledged, and all of them are on every server\n")
+
+
+@pytest.mark.long
+def test_no_repmgrd_holds_an_election(cli: Cli, platform: str) -> None:
+    assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    logs = {name: _log_from_now(platform, name) for name in _postgresql(cli, platform)}
+    _, new, _ = switch_over(open_target(platform), "postgresql/primary")
+    for name, said in logs.items():
+        watches = f'monitoring {"cluster primary" if name == new else "connection to upstream node"} "{new}"'
+        until(lambda said=said, watches=watches: watches in said(), 60, f"{name} is {watches}")
+        assert "sibling nodes registered" not in said()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("victim", ["primary", "successor"])
+@pytest.mark.parametrize("moment", ["received fast shutdown request", "received promote request"])
+def test_a_crash_in_the_middle_loses_nothing(cli: Cli, platform: str, victim: str, moment: str) -> None:
+    assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    postgresql, servers = Postgresql(open_target(platform)), _postgresql(cli, platform)
+    old = next(name for name, row in servers.items() if row["role"] == "primary")
+    logs = {name: _log_from_now(platform, name) for name in servers}
+    reigns: list[Reign] = []
+    written: list[int] = []
+    with watched(postgresql, reigns), writing(postgresql, written):
+        until(lambda: written, 30, "writes succeed")
+        os.kill(servers[old]["pid"], signal.SIGUSR1)
+        until(lambda: any(moment in said() for said in logs.values()), 30, moment, every=0.005)
+        successor = logs[old]().partition("handing over to ")[2].split()[0]
+        _kill(servers[old if victim == "primary" else successor]["pid"])
+        before = len(written)
+        until(lambda: len(written) > before + 20, 60, "writes go on")
+        assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    assert victim != "primary" or postgresql.roles()[old] == "standby"
+    assert [(one, other) for one, other in combinations(reigns, 2) if overlap(one, other)] == []
+    for instance in postgresql.instances():
+        until(
+            lambda instance=instance: set(written) <= rows(postgresql, instance), 5, f"{instance.name} has all writes"
+        )
 
 
 def overlap(one: Reign, other: Reign) -> bool:

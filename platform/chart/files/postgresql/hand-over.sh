@@ -45,12 +45,11 @@ hand_over() {
   fi
   log "handing over to $successor"
   reserve_slots "$successor" "$followers $INSTANCE"
-  end_cached_sessions # while clients are still served
   stop_watching
   tell_pgpools "$successor"
   stop_postgres INT
   if promoted "$successor" "$followers"; then
-    tell_repmgr "$successor" "$followers"
+    restart_repmgrd "$successor $followers"
     [[ -z $followers ]] || (($(wc -w <<<"$followers") < $(standbys_per_commit))) || REJOIN_IN=$CLIENTS_FIRST
     # The successor has every record, so there is nothing to rewind.
     turn_into_standby_of "$successor"
@@ -83,28 +82,16 @@ wait_for_answers() {
   done
 }
 
-# End the sessions that PgPool keeps for reuse. Most sessions are of this kind, and the shutdown would have to
-# wait for each. They end one by one, because PgPool must see that a session is gone before it offers it to a client.
-end_cached_sessions() {
-  local cached="state = 'idle' AND btrim(query) = 'DISCARD ALL'"
-  ask_voter "$INSTANCE" "DO \$\$ DECLARE session int; BEGIN
-    FOR session IN SELECT pid FROM pg_stat_activity WHERE $cached ORDER BY state_change DESC LOOP
-      EXIT WHEN clock_timestamp() > statement_timestamp() + '3 s';
-      PERFORM pg_stat_clear_snapshot();
-      PERFORM pg_terminate_backend(pid), pg_sleep(0.005) FROM pg_stat_get_activity(session) WHERE $cached;
-    END LOOP; END \$\$; SELECT 1" 5 >/dev/null || true
-}
-
-# tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, every 25 ms until it leaves.
+# tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, every 10 ms until it leaves.
 # The PgPools then wait at the successor, and their clients' new logins do not delay the shutdown.
 tell_pgpools() {
   local followers="FROM pg_stat_activity WHERE usename = 'pgpool' AND application_name LIKE '%-follower'"
   ask_voter "$INSTANCE" "SET application_name = 'hand-over to ${1##*-}';
-    DO \$\$ BEGIN FOR i IN 1 .. 60 LOOP
+    DO \$\$ BEGIN FOR i IN 1 .. 200 LOOP
       PERFORM pg_stat_clear_snapshot();
       PERFORM CASE WHEN wait_event = 'PgSleep' THEN pg_cancel_backend(pid) END $followers;
       EXIT WHEN NOT FOUND;
-      PERFORM pg_sleep(0.025);
+      PERFORM pg_sleep(0.01);
     END LOOP; END \$\$; SELECT 1" 10 >/dev/null || true
 }
 
@@ -113,23 +100,39 @@ last_record() {
   LC_ALL=C pg_controldata -D "$PGDATA_DIR" | awk -F': *' '/^Latest checkpoint location/ { print $2 }'
 }
 
+# take_over STANDBY: SQL that promotes it if it has every record, and updates repmgr's records. It is one statement, so
+# the standby finishes it even if this instance dies. Its commit waits for no standby, which might be this instance.
+take_over() {
+  local id
+  id=$(node_id_of "$1")
+  echo "DO \$\$ BEGIN
+    IF (pg_last_wal_receive_lsn() > '$(last_record)') IS NOT TRUE THEN RETURN; END IF;
+    PERFORM pg_promote(false);
+    FOR i IN 1 .. 2400 LOOP EXIT WHEN NOT pg_is_in_recovery(); PERFORM pg_sleep(0.025); END LOOP;
+    COMMIT;
+    SET LOCAL synchronous_commit = local;
+    UPDATE repmgr.nodes SET type = CASE node_id WHEN $id THEN 'primary' ELSE 'standby' END,
+      upstream_node_id = nullif($id, node_id), active = node_id <> $NODE_ID;
+  END \$\$"
+}
+
 # promoted STANDBY FOLLOWERS: true once it leads; false if it lacks records or is gone. A promotion cannot be cancelled, so
 # the followers log in to it meanwhile, and this waits for it as long as PostgreSQL would.
 promoted() {
-  [[ $(ask_voter "$1" "SELECT CASE WHEN pg_last_wal_receive_lsn() > '$(last_record)'
-    THEN pg_promote(false) ELSE false END" 65) == t ]] || return 1
+  tell "$1" "$(take_over "$1")" || return 1
   attach "$1" "$2"
-  [[ $(ask_voter "$1" "DO \$\$ BEGIN FOR i IN 1 .. 2400 LOOP EXIT WHEN NOT pg_is_in_recovery(); PERFORM pg_sleep(0.025);
-    END LOOP; END \$\$; SELECT NOT pg_is_in_recovery()" 65) == t ]]
+  [[ $(ask_voter "$1" "SELECT NOT pg_is_in_recovery()" 65) != t ]] || return 0
+  attach "$INSTANCE" "$2" # a server that streams from a standby would give no vote
+  return 1
 }
 
-# tell_repmgr PRIMARY STANDBYS: update its records and inform each repmgrd, which would otherwise start an election.
-tell_repmgr() {
-  local name id
-  id=$(node_id_of "$1")
-  ask_voter "$1" "UPDATE repmgr.nodes SET type = CASE node_id WHEN $id THEN 'primary' ELSE 'standby' END,
-    upstream_node_id = nullif($id, node_id), active = node_id <> $NODE_ID RETURNING 1" 3 >/dev/null || true
-  for name in $2; do
-    ask_voter "$name" "SELECT 1 FROM repmgr.notify_follow_primary($id)" 3 >/dev/null || true
+# restart_repmgrd NAMES: end each one's repmgrd, which still watches this server and would hold an election. It starts
+# again with the new records (serve.sh). Unlike repmgr's own pause, this leaves nothing to undo after a crash.
+restart_repmgrd() {
+  local name
+  for name in $1; do
+    ask_voter "$name" "SELECT format('COPY (SELECT WHERE false) TO PROGRAM %L', 'kill ' || repmgr.get_repmgrd_pid())
+      WHERE repmgr.repmgrd_is_running() \gexec
+      SELECT 1" 3 >/dev/null || true
   done
 }
