@@ -164,16 +164,23 @@ def test_pgpool_is_told_only_the_latest_primary(tmp_path: Path) -> None:
 
 
 def test_pgpool_waits_at_the_successor_as_soon_as_a_hand_over_begins(tmp_path: Path) -> None:
-    done = bash(tmp_path, 1, "EDGES=1; ask() { ANSWER=1; }; open_session() { :; }; refuses() { exit 9; }; follow 0")
-    assert done.stdout == "3\n3\n"  # the edges hold logins
+    asked = "ask() { ANSWER=1; }; open_session() { :; }; refuses() { exit 9; }"
+    done = bash(tmp_path, 1, f"EDGES=1 ANSWERS=$NOTHING; {asked}; follow 0")
+    assert done.stdout.startswith("4\ndrained ")  # the edges hold logins, and need not answer
     assert "backend 0, the primary, hands over to backend 1" in done.stderr
     assert (tmp_path / "restart").read_text() == "1:\n"
 
 
-@pytest.mark.parametrize(("successor", "steps"), [("1", "waits 1.05"), ("", "1.05 waits")])
-def test_logins_are_held_until_a_known_successor_leads(tmp_path: Path, successor: str, steps: str) -> None:
-    waits = "unset SECONDS; SECONDS=0 EDGES=1; wait_for_primary() { echo waits; }"
-    done = bash(tmp_path, 1, f"{waits}; request_restart why {successor}; await_restart")
+@pytest.mark.parametrize(
+    ("successor", "back_at", "steps"),
+    [("1", "7.300000", "waits 0.750"), ("1", "9,000000", "waits 0.200"), ("", "9.000000", "1.050 waits")],
+)
+def test_logins_are_held_until_pools_test_their_connections_and_a_known_successor_leads(
+    tmp_path: Path, successor: str, back_at: str, steps: str
+) -> None:
+    clock = "unset SECONDS EPOCHREALTIME; SECONDS=0 EPOCHREALTIME=7.000000 EDGES=1 PGPOOL=none"
+    waits = f"wait_for_primary() {{ echo waits; EPOCHREALTIME={back_at}; }}"
+    done = bash(tmp_path, 1, f"{clock}; {waits}; request_restart why {successor}; await_restart; release_logins")
     assert done.stdout.split() == steps.split(), done.stderr
 
 

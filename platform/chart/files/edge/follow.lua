@@ -1,11 +1,11 @@
 -- Follows the Sentinels and the PgPools over kept connections. HAProxy's own checks open a new connection each time,
 -- which costs much more CPU, especially with TLS or network policies. Environment: as start.sh.
 
-local ASK_EVERY_MS, RECONNECT_MS, LOOK_EVERY_MS = 250, 1000, 50
+local ASK_EVERY_MS, RECONNECT_MS, LOOK_EVERY_MS = 250, 1000, 25
 -- Seconds of silence after which a connection is given up. A PgPool sends an empty line every 2 s.
 local SENTINEL_TIMEOUT, PGPOOL_TIMEOUT = 2, 5
--- The most seconds that a request is held.
-local LONGEST_HOLD = 4
+-- The most seconds that a request is held, and that a PgPool waits for identity's open requests.
+local LONGEST_HOLD, LONGEST_DRAIN = 4, 1
 -- After an outage, a node that works on all waiting logins at once finishes none in time. So for some seconds it gets
 -- only a few requests, and a new login queues as if it had come later.
 local BACKLOG_SECONDS, BACKLOG_REQUESTS, NEW_LOGIN_LATER_MS = 8, 2, 4000
@@ -106,18 +106,26 @@ local function limit_identity()
   for _, server in pairs(core.backends.identity.servers) do server:set_maxconn(tostring(limit)) end
 end
 
+local function identity_is_busy()
+  for _, server in pairs(core.backends.identity.servers) do
+    if server:get_stats().scur > 0 then return true end
+  end
+  return core.backends.identity:get_stats().qcur > 0
+end
+
 for _, name in ipairs(names_in("PGPOOL")) do
   core.register_task(function()
     while true do
-      local began = now()
       connected("holds-" .. name, PGPOOL_TIMEOUT, function(socket)
-        local seconds = tonumber((assert(socket:receive("*l"))))
-        if seconds then holds[name] = now() + math.min(seconds, LONGEST_HOLD) end
+        local line = assert(socket:receive("*l"))
+        if tonumber(line) then holds[name] = now() + math.min(tonumber(line), LONGEST_HOLD) end
+        if line:find("^drained ") then wait_while(identity_is_busy, LONGEST_DRAIN) end
+        -- Every line is answered, because HAProxy 2.6 times out a socket that only receives.
+        assert(socket:send(line .. "\n"))
         limit_identity()
       end)
       limit_identity()
-      -- HAProxy 2.6 also times out a socket that only receives. Replace it at once: announcements in between are lost.
-      if now() - began < RECONNECT_MS / 1000 then core.msleep(RECONNECT_MS) end
+      core.msleep(RECONNECT_MS)
     end
   end)
 end

@@ -30,6 +30,12 @@ backend identity
   retry-on conn-failure empty-response
   option httpchk GET /debug/ready
   http-check expect status 200
+  # A slow client waits here, and not in one of a node's few places. A request that is too large for the buffer needs a
+  # place before it is complete, so only some of those are admitted at a time.
+  option http-buffer-request
+  stick-table type integer size 1 store conn_cur
+  http-request track-sc0 int(1) if { req.len gt 14000 }
+  http-request deny deny_status 429 if { sc0_conn_cur gt $(((EDGE_IDENTITY_REQUESTS + 1) / 2)) }
   http-request lua.hold unless { path_beg /debug/ }
   # Further requests queue here, in the order that follow.lua gives them.
   default-server maxconn $EDGE_IDENTITY_REQUESTS

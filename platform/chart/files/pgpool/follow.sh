@@ -8,8 +8,10 @@
 
 # LEFT_OUT: number of the backend that was frozen at PgPool's last restart.
 HEARD=0 LEFT_OUT=""
-# Seconds for identity's open requests before a planned restart, and the idle time after which its pool tests a connection.
-DRAIN=0.4 POOLS_CHECK_AFTER=1.05
+# Milliseconds of idleness after which identity's pool tests a connection.
+POOLS_CHECK_AFTER=1050
+# In a planned restart: when the last PgPool ended, in microseconds.
+ENDED=""
 
 # Answers "f" on a primary, "t" on a standby, and the successor's number once a switchover has begun (hand-over.sh of
 # PostgreSQL, which also ends the sleep). A query that sleeps on the server fails immediately when the server ends.
@@ -21,6 +23,7 @@ NEWS="DO \$\$ BEGIN PERFORM pg_sleep($PGPOOL_FOLLOW_INTERVAL); EXCEPTION WHEN qu
 follow() {
   local used=$1 real status
   trap - TERM INT
+  release_logins
   HEARD=$SECONDS
   watch_primary "$used"
   until [[ -e $DATA/restart ]]; do
@@ -59,15 +62,28 @@ follow() {
 
 watch_primary() { open_session "$(conninfo_of "$1") application_name=$INSTANCE-follower"; }
 
-# hold_logins SECONDS: ask the edges to hold new requests to identity from now on (announce.pl). A failure is harmless.
-hold_logins() { (echo "$1" >&"$EDGES") 2>/dev/null || true; }
+# tell_edges FORMAT ARGUMENT...: see announce.pl. A failure is harmless.
+# shellcheck disable=SC2059  # the format is the caller's
+tell_edges() { (printf "$@" >&"$EDGES") 2>/dev/null || true; }
 
-# Let identity finish its requests. `await_restart` shortens the hold.
+# hold_logins MILLISECONDS: ask the edges to hold new requests to identity for so long, from now on.
+hold_logins() { tell_edges '%d.%03d\n' $(($1 / 1000)) $(($1 % 1000)); }
+
+# Hold new requests to identity, and give it up to a second to finish the open ones.
 drain() {
-  hold_logins 3
-  pause 0.1
-  hold_logins 3 # for an edge that was just reconnecting
-  pause "$DRAIN"
+  local said question="drained $EPOCHREALTIME"
+  tell_edges '4\n%s\n' "$question"
+  while read -rt 1 -u "$ANSWERS" said && [[ $said != "$question" ]]; do :; done
+}
+
+# End the hold of a planned restart once the pools test their connections, and the new PgPool listens. Before that, an
+# edge may cut connections to it.
+release_logins() {
+  local left
+  [[ -n $ENDED ]] || return 0
+  while [[ ! -S $DATA/run/.s.PGSQL.$PGPOOL_PORT ]] && kill -0 "$PGPOOL" 2>/dev/null; do pause 0.05; done
+  left=$((POOLS_CHECK_AFTER - (${EPOCHREALTIME/[.,]/} - ENDED) / 1000))
+  hold_logins $((left > 200 ? left : 200))
 }
 
 # request_restart WHY [PRIMARY [FROZEN]]: note the backends' numbers for the restart.
@@ -144,14 +160,14 @@ timeline_if_primary() {
 await_restart() {
   local ended=$SECONDS
   if [[ $(<"$DATA/restart") == :* ]]; then
+    ENDED=""
     hold_logins "$POOLS_CHECK_AFTER"
     wait_for_primary
     # The edges ration logins for some seconds after a hold. If that hold is long over, let those seconds begin now.
     ((SECONDS - ended < 3)) || hold_logins 0
   else
-    # The next primary is known, so the hold can outlast the wait. An edge may cut connections while PgPool is away.
+    ENDED=${EPOCHREALTIME/[.,]/}
     wait_for_primary
-    hold_logins "$POOLS_CHECK_AFTER"
   fi
 }
 

@@ -43,8 +43,9 @@ stop_all() {
 trap stop_all TERM INT
 "$FILES/free-memory.sh" || log "shared memory of an earlier PgPool may be left"
 write_configuration
+exec {ANSWERS}<> <(:)
 # shellcheck disable=SC2034  # read by follow.sh
-exec {EDGES}> >(exec setpriv --pdeathsig KILL "$FILES/announce.pl" "$ADDRESS")
+exec {EDGES}> >(exec setpriv --pdeathsig KILL "$FILES/announce.pl" "$ADDRESS" >&"$ANSWERS")
 wait_for_primary
 # A high priority is for this script and PgPool's parent alone: its children may spin (abandoned.sh).
 alone=()
