@@ -1,11 +1,12 @@
 """The rules of Redis and Sentinel on real servers, and the command that applies them."""
 
 import os
+import re
 import shutil
 import signal
 import tempfile
 import xml.etree.ElementTree as ElementTree
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from importlib.metadata import EntryPoint
 from pathlib import Path
 
@@ -16,9 +17,11 @@ from chaosblink import plugins
 from chaosblink.components.rules import LOSS, rule
 from chaosblink.waiting import until
 from tests.hosts import forwarding_api
+from tests.hosts.claims import free_port
 from tests.hosts.redis_servers import NAMES, PASSWORD, Machines, on_loopback, until_steady
 from tests.hosts.rule_checks import Rules
-from tests.hosts.support import holds, one_round
+from tests.hosts.support import call, holds, one_round
+from tests.hosts.test_patroni import CONTAINERS_CONF, STORAGE_CONF
 
 pytestmark = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")
 SOUND = "CONFIG SET appendonly yes min-replicas-to-write 1"
@@ -215,6 +218,31 @@ def test_machines_whose_sentinels_must_all_agree(tmp_path):
             set_quorum(2)
         with only_read(redis.Redis(machines.addresses["r1"], password=PASSWORD)):
             assert rules.command(1)[0].startswith("NOT READY 11 of 13 rules hold, 2 broken")
+
+
+@pytest.mark.long
+@pytest.mark.skipif(bool(os.geteuid()) or not shutil.which("podman"), reason="needs root and Podman")
+def test_containers_of_which_one_is_stopped(tmp_path, caller):
+    """Their only files are this machine's Redis and its libraries."""
+    ports, program = {"first": free_port(), "second": free_port()}, shutil.which("redis-server")
+    with ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
+        for name, text in {"CONTAINERS_CONF": CONTAINERS_CONF, "CONTAINERS_STORAGE_CONF": STORAGE_CONF}.items():
+            (folder / name).write_text(text.format(folder=folder).replace('"overlay"', '"vfs"'))
+            caller(name, folder / name)
+        (root := folder / "root").mkdir()
+        call("cp", "--parents", program, *re.findall(r"/\S+", call("ldd", program)), root)
+        for name, port in ports.items():
+            settings = f"--bind 127.0.0.1 --port {port} --repl-diskless-sync-delay 0"
+            settings += f" --replicaof 127.0.0.1 {ports['first']}" if name == "second" else ""
+            call("podman", "run", "-d", "--name", name, "--network=host", "--rootfs", root, program, *settings.split())
+            stack.callback(call, "podman", "rm", "--force", "--time=0", name)
+        rules = Rules(tmp_path, {"redis": {"containers": list(ports), "engine": "podman", "port": ports}})
+        rules.until("redis-in-service", "pass")
+        with only_read(redis.Redis("127.0.0.1", ports["first"])):
+            assert rules.command(1)[0].startswith("NOT READY 6 of 9 rules hold, 2 broken, 1 not checked")
+        call("podman", "kill", "second")
+        assert "first has no working replica" in rules.command(1)[0]
 
 
 @pytest.mark.long

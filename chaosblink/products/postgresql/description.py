@@ -238,6 +238,15 @@ PATRONI_SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE application_name
 """Patroni keeps a session on its server, and every account sees the names of sessions."""
 
 
+def _to_synchronous(setting: str, manager: str = "") -> str:
+    """Return the remedy for the setting that lets a commit end before a standby has it."""
+    if setting != STANDBYS:
+        return f"set `{setting} = on`"
+    if manager == PATRONI:
+        return "run `patronictl edit-config --set synchronous_mode=true`"
+    return "turn on synchronous replication in your chart or operator, or set it to `ANY 1 (*)`"
+
+
 class PostgresqlAdvice(Advice):
     """Also explains lost writes."""
 
@@ -252,13 +261,8 @@ class PostgresqlAdvice(Advice):
             return
         name = STANDBYS if settings.get(STANDBYS) == "empty" else "synchronous_commit"
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
-        if name == STANDBYS and settings.get(MANAGED_BY) == PATRONI:
-            cause += " Run `patronictl edit-config --set synchronous_mode=true`."
-        elif name == STANDBYS:
-            cause += " Turn on synchronous replication in your chart or operator, or set it to `ANY 1 (*)`."
-        else:
-            cause += " Set `synchronous_commit = on`."
-        yield cause
+        fix = _to_synchronous(name, settings.get(MANAGED_BY, ""))
+        yield f"{cause} {fix[0].upper()}{fix[1:]}."
 
 
 ADVICE = PostgresqlAdvice(

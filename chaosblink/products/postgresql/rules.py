@@ -31,7 +31,7 @@ from chaosblink.products.postgresql._readings import (
     patroni_config,
     state,
 )
-from chaosblink.products.postgresql.description import PATRONI, STANDBYS
+from chaosblink.products.postgresql.description import PATRONI, STANDBYS, _to_synchronous
 from chaosblink.products.postgresql.server import _why_asynchronous
 
 _KILL = "postgresql-primary-kill"
@@ -116,20 +116,18 @@ def _why_unfit(servers: Servers, standby: Instance) -> str:
     LOSS,
     "A commit waits until a standby has it",
     effect="a failover will lose the last committed writes",
-    fix="name the standbys in it, or accept the loss with may_lose",
+    fix=_to_synchronous(STANDBYS),
     experiment="postgresql-primary-isolate",
 )
 def synchronous(servers: Servers) -> Found:
     if "may_lose" in servers.entry:
         raise NotApplicable
     settings = servers.read(application, servers.leader)
-    if (name := _why_asynchronous(settings)) == STANDBYS:
-        if servers.is_endpoint:
+    if name := _why_asynchronous(settings):
+        if name == STANDBYS and servers.is_endpoint:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
-        fix = "run `patronictl edit-config --set synchronous_mode=true`" if _manager(servers) == PATRONI else ""
-        yield Finding(f"commits wait for no standby ({name} is empty)", fix)
-    elif name:
-        yield Finding(f"commits wait for no standby ({name} is {settings[name]})", f"set {name} to on")
+        why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
+        yield Finding(why, _to_synchronous(name, _manager(servers)))
 
 
 @rule(

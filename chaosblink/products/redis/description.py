@@ -180,6 +180,7 @@ SENTINEL = SentinelSigns(
 )
 
 
+_TO_PERSIST = "set `appendonly yes`, or keep a dead master down until it is replaced"
 RETURNS_AS_MASTER = re.compile("-(master-restart|all-kill)$")
 """The experiments in which a killed master starts again at once."""
 
@@ -194,7 +195,7 @@ class RedisAdvice(Advice):
             yield (
                 "Redis probably lost writes because its master restarted without them before any failover, and the "
                 "replicas copied it: appendonly is no. "
-                "Set `appendonly yes`, or keep a dead master down until it is replaced."
+                f"{_TO_PERSIST.capitalize()}."
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
             yield (

@@ -20,6 +20,7 @@ from chaosblink.components.rules import (
 from chaosblink.platforms.place_keys import MACHINES
 from chaosblink.platforms.platform_file import seconds
 from chaosblink.products.redis._readings import State, quorums, state, watched
+from chaosblink.products.redis.description import _TO_PERSIST
 from chaosblink.products.redis.server import _down_after
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
@@ -127,7 +128,7 @@ def lone_master(servers: Servers) -> Found:
     LOSS,
     "A server that restarts still has its data",
     effect="a master that restarts before a failover will lose writes, and its replicas will copy that",
-    fix="run `CONFIG SET appendonly yes` and `CONFIG REWRITE`, or keep a dead master down until it is replaced",
+    fix=f"{_TO_PERSIST}; change it with CONFIG SET first, because a restart alone can lose the data",
     experiment="redis-master-restart",
 )
 def persistence(servers: Servers) -> Found:

@@ -178,8 +178,7 @@ class Redis(Store):
                 return Instance(authority(*place), "redis", 0, *place, "")
         return None
 
-    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:
-        replicas = []
+    def concerns(self, leader: Instance, demand: Demand) -> Iterator[Concern]:  # noqa: ARG002
         for server in self.servers:
             with self._connect(server) as link:
                 info = link.info()
@@ -187,14 +186,8 @@ class Redis(Store):
                 if self._route.managed:
                     yield from redis_check.of_provider(info)
                 yield from redis_check.of_commands(server.name, link, key(self.run, "applications"))
-            if server != leader:
-                replicas.append(info)
         for sentinel in self.spec.of("sentinel"):
-            needed = self._setting(leader, "min-replicas-to-write")
-            yield from redis_check.of_failover(watched := self._watched(sentinel), replicas, needed, demand)
-            unlisted = int(watched["num-other-sentinels"]) + 1 - len(self.spec.of("sentinel"))
-            with self._sentinel(sentinel) as link:
-                yield from redis_check.of_quorum(link, self._route.master, unlisted)
+            self._watched(sentinel)  # it raises for a wrong account or name
 
     def watch_policy(self) -> None:
         if self.spec.states("redis", "never_evicts"):

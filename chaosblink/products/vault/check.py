@@ -128,12 +128,3 @@ def of_quotas(link: httpx.Client, folder: str) -> Iterator[Concern]:
             yield Obstacle(f"{Answered(answer)}; {remedy}")
             return
         threading.Event().wait(max(0.0, 1 / REQUESTS_A_SECOND - answer.elapsed.total_seconds()))  # the pace
-
-
-def of_failover(seal: dict[str, Any], servers: int, demand: Demand, is_helped: bool = False) -> Iterator[Concern]:
-    """Yield the settings with which Vault cannot keep its bounds; `is_helped` if a command runs after a start."""
-    if servers == 2:
-        yield Concern(f"one of 2 servers is no quorum, so back_within ({demand.back_within_s:g} s) cannot hold")
-    if seal["type"] == "shamir" and not is_helped:
-        remedy = "outside a cluster, after_start can name a command for that"
-        yield Concern(f"the seal is shamir, so a killed server stays sealed until you unseal it; {remedy}")

@@ -52,7 +52,7 @@ def auto_unseal(servers: Servers) -> Found:
     "vault-audit",
     SILENT,
     "Auditing does not depend on one device",
-    effect="Vault will refuse all requests when no device can be written",
+    effect="requests are refused if the only device fails, and go unrecorded without one",
     fix="keep two audit devices, on different disks",
     experiment="vault-leader-full-disk",
 )

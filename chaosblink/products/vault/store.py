@@ -18,7 +18,6 @@ from chaosblink.components import https
 from chaosblink.components.server import PATIENCE_S
 from chaosblink.history import DIRECT, kind_of
 from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.place_keys import AFTER_START
 from chaosblink.products.vault import check as vault_check
 from chaosblink.products.vault import server as vault
 from chaosblink.products.vault.check import Answered, accepted
@@ -155,8 +154,6 @@ class Vault(Store):
                 yield Obstacle(vault_check.advised(refusal))
                 return
             yield from vault_check.of_quotas(link, self._folder)
-            seal = link.get("/v1/sys/seal-status").json()
-        yield from vault_check.of_failover(seal, len(self.servers), demand, self.service.has(AFTER_START))
 
     def renew_credentials(self) -> bool:
         """Renew the user's token through the Service."""

@@ -79,14 +79,19 @@ def test_redis_is_refused_before_the_first_write(check, serve, settings, cause):
     assert master.info("persistence")["rdb_changes_since_last_save"] == 0
 
 
-def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve, shop, monkeypatch):
+def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve):
     _, entries = serve(watching="sentinel down-after-milliseconds mymaster 60000")
-    runs, warning = [], "redis: down-after-milliseconds is 60000, so back_within (30 s) cannot hold"
+    assert "warning: sentinel: down-after-milliseconds is 60000, and back_within is 30 s" in check(0, **entries)
+    assert "warning: sentinel" not in check(0, **entries | {"redis": entries["redis"] | {"back_within": "90s"}})
+
+
+def test_a_run_keeps_the_warnings_of_its_check(check, serve, shop, monkeypatch):
+    _, entries = serve("maxmemory 100mb\nmaxmemory-policy allkeys-lru")
+    runs, warning = [], "redis: maxmemory-policy is allkeys-lru"
     monkeypatch.setattr(from_file, "on", lambda target, *_: runs.append(target) or 0)
     shop.api.objects["/version"] = {"gitVersion": "v1.34.3"}
     assert f"warning: {warning}" in check(0, "run", **entries)
     assert runs[0].checked["warnings"][0].startswith(warning)
-    assert "warning" not in check(0, **entries | {"redis": entries["redis"] | {"back_within": "90s"}})
 
 
 def test_dead_sentinels_that_leave_no_majority_are_a_warning(check, serve, shop, tmp_path):
@@ -95,7 +100,8 @@ def test_dead_sentinels_that_leave_no_majority_are_a_warning(check, serve, shop,
     with redis.Redis(LEADER, entries["sentinel"]["port"]) as sentinel:
         until(lambda: sentinel.sentinel_sentinels("mymaster")[0]["is_sdown"], 60, "it misses its peer")
     said = check(0, **entries)
-    assert 'no failover is possible: SENTINEL CKQUORUM mymaster answers "NOQUORUM' in said
+    assert 'SENTINEL CKQUORUM mymaster answers "NOQUORUM' in said
+    assert "no failover is possible" in said
     assert "SENTINEL RESET" in said
     assert "NOQUORUM" in evidence.states(target_of(shop, tmp_path))["obstacles"][0]
 
@@ -112,7 +118,7 @@ def test_a_replica_that_cannot_take_over_is_a_warning(check, serve, shop, tmp_pa
         replica = stack.enter_context(redis.Redis(FOLLOWER, int(port)))
         until(lambda: replica.info()["master_link_status"] == "up", 60, "the replica has loaded its copy")
         said = check(0, **entries | {"sentinel": entries["sentinel"] | {"selector": "watches"}})
-    assert "replica-priority is 0 on every replica, so back_within" in said
+    assert "replica-priority is 0 on every replica, so no replica will take over" in said
     assert "min-replicas-to-write is 1, but a new master has 0 replicas" in said
 
 
