@@ -1,89 +1,89 @@
-# One report of the nightly: its shards run on machines of their own, then their folders are combined.
-# Each shard computes its own experiments (.ci/shards.py), so that it depends on no other job.
+# Gives each part of the nightly, or each shard of one, a machine of its own, and installs what that part needs.
+# Containers need --privileged for a network namespace per instance, and --init to reap orphaned processes.
+# Each sudo names the variables that it keeps, because Ubuntu's newer sudo ignores a bare --preserve-env.
 name: shards
 on:
   workflow_call:
     inputs:
-      report: {type: string, required: true, description: A report of .ci/shards.py}
-      shards: {type: string, required: true, description: "The shards' numbers, as in [1, 2, 3]"}
-      artifact: {type: string, required: true, description: The name under which the combined run is kept}
-      rounds: {type: string, default: "", description: "Rounds of each experiment [default: what its file says]"}
+      in-debian: {type: string, required: true, description: A JSON list of the parts that run in a container}
+      on-the-runner: {type: string, required: true, description: The same for those that need Docker}
+      rounds: {type: string, required: true, description: Rounds of each default experiment}
 permissions:
   contents: read
 env:
-  REPORT: ${{ inputs.report }}
   ROUNDS: ${{ inputs.rounds }}
 jobs:
-  local:
-    if: inputs.report != 'all-kind'
+  debian:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        shard: ${{ fromJSON(inputs.shards) }}
+        part: ${{ fromJSON(inputs.in-debian) }}
     container:
       image: debian:12
       options: --init --privileged
     steps:
-      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends ca-certificates git make procps python3-venv
-      - uses: actions/checkout@v4
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates curl git make openssh-client procps python3-venv
+      - uses: actions/checkout@v6
+      - run: git config --global --add safe.directory '*'
+      - uses: mamba-org/setup-micromamba@v3 # it downloads Helm
+        if: startsWith(matrix.part, 'test')
+      - uses: mamba-org/setup-micromamba@v3
+        if: matrix.part == 'track-record'
+        with:
+          micromamba-root-path: /opt/micromamba
+          environment-name: mongodb
+          create-args: -c conda-forge mongodb
+          init-shell: none
+      # Only mongod: the environment's other programs would hide Debian's.
+      - run: ln -s /opt/micromamba/envs/mongodb/bin/mongod /usr/local/bin/mongod
+        if: matrix.part == 'track-record'
       - run: .ci/nightly.sh install packages
-      - run: .ci/nightly.sh shard "$REPORT" ${{ matrix.shard }} ${{ strategy.job-total }}
-      - uses: actions/upload-artifact@v4
+      - run: .ci/nightly.sh part ${{ matrix.part }}
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
-          name: shard-${{ inputs.report }}-${{ matrix.shard }}
-          path: reports/runs/
+          name: part ${{ matrix.part }}
+          path: |
+            reports/nights/parts
+            !reports/nights/parts/night.json
           overwrite: true
           retention-days: 7
-  kind:
-    if: inputs.report == 'all-kind'
+      - uses: actions/upload-artifact@v7
+        if: always() && (matrix.part == 'defects' || (failure() && matrix.part == 'track-record'))
+        with:
+          name: ${{ matrix.part }}
+          path: ${{ matrix.part == 'defects' && 'reports/defects' || '.tox/track-record/tmp/trials' }}
+          overwrite: true
+          retention-days: 90
+  runner:
     runs-on: ubuntu-24.04 # it has Docker, so kind uses its stock node image
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        shard: ${{ fromJSON(inputs.shards) }}
+        part: ${{ fromJSON(inputs.on-the-runner) }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: .ci/free-disk.sh
-      - run: sudo --preserve-env=CI .ci/nightly.sh install packages-kind
-      - run: sudo --preserve-env=CI,ROUNDS .ci/nightly.sh shard "$REPORT" ${{ matrix.shard }} ${{ strategy.job-total }}
-      - uses: actions/upload-artifact@v4
+      # A runner has Docker, so `make packages-kind` would leave out podman.
+      - run: |
+          sudo ln -s /usr/libexec/docker/cli-plugins/docker-compose /usr/local/bin/docker-compose
+          sudo apt-get update -qq && sudo apt-get install -y -qq podman netavark aardvark-dns mmdebstrap debian-archive-keyring
+        if: matrix.part == 'test-hosts'
+      - uses: mamba-org/setup-micromamba@v3
+        if: matrix.part == 'test-hosts' || matrix.part == 'your-platform'
+      - run: sudo ln -s "$(command -v micromamba)" /usr/local/bin/micromamba # sudo has its own PATH
+        if: matrix.part == 'test-hosts' || matrix.part == 'your-platform'
+      - run: .ci/nightly.sh install
+      - run: sudo --preserve-env=CI,ROUNDS .ci/nightly.sh part ${{ matrix.part }}
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
-          name: shard-${{ inputs.report }}-${{ matrix.shard }}
-          path: reports/runs/
+          name: part ${{ matrix.part }}
+          path: |
+            reports/nights/parts
+            !reports/nights/parts/night.json
           overwrite: true
           retention-days: 7
-  combine:
-    needs: [local, kind]
-    if: ${{ !cancelled() }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v4
-      - run: .ci/nightly.sh install
-      - uses: actions/download-artifact@v4
-        with:
-          pattern: shard-${{ inputs.report }}-*
-          path: ${{ runner.temp }}/shards
-      - uses: actions/cache/restore@v4
-        with:
-          path: reports/trend.jsonl
-          key: trend-${{ inputs.report }}-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: trend-${{ inputs.report }}-
-      - run: .ci/nightly.sh combine "$REPORT" "$RUNNER_TEMP/shards"
-      - uses: actions/cache/save@v4
-        if: always()
-        with:
-          path: reports/trend.jsonl
-          key: trend-${{ inputs.report }}-${{ github.run_id }}-${{ github.run_attempt }}
-      - uses: actions/upload-artifact@v4
-        if: always()
-        with:
-          name: ${{ inputs.artifact }}
-          path: reports/runs/
-          overwrite: true
-          retention-days: 90

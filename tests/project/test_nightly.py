@@ -12,51 +12,81 @@ from configparser import ConfigParser
 from dataclasses import replace
 from pathlib import Path
 
+import click
 import pytest
 import yaml
+from click.testing import CliRunner
 
+from chaosblink import cli
 from chaosblink.locations import ROOT
 from chaosblink.runs import experiment
+from nightly.parts import CHAOSBLINK, PARTS, WEEKLY, Experiments, Size
+from nightly.shards import split
 from tests.support.no_skips import VARIABLE
 
-SHARDS = runpy.run_path(str(ROOT / ".ci" / "shards.py"))
+EXPERIMENTS = {name: part for name, part in PARTS.items() if isinstance(part, Experiments)}
+LONGEST_S = 80 * 60
+"""The most seconds of planned rounds in a job. Each may be repeated twice, and GitHub ends a job after six hours."""
 JOBS = {
     f"{file.stem}/{name}": job
     for file in (ROOT / ".github" / "workflows").glob("*.yml")
     for name, job in yaml.safe_load(file.read_text())["jobs"].items()
 }
-CALLS = {job["with"]["report"]: job["with"] for job in JOBS.values() if "uses" in job}
 
 
-def shards_of(report: str) -> tuple[list[list[experiment.Experiment]], int | None]:
-    numbers, rounds = json.loads(CALLS[report]["shards"]), 20 if "rounds" in CALLS[report] else None
-    assert numbers == list(range(1, len(numbers) + 1))
-    return SHARDS["split"](SHARDS["chosen"](report), len(numbers), rounds), rounds
+def called(job: str) -> list[list[str]]:
+    inputs = JOBS[f"nightly/{job}"]["with"]
+    return [each.split() for place in ("in-debian", "on-the-runner") for each in json.loads(inputs[place])]
 
 
-@pytest.mark.parametrize("report", SHARDS["REPORTS"])
-def test_each_experiment_is_in_one_shard_that_ends_in_time(report: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def names(part: str) -> set[str]:
+    return {each.name for each in EXPERIMENTS[part].chosen(Size())}
+
+
+def test_the_workflow_calls_every_part_and_nothing_else() -> None:
+    weekly = {name for name, part in PARTS.items() if part.group == WEEKLY}
+    assert [{name for name, *_ in called(job)} for job in ("daily", "weekly")] == [PARTS.keys() - weekly, weekly]
+    own = [
+        command for name, job in JOBS.items() if name.startswith(("nightly/", "shards/")) for command in commands(job)
+    ]
+    assert not [command for command in own if re.search(r"\b(make|tox|chaosblink) ", command.partition("apt-get")[0])]
+
+
+@pytest.mark.parametrize("part", EXPERIMENTS)
+def test_each_experiment_is_in_one_shard_that_ends_in_time(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 4)
-    shards, rounds = shards_of(report)
-    assert sorted(each.name for shard in shards for each in shard) == [each.name for each in SHARDS["chosen"](report)]
-    longest = max(SHARDS["seconds"](shard, rounds) for shard in shards)
-    assert longest <= SHARDS["LONGEST_S"], f"add a shard to {report} in .github/workflows/nightly.yml"
+    steps, known = PARTS[part].steps(Size()), experiment.known()
+    numbers = [map(int, shard or (1, 1)) for name, *shard in called("daily") + called("weekly") if name == part]
+    shards = [steps[number - 1 :: count] for number, count in numbers]
+    words = [word for shard in shards for step in shard for word in step.commands[-1]]
+    assert sorted(word for word in words if word in known) == sorted(names(part))
+    longest = max(sum(step.planned_s for step in shard) for shard in shards)
+    assert longest <= LONGEST_S, f"add a shard to {part} in .github/workflows/nightly.yml"
 
 
-def test_the_weekly_reports_cover_every_experiment(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_night_and_the_weekly_parts_each_cover_every_experiment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 4)
-    local, kind = ({each.name for each in SHARDS["chosen"](report)} for report in ("all-local", "all-kind"))
+    assert sorted([*names("gate"), *names("local"), *names("cluster")]) == sorted(experiment.known())
+    local, kind = names("all-local"), names("all-kind")
     assert local | kind == set(experiment.known())
     assert ("storm" in local - kind, "node-kill" in kind - local, "redis-master-kill" in local & kind) == (True,) * 3
 
 
-def test_two_cores_leave_out_the_loss_of_a_node_and_say_so(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_two_cores_leave_out_the_loss_of_a_node_and_say_so(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
-    left_out = {"node-kill", "control-plane-kill", "node-pause"} - {each.name for each in SHARDS["chosen"]("all-kind")}
-    assert left_out == {"node-kill", "control-plane-kill"}
-    assert "::warning::node-kill is left out" in capsys.readouterr().err
+    assert {"node-kill", "control-plane-kill", "node-pause"} - names("cluster") == {"node-kill", "control-plane-kill"}
+    assert EXPERIMENTS["cluster"].left_out(Size())["node-kill"] == "it needs 3 cores on kind"
+
+
+def test_the_gate_is_strict_at_a_fixed_load_and_has_conformance_once() -> None:
+    runs = [step.commands[-1] for step in PARTS["gate"].steps(Size())]
+    assert all({"--strict", "--load=22", "--set=rates.pace=4", "--rounds=20"} <= {*run} for run in runs)
+    assert sum("--conformance" in run for run in runs) == 1
+
+
+def test_a_pipeline_can_ask_for_the_arguments_of_a_shard() -> None:
+    main = runpy.run_path(str(ROOT / ".ci" / "shards.py"))["main"]
+    assert {"--strict", *names("gate")} <= {*CliRunner().invoke(main, ["vault", "shard", "1", "1"]).output.split()}
 
 
 @pytest.mark.parametrize(("cores", "last"), [(2, "KIND_TESTS=postgresql-switchover"), (4, "test-kind")])
@@ -69,20 +99,20 @@ def test_the_clusters_job_fits_the_runners_cores(tmp_path: Path, cores: int, las
     assert (said.split()[-1], "::warning::" in said) == (last, cores < 4)
 
 
-@pytest.mark.parametrize("report", ["openbao", "all-local", "all-kind"])
+@pytest.mark.parametrize("report", ["gate", "all-local", "all-kind"])
 def test_a_hand_over_runs_beside_the_crash_that_it_is_compared_with(report: str) -> None:
-    together = [{each.name for each in shard} for shard in shards_of(report)[0]]
+    together = [{*step.commands[-1]} for step in PARTS[report].steps(Size())]
     assert any({"postgresql-switchover", "postgresql-primary-kill"} <= names for names in together)
 
 
 def test_shards_are_balanced_by_time() -> None:
     one = experiment.find("edge-kill")
     every = [replace(one, name=f"takes-{seconds}", seconds=seconds) for seconds in (10, 20, 30, 60)]
-    assert [[each.seconds for each in shard] for shard in SHARDS["split"](every, 2, 1)] == [[60], [30, 20, 10]]
+    assert [[each.seconds for each in shard] for shard in split(every, 2, 1)] == [[60], [30, 20, 10]]
 
 
 def test_no_run_waits_for_another_job() -> None:
-    assert {name for name, job in JOBS.items() if "needs" in job} == {"shards/combine", "image/join"}
+    assert {name for name, job in JOBS.items() if "needs" in job} == {"nightly/page", "image/join"}
     assert all(
         job["strategy"]["fail-fast"] is False
         for name, job in JOBS.items()
@@ -107,8 +137,8 @@ def test_sudo_names_the_variables_of_its_job() -> None:
     for name, job in JOBS.items():
         for command in commands(job):
             assert not re.search(r"sudo (-E|--preserve-env(?!=))", command), name
-            if kept := re.search(r"sudo (?:--preserve-env=(\S+) )?.*(?:make test|nightly.sh shard)", command):
-                needed = {*job.get("env", ()), *(["ROUNDS"] if "shard" in command else [])}
+            if kept := re.search(r"sudo (?:--preserve-env=(\S+) )?.*(?:make test|nightly.sh part)", command):
+                needed = {*job.get("env", ()), *(["ROUNDS"] if "part" in command else [])}
                 assert needed <= set((kept[1] or "").split(",")), name
 
 
@@ -116,13 +146,13 @@ def test_sudo_names_the_variables_of_its_job() -> None:
     ("job", "needs_a_product"),
     [
         ("your-platform", "tests/platforms/described/test_cloudnativepg_on_kind.py"),
-        ("tests", "tests/clients/test_pgpool.py"),
-        ("tests", "tests/report/test_in_a_browser.py"),
+        ("test", "tests/clients/test_pgpool.py"),
+        ("test-long", "tests/report/test_in_a_browser.py"),
         ("track-record", "track_record/test_dovecot.py"),
     ],
 )
 def test_a_job_may_not_skip_the_tests_of_its_products(job: str, needs_a_product: str) -> None:
-    [required] = re.findall(rf"{VARIABLE}(?:=|: )(\S+)", yaml.safe_dump(JOBS[f"nightly/{job}"], width=1000))
+    [required] = re.findall(rf"{VARIABLE}=(\S+)", " ".join(PARTS[job].commands))
     paths = [ROOT / path for path in required.split(",")]
     assert all(path.exists() for path in paths)
     assert any(map((ROOT / needs_a_product).is_relative_to, paths))
@@ -143,8 +173,7 @@ def test_the_tests_of_cloudnativepg_fail_without_it_where_they_are_required(
 
 
 def test_the_nightly_runs_the_long_tests_of_every_file() -> None:
-    assert "test-long" in JOBS["nightly/tests"]["strategy"]["matrix"]["target"]
-    assert commands(JOBS["nightly/hosts"])[-1].endswith("make test-hosts")
+    assert all(PARTS[name].commands[-1].endswith(f"make {name}") for name in ("test-long", "test-hosts"))
     tox = ConfigParser()
     tox.read(ROOT / "tox.ini")
     left = set(ROOT.glob("tests/**/test_*.py"))
@@ -156,5 +185,13 @@ def test_the_nightly_runs_the_long_tests_of_every_file() -> None:
 
 
 def test_every_report_names_its_vault_so_that_none_falls_back() -> None:
-    named = {report.options.partition("vault.product=")[2] for report in SHARDS["REPORTS"].values()}
+    named = {part.options(Size())[-1].partition("vault.product=")[2] for part in EXPERIMENTS.values()}
     assert named == {"vault", "openbao"}
+
+
+@pytest.mark.parametrize("part", ["gate", "cluster", "highest-load", "hunt"])
+def test_chaosblink_knows_the_options_of_a_part(part: str) -> None:
+    name, *words = PARTS[part].steps(Size())[0].commands[-1][len(CHAOSBLINK) :]
+    command = cli.main.get_command(click.Context(cli.main), name)
+    given, unused, _ = command.make_parser(click.Context(command)).parse_args(words)
+    assert ("vault.product=vault" in given["sets"], unused) == (True, [])
