@@ -19,7 +19,12 @@ done
 # Debian 12's podman-compose can read it, but has no `config`, and ignores the project's name in the file.
 if [ -z "${COMPOSE:-}" ] && [ "$ENGINE" = podman ] && podman-compose version >/dev/null 2>&1; then COMPOSE=podman-compose; fi
 [ -n "${COMPOSE:-}" ] || { echo "Compose is missing or too old: install Docker Compose 2 or podman-compose, or name it in COMPOSE" >&2 && exit 2; }
-compose() { $COMPOSE --project-name chaosblink-patroni --file "$here/compose.yaml" "$@"; }
+compose() {
+  said=$($COMPOSE --project-name chaosblink-patroni --file "$here/compose.yaml" "$@" 2>&1) && status=0 || status=$?
+  # podman-compose 1.0 echoes its commands, and the password with them.
+  printf '%s\n' "$said" | grep -vE "^(podman |\['podman'|exit code: 0)" || true
+  return "$status"
+}
 
 if [ "${1:-}" != down ] && "$ENGINE" container inspect patroni-db1 >/dev/null 2>&1; then
   echo "the example's servers exist already: remove them with $0 down" >&2 && exit 2
