@@ -86,10 +86,10 @@ def of_victim(recorded: Round) -> str:
     return next(iter(_while_missing(recorded)), "")
 
 
-def most_severe(recorded: Round, since_ms: float = 0, end_ms: float | None = None) -> str:
-    """Quote the most severe new warning that any server logged between these times, or until the round's end."""
+def most_severe(recorded: Round, end_ms: float | None = None, only_crashes: bool = False) -> str:
+    """Quote the most severe new warning of any server, from the fault until `end_ms` or the round's end."""
     end_ms = end_ms or (recorded.events[-1].at - recorded.hit_at) / 1e6
-    return next(iter(_quotes(recorded, since_ms, end_ms, earliest_ms=since_ms)), "")
+    return next(iter(_quotes(recorded, 0, end_ms, least=_CRASH if only_crashes else 0)), "")
 
 
 def server_logs(recorded: Round) -> list[Path]:
@@ -107,16 +107,14 @@ def _sentence(quotes: list[str], when: str) -> list[str]:
     return [f"New warnings {when}: {'; '.join(quotes)}."] if quotes else []
 
 
-def _quotes(
-    recorded: Round, start_ms: float, end_ms: float, victims_first: bool = False, earliest_ms: float = 0
-) -> list[str]:
+def _quotes(recorded: Round, start_ms: float, end_ms: float, victims_first: bool = False, least: int = 0) -> list[str]:
     """Quote one warning of each server: the most severe first, then those of victims, then those that stood longest."""
     if not (clock := WallClock.of(recorded.settings)):
         return []
     fault_s, victims = clock.at(recorded.hit_at).timestamp(), set(victims_of(recorded))
     servers, chosen, stood = defaultdict[str, list[str]](list), dict[str, _Warning](), Counter[str]()
     for log in server_logs(recorded):
-        new = [each for each in _new_warnings(log, fault_s) if earliest_ms <= each.ms <= end_ms]
+        new = [each for each in _new_warnings(log, fault_s) if each.ms <= end_ms and each.severity >= least]
         if found := _worst(new, start_ms, end_ms):
             warning, ms = found
             servers[warning.kind].append(log.stem)

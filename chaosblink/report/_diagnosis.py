@@ -68,12 +68,15 @@ class Diagnosis:
 
 def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[Diagnosis]:
     """Return the findings of one fault, lost data first. `settings` is that key of run.json."""
-    found = []
+    found, left = [], [pair for pair in judged if word_of(pair[0]) == FAIL]
     for checkers, explain in _TOPICS:
-        broken = [pair for name in checkers for pair in judged if pair[1].checker == name and word_of(pair[0]) == FAIL]
+        broken = [pair for name in checkers for pair in left if pair[1].checker == name]
         if not broken or not rounds:
             continue
         one = _worst_round(broken[0], rounds)
+        if checkers is _harms.DATA and any(not each.only_claimed for each in one.overlaps):  # one cause for both
+            broken += [pair for pair in left if pair[1].checker in _harms.LEADERS]
+        left = [pair for pair in left if pair not in broken]
         told = explain(broken[0], one, downtimes(judged, [one])[0])
         headline, *also = dict.fromkeys(_harms.harm(each, rounds) for each in broken)
         advice = [re.split(r"(?<=\.) ", each, maxsplit=1) for each in advice_for(settings, broken, rounds)]
@@ -126,15 +129,15 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     if ONLY_AFTER_UNDO in broken[0]["why"]:
         happened.insert(0, "Service returned only when the test ended the fault.")
     explanation = explanation.replace(" (unexplained)", "").replace(*_FOLLOWED)
-    causes = [*re.split(r"(?<=\.) ", explanation)[:1], *(f"{each.cause}." for each in stages if each.cause)]
+    happened = [*filter(None, re.split(r"(?<=\.) ", explanation)[:1]), *happened]
+    causes = [f"{each.cause}." for each in stages if each.cause]
     obstacles = one.evidence.obstacles
-    since_ms = downtime.worst.ms if in_time and downtime.worst else 0
     end_ms = max((end for _, end in downtime.worst.outage.spans), default=None) if stages and downtime.worst else None
     accounted = obstacles or (stages and max(stages, key=lambda each: each.ms).cause)
     return Diagnosis(
         happened=happened,
-        causes=[*filter(None, causes), *map(_sentence, obstacles)],
-        logged="" if accounted else _clues.most_severe(one.recorded, since_ms, end_ms),
+        causes=[*causes, *map(_sentence, obstacles)],
+        logged="" if accounted else _clues.most_severe(one.recorded, end_ms, only_crashes=bool(in_time)),
         fixes=[*one.evidence.remedies, *_shorter_waits(stages)],
         next_step=_where_to_look(one, stages, is_single_point),
         alternative=_higher_limit(broken),

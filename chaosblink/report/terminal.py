@@ -194,7 +194,7 @@ def _print_failures(summary: Summary, console: Console) -> None:
         else:
             why = f"{broken.experiment}, {reworded(broken.why)}" if broken.why.startswith("round ") else broken.why
             _print_reason(broken, more, shorten(why, LONGEST), console)
-            if broken.verdict == UNKNOWN and broken.reproduce and broken is last[broken.reproduce]:
+            if summary.verdict == "UNKNOWN" and broken.reproduce and broken is listed[0][0] and "run again" not in why:
                 console.print(indented(Text(_WITHOUT_EVIDENCE), 2))
         if broken is last[broken.reproduce]:
             _print_repeat(broken, console)

@@ -253,7 +253,8 @@ def test_a_run_that_keeps_its_promises_fails_if_it_is_slower_than_its_baseline(r
     monkeypatch.setattr("blinkchamber.cluster.cluster_life.of", lambda _: in_cluster and cluster)
     monkeypatch.setattr("blinkchamber.runs.run.at_hand", lambda *_: nullcontext(SimpleNamespace(kind="local")))
     monkeypatch.setattr(
-        "chaosblink.runs.run.opened", lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new))
+        "chaosblink.runs.run.opened",
+        lambda *_: nullcontext(SimpleNamespace(experiments=[], folder=new, _usual_rounds=list)),
     )
     monkeypatch.setattr("blinkchamber.runs.suites.try_own", lambda _: 0)
     monkeypatch.setattr(run_folder, "place", lambda _: new)
@@ -350,8 +351,8 @@ def only(run, promise, **changes):
 
 
 def test_other_promises_hide_no_wrong_data(runs):
-    said = call(1, "report", runs / "broken", "--promises", only(runs / "broken", "fault-bites"))
-    assert "nothing-acknowledged-is-lost" in said
+    said = call(1, "report", runs / "broken", "--promises", only(runs / "broken", "fault-bites"), "--verbose")
+    assert "BROKEN: No acknowledged write is lost" in said
 
 
 def test_other_promises_spare_no_waiver(runs, keys):
