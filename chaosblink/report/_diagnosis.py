@@ -73,10 +73,10 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
         broken = [pair for name in checkers for pair in left if pair[1].checker == name]
         if not broken or not rounds:
             continue
-        one = _worst_round(broken[0], rounds)
+        one, covered = _worst_round(broken[0], rounds), list(broken)
         if checkers is _harms.DATA and any(not each.only_claimed for each in one.overlaps):  # one cause for both
-            broken += [pair for pair in left if pair[1].checker in _harms.LEADERS]
-        left = [pair for pair in left if pair not in broken]
+            covered += [pair for pair in left if pair[1].checker in _harms.LEADERS]
+        left = [pair for pair in left if pair not in covered]
         told = explain(broken[0], one, downtimes(judged, [one])[0])
         headline, *also = dict.fromkeys(_harms.harm(each, rounds) for each in broken)
         advice = [re.split(r"(?<=\.) ", each, maxsplit=1) for each in advice_for(settings, broken, rounds)]
@@ -88,8 +88,8 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
                 happened=which + told.happened,
                 causes=[cause for cause, *_ in advice] + told.causes,
                 fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
-                also=also,
-                promises=[promise.id for _, promise in broken],
+                also=also + ["the old leader kept leading"] * (covered != broken),
+                promises=[promise.id for _, promise in covered],
             )
         )
     return found
@@ -124,7 +124,7 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     is_single_point = broken[1].checker == CHECKER
     in_time = []
     if downtime.verdict == PASS and not is_single_point:
-        explanation, stages, in_time = "", [], ["The store itself accepted writes again within its limit."]
+        explanation, stages, in_time = "", [], ["Writes were back within their limit."]
     happened = [*_reason(broken, one), *_failed_requests(broken, one, stages), *in_time]
     if ONLY_AFTER_UNDO in broken[0]["why"]:
         happened.insert(0, "Service returned only when the test ended the fault.")
@@ -160,7 +160,7 @@ def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime) -> D
     return Diagnosis(
         happened=_reason(broken, one),
         logged=_clues.most_severe(one.recorded),
-        next_step="Check that the failover's timeouts outlast a brief stall, and that an old leader cannot lead again.",
+        next_step="Find each change in the logs: a short timeout, or an old leader that returns, can cause one.",
         evidence=_file(one, WALL_EVENTS),
     )
 
@@ -216,8 +216,10 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
         longest = max(stages, key=lambda each: each.ms)
         span = f"from {longest.start_ms / 1000:.0f} to {longest.end_ms / 1000:.0f} s after the fault"
         step = f"No setting that we know explains the time {span}. Read the servers' logs of that time."
-        return step if _clues.server_logs(one.recorded) else f"{step} `log:` in the platform file records them."
-    return "Check the timeouts, retries and connection pools of the applications and proxies in front of the store."
+        return step if _clues.server_logs(one.recorded) else f"{step} `log:` in your --platform file records them."
+    return (
+        "Check the timeouts, retries and connection pools of the applications and proxies between users and the data."
+    )
 
 
 def _higher_limit(broken: Judged) -> str:
@@ -226,7 +228,7 @@ def _higher_limit(broken: Judged) -> str:
     key = _LIMIT_KEY.match(promise.reason)
     if not key or ONLY_AFTER_UNDO in row["why"] or not _harms.exceeded(row):
         return ""
-    return f"If that time is acceptable, raise `{key[0]}` in the platform file."
+    return f"If that time is acceptable, raise `{key[0]}` in your --platform file."
 
 
 def _logs(one: RoundFigures) -> str:

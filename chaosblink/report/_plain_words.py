@@ -16,7 +16,7 @@ _TERMS = {
     rf" \({_IDS}\)|: {_IDS}(?=;|$)": "",
     rf" \([^()]*(?:{AS_CLIENTS}|{DIRECTLY})\)": "",
     _ID: "a write",
-    r"its (?:failover|failure detector) alone waits": "the failover's timeouts alone take",
+    r"its (?:failover|failure detector) alone waits": "with the servers' timeouts, any failover takes at least",
     r"\b([\w-]+)/persistent\b": r"\1 (open connections)",
     r"\b([\w-]+)/fresh\b": r"\1 (new connections)",
     rf"\b{OWN_PATH}([\w-]+)/(?:read|write)\b": r"\1",

@@ -18,6 +18,11 @@ from chaosblink.report.verdict_view import FAIL, Row, class_of, word_of
 
 _LONGEST_S = 999
 """The longest time that a platform file takes."""
+_FOR_KNOWN = (
+    "To accept a failure for now, add its line to a file for --known. Its ceiling leaves room for variation; "
+    "for lost writes, it is a time span:"
+)
+_NOT_OFFERED = "No line is offered for a total loss, a harm without a measure, or missing evidence."
 Place = tuple[str, str]
 """A section of the platform file, and an entry in it."""
 
@@ -62,9 +67,9 @@ def suggestions(facts: Facts, failing: list[Row]) -> list[Suggestion]:
     if seconds:
         found.append(Suggestion("To accept such a loss instead, merge this into your platform file:", _yaml(seconds)))
     if lines:
-        found.append(Suggestion("To accept a failure for now, add its line to a file for --known:", [*lines.values()]))
+        found.append(Suggestion(_FOR_KNOWN, [*lines.values()]))
     if found and left:
-        found.append(Suggestion(f"The run would still fail because of {names(left)}.", []))
+        found.append(Suggestion(f"The run would still fail because of {names(left)}. {_NOT_OFFERED}", []))
     return found
 
 

@@ -89,7 +89,7 @@ def _add_time(row: _Row, column: str, answer: Answer, figure: str) -> None:
     elif figure != "none" and answer.verdict in (FAIL, NOT_TIMED) and answer.promised.startswith("no "):
         figure = f"{figure.removesuffix(' s')} > 0 s"
     row.cells[column] = styled(figure, answer.verdict)
-    if more := answer.measured.partition(", ")[2]:
+    if (more := answer.measured.partition(", ")[2]) and not (">" in figure and more.startswith("but a client library")):
         row.remarks.append(more.removeprefix("but "))
     row.remarks += [line for line in answer.details if line.endswith(" failed") and answer.verdict != PASS]
 

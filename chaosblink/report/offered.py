@@ -34,7 +34,7 @@ def stated(loads: Iterable[str], rounds: Iterable[Counter[str]]) -> str:
     said = [f"The load was {', and in other rounds '.join(different)}."] if different else []
     if arrived := counts.total() - counts["behind"]:
         out = counts["gave up"] + counts["crowded"]
-        waited = f", and {counts[DELAYED]:,} got in only after a retry or {REQUEST_LIMIT_MS / 1000:g} s"
+        waited = f", and {counts[DELAYED]:,} got in only by retrying or after more than {REQUEST_LIMIT_MS / 1000:g} s"
         said.append(f"Of {arrived:,} arriving people, {out:,} could not log in{waited if counts[DELAYED] else ''}.")
     if counts["crowded"]:
         said.append(f"That includes {counts['crowded']:,} who were not sent, because too many were waiting.")

@@ -6,6 +6,7 @@ import gc
 import os
 import shutil
 import tempfile
+import textwrap
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -28,7 +29,7 @@ from chaosblink.report.junit import junit
 from chaosblink.report.outcome import decide
 from chaosblink.report.strip import strip
 from chaosblink.report.summary import FILE, alike, headline, read, reasons, summarise, with_promises, write
-from chaosblink.report.terminal import markdown, print_summary
+from chaosblink.report.terminal import WIDTH, markdown, print_summary
 from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor, folds, read_rows, unbroken
 from chaosblink.signoff import snapshot, trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
@@ -96,7 +97,8 @@ def print_table(run: Path) -> None:
     print_summary(read(run))
     for each in decide(run).suggestions:
         more = [f"# The report has {len(each.lines) - _OFFERED} more."] if each.lines[_OFFERED:] else []
-        click.echo("\n".join(["", each.sentence, *each.lines[:_OFFERED], *more]))
+        sentence = textwrap.fill(each.sentence, WIDTH, break_long_words=False, break_on_hyphens=False)
+        click.echo("\n".join(["", sentence, *each.lines[:_OFFERED], *more]))
 
 
 def render(run: Path, earlier: Earlier | None = None, decision: Decision | None = None) -> Path:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import msgspec
 
-from chaosblink import text_files
+from chaosblink import text_files, version
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import _scope, _stated_load, conditions
@@ -156,7 +156,8 @@ def headline(summary: Summary) -> list[str]:
     """Return the facts beside the verdict, in the order in which they matter."""
     rounds = f"{counted(summary.rounds, 'round')} in " if summary.rounds else ""
     tested = [f"tested {shortened(summary.subject)}"] if summary.subject else []
-    return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos commit {summary.commit}"]
+    ours = "from a package" if summary.commit == version.UNKNOWN else f"commit {summary.commit}"
+    return [f"{rounds}{summary.duration}", f"target {summary.target}", *tested, f"BlinkChaos {ours}"]
 
 
 def write(summary: Summary, run: Path) -> None:

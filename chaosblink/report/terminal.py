@@ -6,6 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from textwrap import shorten
 
 from rich.console import Console
@@ -40,7 +41,7 @@ UNCUT = 10_000
 AGAIN = "Rounds that were repeated, because the clients ran late or the round did not start"
 LEFT = "Left on your systems"
 _SKIPPED = "Tests that were skipped or did not count"
-_WITHOUT_EVIDENCE = "Next: This proves nothing either way. Remove that cause, and run it again."
+_WITHOUT_EVIDENCE = "Next: Missing evidence fails a run. Fix what is named above, and run again."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
 COLOURS = _table.COLOURS
@@ -136,6 +137,8 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     *facts, ours = headline(summary)
     line = "   ".join([*facts, ours])
     console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{ours}"))
+    if summary.stand_ins:
+        console.print(Text(_stand_ins(summary), "dim"))
     if summary.load:
         console.print(Text(summary.load))
     for note in filter(None, [summary.advice, *summary.notes, *summary.scope.vanished]):
@@ -165,8 +168,6 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     for left in summary.left_behind:
         console.print(Text(f"\n{LEFT}: ", "yellow") + Text(" ".join(left.split())))
     _print_scope(summary, console)
-    if summary.stand_ins:
-        console.print(Text(f"\n{_stand_ins(summary)}", "dim"))
 
 
 def _print_scope(summary: Summary, console: Console) -> None:
@@ -223,6 +224,8 @@ def _wrapped(text: Text, console: Console, first: int, later: int) -> Text:
 
 def _print_reason(broken: Broken, more: int, why: str, console: Console) -> None:
     said = Text(f"\n{WORDS[broken.verdict].upper()}: ", style=COLOURS[broken.verdict])
+    if broken.verdict == UNKNOWN:
+        broken = replace(broken, sentence=f'the promise "{broken.sentence}"')
     console.print(said + Text(_promise(broken, more)))
     console.print(indented(Text(why), 2))
 

@@ -206,7 +206,8 @@ class RedisAdvice(Advice):
         if "NOQUORUM" in failure.why and not failure.lost_writes:
             yield (
                 "The Sentinels had no majority for a failover. "
-                "Start the missing ones or, if they are gone for good, run `SENTINEL RESET *` on each of the others."
+                "Start those that `SENTINEL SENTINELS` lists as down. "
+                "If they are gone for good, run `SENTINEL RESET *` on each of the others."
             )
 
 
