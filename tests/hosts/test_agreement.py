@@ -17,6 +17,7 @@ from chaosblink.waiting import until
 from tests.hosts import redis_servers
 from tests.hosts.claims import free_port
 from tests.hosts.support import call, written
+from tests.hosts.test_rules_redis import send
 from tests.hosts.vault_servers import BAO, NAMES, Vaults
 
 needs_vault = pytest.mark.skipif(not BAO, reason="needs OpenBao")
@@ -91,7 +92,8 @@ class TestRedis:
         assert (
             f"{kind}: the servers know members that the file does not name: {content[kind]['processes']['r3']}" in said
         )
-        cache = {"rules_off": dict.fromkeys(("redis-lone-master", "redis-persistence"), "It is a cache.")}
+        send(content, content["redis"]["processes"], "CONFIG SET appendonly yes")
+        cache = {"rules_off": {"redis-lone-master": "It is a cache."}}
         assert "warning" not in checked(tmp_path, content | cache | {kind: fewer | {"unlisted": 1}})
 
     def test_two_names_for_one_port_are_refused(self, tmp_path, content):
