@@ -311,7 +311,8 @@ def _as_felt(answer: Answer) -> Answer:
     times = [f"down for {'over ' if answer.figures['never_back'] else ''}{seconds(down)}"] if down else []
     times += [seconds(judged) + after for after in AFTER.values() if judged and answer.promised.endswith(after)]
     failed = [f"{each} failed" for each in _failed_logins(answer)] or ["none failed"]
-    first, *details = *times, f"slowest: {seconds(slowest)}", *failed
+    shown = [*times, f"slowest: {seconds(slowest)}", *failed]
+    first, *details = shown
     details += [line for line in answer.details if line.endswith("before the fault")]
     return replace(answer, measured=first + "".join(answer.measured.partition(", ")[1:]), details=details)
 

@@ -23,8 +23,8 @@ class _ReadOnly(HostsTarget):
         kind, server = self.servers[name]
         if not isinstance(server, Machine):
             return super()._located(name)
-        place = server.written_address(MACHINES) or (resolved(server.host.hostname()), server.entry["port"])
-        return asdict(Instance(name, kind, 0, *place, str(server.host), server.short_name, server.entry["port"]))
+        address, port = server.written_address(MACHINES) or (resolved(server.host.hostname()), server.entry["port"])
+        return asdict(Instance(name, kind, 0, address, port, str(server.host), server.short_name, server.entry["port"]))
 
 
 @contextmanager
