@@ -125,7 +125,7 @@ def a_postgresql(folder, disk, programs):
 
     own, port = f"{patroni_servers.AS_POSTGRES} {programs}", free_port()
     call(*f"{own}/initdb --no-sync --wal-segsize=1 {disk}/data".split(), cwd="/")
-    server = f"{own}/postgres -D {disk}/data -k '' -h 127.0.0.1 -p {port} -c recovery_init_sync_method=syncfs"
+    server = f"{own}/postgres -D {disk}/data -k '' -h 127.0.0.1 -p {port} -c fsync=off"
     (folder / "password").write_text("not-asked-for")
     login = {"username": "postgres", "dbname": "postgres", "account": {"password": "file:password"}}
     with alone(folder, "postgresql", port, server, service=f"127.0.0.1:{port}", **login) as (target, pid):

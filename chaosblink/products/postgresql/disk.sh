@@ -10,10 +10,9 @@ postmaster() {
 
 has_process() { [ -n "$(titled "^postgres: (.*: )?($1)")" ]; }
 
-# segments FOLDER: print the folder, the segment that is being written, and the next ones. Each slows strace.
+# segments FOLDER: print the segment that is being written, and the next ones. Each slows strace.
 segments() (
   exec 8<"$1" && place=$(readlink /proc/self/fd/8) || exit
-  printf '%s\n' "$place"
   current=$(ls -t "$1" | grep -E '^[0-9A-F]+$' | head -n 3 | sort | head -n 1)
   ls "$1" | grep -E '^[0-9A-F]+$' | sed -n "/^$current\$/,\$p" | head -n 32 | while read -r name; do
     printf '%s/%s\n' "$place" "$name"
@@ -22,15 +21,17 @@ segments() (
 
 # On a real full disk, the server panics because its WAL cannot grow, and then shuts down because its recovery cannot
 # finish. The logs of transactions, which grow too, cause the latter. pg_control is overwritten in place, and never fails.
-# A new segment is complete only when its folder is flushed, so the server cannot escape to a new timeline either.
+# A promotion needs a new segment, whose draft has a name that cannot be foreseen. Its next step fails instead, which is
+# to remove standby.signal. Only the server itself uses that relative path.
 plan_full_disk() (
   pid=$(postmaster) || exit 0
   wal=$(readlink "/proc/$pid/cwd/pg_wal")
   case $wal in /*) wal=/proc/$pid/root$wal ;; *) wal=/proc/$pid/cwd/pg_wal ;; esac
-  echo "$writes,fsync"
+  echo "$writes,?unlink,unlinkat"
   echo "On a real full disk, PostgreSQL crashes only when its allocated WAL is used up, and may fail statements before." \
     "Its recovery also fails sooner there, which can decide whether Patroni fails over."
   for place in "$wal" "/proc/$pid/cwd/pg_xact" "/proc/$pid/cwd/pg_subtrans"; do segments "$place/"; done
+  echo standby.signal
 )
 
 works() (
