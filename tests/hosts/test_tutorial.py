@@ -14,7 +14,7 @@ from tests.hosts.test_patroni import EXAMPLE
 from tests.hosts.test_patroni import podman as podman
 
 PAGE = (ROOT / "docs/tutorial.md").read_text(encoding="utf-8")
-INSTALL, UP, LOSE, CHANGE, KEEP, DOWN = re.findall(r"(?s)```sh\n(.*?)```", PAGE)  # the tests' own installation is used
+INSTALL, UP, ASK, LOSE, CHANGE, KEEP, DOWN = re.findall(r"(?s)```sh\n(.*?)```", PAGE)  # INSTALL is not run
 OUTPUT = re.compile(r"(?s)(?<=<!-- output -->\n)(.*?)<!-- /output -->")
 HAS_PROGRAMS = all(map(shutil.which, ("podman", "runc", "mmdebstrap", "nft")))
 HAS_COMPOSE = any(map(shutil.which, ("docker-compose", "podman-compose")))
@@ -22,10 +22,21 @@ HAS_COMPOSE = any(map(shutil.which, ("docker-compose", "podman-compose")))
 
 def with_output(*outputs):
     """Return the page with each run's output from its verdict on."""
-    ends = (re.search(r"(?ms)^[A-Z]{4,}   .*", each)[0].replace(f"{ROOT}/", "") for each in outputs)
+    ends = (re.search(r"(?ms)^(NOT )?[A-Z]{4,}   .*", each)[0].replace(f"{ROOT}/", "") for each in outputs)
     return OUTPUT.sub(
         lambda _: "\n".join(["```", *map(str.rstrip, next(ends).splitlines()), "```", "<!-- /output -->"]), PAGE
     )
+
+
+def assert_brief(red):
+    lines = red.strip("`\n").splitlines()
+    assert len(lines) <= 25
+    assert " acknowledged writes were lost" in red
+    assert "  Fix: Run `patronictl edit-config --set synchronous_mode=true`." in lines[:12]
+
+
+def test_the_red_run_fits_on_a_screen_and_begins_with_its_remedy():
+    assert_brief(OUTPUT.findall(PAGE)[1])
 
 
 def test_the_page_quotes_the_examples_file():
@@ -34,8 +45,12 @@ def test_the_page_quotes_the_examples_file():
 
 
 def test_the_page_has_a_place_for_each_runs_output():
-    page = with_output("seed 1\nBROKEN   a \n", f"KEPT   b\nreport: {ROOT}/c\n")
-    assert OUTPUT.findall(page) == ["```\nBROKEN   a\n```\n", "```\nKEPT   b\nreport: c\n```\n"]
+    page = with_output("NOT READY   z\n", "seed 1\nBROKEN   a \n", f"KEPT   b\nreport: {ROOT}/c\n")
+    assert OUTPUT.findall(page) == [
+        "```\nNOT READY   z\n```\n",
+        "```\nBROKEN   a\n```\n",
+        "```\nKEPT   b\nreport: c\n```\n",
+    ]
 
 
 @pytest.mark.long
@@ -54,14 +69,16 @@ def test_writes_are_lost_until_the_setting_is_changed(podman, tmp_path):
     assert typed(UP).returncode == 0
     try:
         assert typed(UP).returncode == 2  # and leaves the servers alone
+        asked = typed(ASK)
         lost = typed(LOSE)
         assert lost.returncode == 1
         assert typed(CHANGE, within_s=90).returncode == 0
         kept = typed(KEEP)
     finally:
         typed(DOWN)
-    (ROOT / "reports/tutorial.md").write_text(with_output(lost.stdout, kept.stdout), encoding="utf-8")
-    assert " acknowledged writes were lost" in lost.stdout
+    (ROOT / "reports/tutorial.md").write_text(with_output(asked.stdout, lost.stdout, kept.stdout), encoding="utf-8")
+    assert (asked.returncode, "postgresql-primary-isolate" in asked.stdout) == (1, True)
+    assert_brief(lost.stdout[lost.stdout.index("BROKEN   ") :])
     report = ROOT / lost.stdout.rpartition("report: ")[2].splitlines()[0]
     assert "synchronous_mode" in report.read_text(encoding="utf-8")
     assert list(report.parent.glob("*/*/lost-writes.csv"))
