@@ -8,8 +8,7 @@ from typing import NamedTuple
 from chaosblink import components
 from chaosblink.platforms.hosts.shell import Host, Shell, assigned, script
 
-NO_SPACE = "error=ENOSPC:syscall=getpid"
-"""By default, strace puts an invalid call in place of the failed one, for which systemd's filter kills the server."""
+NO_SPACE = "error=ENOSPC"
 NOTES = {
     "down": "was down after the fault, and had to be started again",
     "stuck": "was stuck after the fault, so the undo restarted it",

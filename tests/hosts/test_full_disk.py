@@ -235,6 +235,14 @@ def test_a_sandboxed_redis_with_rare_snapshots_notices_the_fault_and_its_end(dis
         assert "No space left on device" in (tmp_path / "log").read_text()
 
 
+@pytest.mark.long
+def test_an_strace_that_hangs_is_killed(disk, tmp_path):
+    with a_redis(tmp_path, disk, "--appendonly yes") as (target, pid, write):
+        with full("ours", disk, target, "redis/master"):
+            psutil.Process(tracer_of(pid()) or -1).suspend()
+        until(lambda: write() == "accepted", 30, "it works again", every=0.2)
+
+
 def test_a_redis_that_saves_nothing_is_refused(disk, tmp_path):
     with a_redis(tmp_path, disk, "--save ''") as (target, _, _), pytest.raises(FaultError, match="appendonly yes"):
         injection.inject(target, "full-disk", "redis/master")

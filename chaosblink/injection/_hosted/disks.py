@@ -51,7 +51,7 @@ class FullDisk(_DiskFault):
     """The writes that need space fail."""
 
     name = "full-disk"
-    script = assigned(trial=_storage.NO_SPACE, oldest_strace="4.26") + script("disk")
+    script = assigned(trial=f"{_storage.NO_SPACE}:syscall=getpid", oldest_strace="4.26") + script("disk")
 
     def variables(self) -> dict[str, object]:
         return {"calls": "", "injection": _storage.NO_SPACE}
@@ -59,6 +59,7 @@ class FullDisk(_DiskFault):
     def _prepare(self, victim: Victim, shell: Shell) -> None:
         super()._prepare(victim, shell)
         shell.run('all_pids >"$(folder)/pids"; plan_full_disk >"$(folder)/plan" || :')
+        shell.run("note_sandbox")
         if not shell.run("planned_files"):  # its sockets would fail too
             raise FaultError(f"{victim.instance} {disks.NO_FILES}")
 

@@ -16,7 +16,14 @@ planned_files() { sed 1,2d "$(folder)/plan"; }
 
 is_wanted() { is_armed && [ ! -e "$(folder)/undoing" ]; }
 is_tracing() { { read -r tracer <"$(folder)/tracer"; } 2>/dev/null && grep -qs "chaosblink_$token" "/proc/$tracer/cmdline"; }
-has_detached() { ! is_tracing || { kill "$tracer" && false; }; }
+has_detached() { ! is_tracing || { kill "-$1" "$tracer" && false; }; }
+
+# strace puts an invalid call in place of a failed one, and systemd's filter kills a server for that. A container's does not.
+note_sandbox() {
+  has roots || return 0
+  for pid in $(all_pids); do if grep -qs '^Seccomp:.2' "/proc/$pid/status"; then : >"$(folder)/sandboxed"; fi; done
+}
+is_sandboxed() { [ -e "$(folder)/sandboxed" ]; }
 
 # With `raw`, strace never reads what is written, which may be secret. It ends when the last process does.
 trace() {
@@ -24,9 +31,10 @@ trace() {
   for pid in $(all_pids); do set -- "$@" -p "$pid"; done
   [ $# -gt 0 ] || return 0
   while IFS= read -r file; do set -- "$@" -P "$file"; done <"$(folder)/files"
+  instead=$(! is_sandboxed || echo :syscall=getpid)
   calls=${calls:-$(head -n 1 "$(folder)/plan")}
   sh -c 'echo $$ >"$0/tracer" && [ ! -e "$0/undoing" ] && exec "$@"' "$(folder)" strace -E "chaosblink_$token" \
-    -fqq -e signal=none -e raw=all -e "trace=$calls" -e "inject=$calls:$injection" "$@" 2>&1 |
+    -fqq -e signal=none -e raw=all -e "trace=$calls" -e "inject=$calls:$injection$instead" "$@" 2>&1 |
     { grep -m 1 -E '\((INJECTED|DELAYED)\)' >>"$(folder)/hits"; cat >/dev/null; }
 }
 
@@ -41,7 +49,12 @@ proof_disk() { head -n 1 "$(folder)/hits" 2>/dev/null || :; }
 
 end_disk() {
   if is_armed && [ ! -e "$(folder)/ended" ]; then touch "$(folder)/undoing" "$(folder)/ended"; fi
-  within 20 has_detached
+  # If strace left in the middle of a call, the result of getpid would pass for a count of written bytes.
+  if is_sandboxed && is_tracing; then aim && freeze && sleep 1; fi
+  # strace may wait for ever if a process is in vfork. The kernel lets go of all when strace dies.
+  within 3 has_detached TERM || within 20 has_detached KILL
+  if is_sandboxed; then thaw; fi
+  ! is_tracing
 }
 
 # A timer leaves these empty folders for the run, which tells the user. Unlike a write, mkdir follows no link.
