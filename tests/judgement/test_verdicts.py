@@ -27,6 +27,7 @@ from chaosblink.judgement.verdicts import (
     read_verdicts,
     write_verdicts,
 )
+from tests.judgement.checkers.test_readiness import a_round, reading
 from tests.support import synthetic_run
 from tests.support.synthetic_breakage import BREAKAGES, Recording, break_folder
 from tests.support.synthetic_scenarios import IDENTITY, MS, POSTGRESQL, REDIS, SECOND, VAULT, Scenario
@@ -120,6 +121,7 @@ def test_a_good_round_keeps_every_promise(scenario: Scenario) -> None:
     promised = [promise for promise in promised if promise.checker != "cache_in_use"]  # only on ZITADEL itself
     if scenario is not IDENTITY:
         recording.round["held_until"] = recording.t0 + round(recording.round["redundant_ms"] * MS) - MS
+    recording.round["readiness"] = a_round(reading("pass"), reading("pass")).settings["readiness"]
     assert promised
     for promise in promised:
         finding = _finding(recording, promise)
