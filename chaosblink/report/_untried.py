@@ -52,7 +52,8 @@ def about_disk(rounds: Sequence[RoundFigures]) -> Iterator[str]:
     """Yield what an undo did to a server, and how a real full disk differs from ours."""
     said = [note for one in rounds for event in one.recorded.faults("reverted") for note in event.data.get("notes", ())]
     hit = [victim for one in rounds for victim in one.recorded.proof.get("victims", ()) if "differs" in victim]
-    yield from dict.fromkeys([*(f"{note}." for note in said), *(str(victim["differs"]) for victim in hit)])
+    differences = (f"The full disk was simulated. {victim['differs']}" for victim in hit)
+    yield from dict.fromkeys([*(f"{note}." for note in said), *differences])
 
 
 def _is_blip(one: RoundFigures) -> bool:

@@ -35,7 +35,7 @@ def stated(loads: Iterable[str], rounds: Iterable[Counter[str]]) -> str:
     if arrived := counts.total() - counts["behind"]:
         out = counts["gave up"] + counts["crowded"]
         waited = f", and {counts[DELAYED]:,} got in only by retrying or after more than {REQUEST_LIMIT_MS / 1000:g} s"
-        said.append(f"Of {arrived:,} arriving people, {out:,} could not log in{waited if counts[DELAYED] else ''}.")
+        said.append(f"Of {arrived:,} arriving people, {out:,} never got in{waited if counts[DELAYED] else ''}.")
     if counts["crowded"]:
         said.append(f"That includes {counts['crowded']:,} who were not sent, because too many were waiting.")
     if counts["behind"]:

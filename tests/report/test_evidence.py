@@ -123,7 +123,7 @@ def test_a_restart_by_the_undo_and_the_limits_of_a_full_disk_are_told_once():
     assert not [*about_disk([one])]
     one.recorded.faults("bitten")[0].data["proof"] = {"victims": [{"differs": "A real one differs."}]}
     one.recorded.events.append(Event(T0 + SECOND, "fault", {"event": "reverted", "notes": ["db1 was stuck"]}))
-    assert [*about_disk([one, one])] == ["db1 was stuck.", "A real one differs."]
+    assert [*about_disk([one, one])] == ["db1 was stuck.", "The full disk was simulated. A real one differs."]
 
 
 def test_none_lost_names_the_experiment_with_lag_only_where_that_could_lose_writes():

@@ -75,6 +75,6 @@ def test_a_load_is_stated_for_the_faults_and_the_paths_that_had_it():
     busy = replace(a_round([], []), experiment="a", settings={"load": "20 requests a second", "paths": paths})
     calm = replace(busy, experiment="b", settings={"load": "1 user"})
     assert _stated_load.of_run([(busy, Counter({"in": 9})), (calm, Counter())]) == (
-        "The load was 20 requests a second in a. Of 9 arriving people, 0 could not log in. "
+        "The load was 20 requests a second in a. Of 9 arriving people, 0 never got in. "
         "Each second, orders got 10 requests. The load was 1 user in b."
     )

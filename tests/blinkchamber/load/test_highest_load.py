@@ -105,7 +105,7 @@ def test_people_whom_the_generator_left_out_are_not_blamed_on_the_platform() -> 
     became = [("in", 1), ("in", 2), ("gave up", 3), ("crowded", 0), ("behind", 0)]
     recorded.arrivals = [Arrival(1, 2, "in", 1, 9), *(Arrival(6, 7, *each, 9) for each in became)]
     said = offered.stated(["9 requests a second"] * 2, [offered.people(recorded)])
-    assert said.startswith("The load was 9 requests a second. Of 4 arriving people, 2 could not log in, and 1 got in")
+    assert said.startswith("The load was 9 requests a second. Of 4 arriving people, 2 never got in, and 1 got in")
     assert "fell behind and left out 1;" in said
     assert offered.stated([""], [Counter()]) == ""
 
