@@ -72,7 +72,7 @@ def test_every_key_of_a_platform_file_has_a_row(editor):
 
 
 def test_the_variables_in_the_code_are_those_of_the_reference():
-    folders = (".ci", ".github", "chaosblink", "experiments", "loadtests", "platform", "scripts", "suites")
+    folders = (".ci", ".github", "chaosblink", "experiments", "loadtests", "nightly", "platform", "scripts", "suites")
     kinds = (".py", ".sh", ".yaml", ".yml", ".j2")
     files = [file for folder in folders for file in (ROOT / folder).rglob("*") if file.suffix in kinds]
     used = {name for file in files for name in re.findall(r"\bCHAOSBLINK_[A-Z_]+", file.read_text("utf-8"))}

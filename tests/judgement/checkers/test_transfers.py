@@ -169,7 +169,7 @@ def test_an_acknowledged_transfer_that_a_later_one_does_not_find_is_named() -> N
     )
     assert (order.verdict, order.measured) == ("fail", 3)
     assert "t1 was written to row 'a' between 1000 and 1100 ms" in order.why
-    assert "t0 read in a from 2000 to 2100" in order.why
+    assert "t0 was read from row 'a' between 2000 and 2100 ms" in order.why
 
 
 def test_a_transfer_that_found_only_half_of_another_is_named() -> None:
@@ -209,7 +209,7 @@ def test_a_transfer_that_no_client_made_is_named() -> None:
     done[5] = transfer("t2", "elsewhere", 5)
     totals, order = judged(done)
     assert "t2 read a=-5 (last transfer: elsewhere)" in totals.why
-    assert "elsewhere read in a from 2000 to 2100" in order.why
+    assert "elsewhere was read from row 'a' between 2000 and 2100 ms" in order.why
 
 
 @pytest.mark.parametrize("kept", [slice(0), slice(3), slice(4, 7)])
