@@ -78,6 +78,7 @@ def on(
     options: Options,
     progress: Progress,
     earlier: Earlier,
+    *,
     afterwards: Callable[[Path], None] | None = None,
 ) -> int:
     """Run experiments on any platform that is up, and return the exit code of `run`.

@@ -60,7 +60,8 @@ def run(
         first, why = next(iter(refused.items()))
         raise PlatformError(f"{first} {why}: --target kind, or --context NAME")
     with at_hand(name, overrides, keep, progress) as target:
-        return on(target, chosen, options, progress, earlier, partial(afterwards, target) if afterwards else None)
+        last_step = partial(afterwards, target) if afterwards else None
+        return on(target, chosen, options, progress, earlier, afterwards=last_step)
 
 
 def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: Earlier, progress: Progress) -> int:
