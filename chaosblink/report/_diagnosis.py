@@ -88,7 +88,7 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
                 happened=which + told.happened,
                 causes=[cause for cause, *_ in advice] + told.causes,
                 fixes=[fix for _, *fixes in advice for fix in fixes] + told.fixes,
-                also=also + ["the old leader kept leading"] * (covered != broken),
+                also=also if covered == broken else [*also, "the old leader kept leading"],
                 promises=[promise.id for _, promise in covered],
             )
         )

@@ -55,7 +55,7 @@ def options(name: str) -> dict[str, tuple[str, str]]:
 def section(name: str) -> Iterator[str]:
     """Yield the blocks about one command."""
     command = main.commands[name]
-    context = click.Context(command)
+    context = click.Context(command, **main.context_settings)  # a command keeps the help option of its first context
     yield f"### {name}\n```\nchaosblink {name} {' '.join(command.collect_usage_pieces(context))}\n```"
     for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
         yield f"```{paragraph[1:]}\n```" if paragraph.startswith("\b") else markdown(paragraph)
