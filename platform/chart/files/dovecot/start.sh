@@ -13,9 +13,10 @@ sed "s|@DATA@|$DATA|; s|@ADDRESS@|$ADDRESS|; s|@FRONTS@|${MAIL_FRONTS:-0.0.0.0/0
 # Without a database connection, Dovecot cannot quote a name. It sends the query with an empty name once it is connected,
 # finds no such user and bounces a mail that was acknowledged. Here, an empty name divides by zero, so Postfix retries.
 NAMED="1 / length('%Lu') >= 0"
+# One connection: Dovecot retries a query once, and after a failover a second idle connection would be dead too.
 cat >"$DATA/etc/sql.conf" <<CONF
 driver = pgsql
-connect = host=$DATABASE_HOST dbname=mail user=mail password=$(cat "$SECRETS/mail-password") connect_timeout=2${TRUSTED_CA:+ sslmode=verify-full sslrootcert=$TRUSTED_CA}
+connect = host=$DATABASE_HOST dbname=mail user=mail password=$(cat "$SECRETS/mail-password") maxconns=1 connect_timeout=2${TRUSTED_CA:+ sslmode=verify-full sslrootcert=$TRUSTED_CA}
 default_pass_scheme = BLF-CRYPT
 password_query = SELECT address AS user, password, '*:bytes=' || quota AS userdb_quota_rule FROM mailboxes WHERE address = '%Lu' AND enabled AND $NAMED
 user_query = SELECT '*:bytes=' || quota AS quota_rule FROM mailboxes WHERE address = '%Lu' AND enabled AND $NAMED
