@@ -164,7 +164,7 @@ def test_pgpool_is_told_only_the_latest_primary(tmp_path: Path) -> None:
 
 
 def test_pgpool_waits_at_the_successor_as_soon_as_a_hand_over_begins(tmp_path: Path) -> None:
-    asked = "ask() { ANSWER=1; }; open_session() { :; }; refuses() { exit 9; }"
+    asked = "ask() { ANSWER=1; }; open_session() { :; }; refuses() { exit 9; }; kill_idle_children() { :; }"
     done = bash(tmp_path, 1, f"EDGES=1 ANSWERS=$NOTHING; {asked}; follow 0")
     assert done.stdout.startswith("4\ndrained ")  # the edges hold logins, and need not answer
     assert "backend 0, the primary, hands over to backend 1" in done.stderr

@@ -40,3 +40,20 @@ def test_no_process_survives(tmp_path: Path) -> None:
     for _ in range(5):
         subprocess.run(["bash", "-c", script], env=environment, check=True, timeout=30, stderr=subprocess.DEVNULL)
         assert not [command for command in commands() if str(tmp_path).encode() in command]
+
+
+def test_only_surplus_idle_processes_end_before_a_switchover() -> None:
+    script = f"""
+        set -euo pipefail; pause() {{ sleep "$1"; }}; source {CHART}/files/pgpool/kill.sh
+        titles() {{ ps -o args= --ppid "$PGPOOL" | grep '^pgpool:'; }}
+        (for title in "wait for accept lock"{{,,,,,,}} INSERT; do
+          (exec -a "pgpool: $title" sleep 60) &
+        done; wait) &
+        PGPOOL=$!
+        until [[ $(titles | wc -l) == 8 ]]; do pause 0.02; done
+        kill_idle_children
+        titles
+        kill -KILL "$PGPOOL" "${{CHILDREN[@]}}"
+    """
+    left = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True, timeout=30).stdout
+    assert (left.count("accept lock"), left.count("INSERT")) == (4, 1)

@@ -29,7 +29,7 @@ watch_clients() {
 continue_stopped() {
   local children=()
   { read -ra children <"/proc/$PGPOOL/task/$PGPOOL/children"; } 2>/dev/null || true
-  kill -CONT "${children[@]}" 2>/dev/null || true
+  kill -CONT "$PGPOOL" "${children[@]}" 2>/dev/null || true
 }
 
 stop_abandoned() {

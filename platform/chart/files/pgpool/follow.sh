@@ -29,6 +29,7 @@ follow() {
   until [[ -e $DATA/restart ]]; do
     ask "$NEWS" && status=0 || status=$?
     if [[ $status == 0 && $ANSWER == [0-9]* ]]; then
+      kill_idle_children
       drain
       request_restart "backend $used, the primary, hands over to backend $ANSWER" "$ANSWER"
       continue

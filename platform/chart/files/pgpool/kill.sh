@@ -1,17 +1,47 @@
 #!/usr/bin/env bash
 # Ends a PgPool that is restarted because its primary is gone; sourced.
 
-# A parent that waits for a server reacts only to SIGKILL, and its children would keep its port. It is stopped before they
-# are listed, because a child that it starts afterwards would survive and leave its clients without an answer.
-kill_pgpool() {
-  local children=() child state
+# Idle processes that stay for the last clients of a planned restart.
+SPARE_CHILDREN=4
+
+# Stop PgPool's parent and list its CHILDREN. A child that it started afterwards would survive, and leave its clients
+# without an answer.
+stop_parent() {
+  local state
+  CHILDREN=()
   kill -STOP "$PGPOOL" 2>/dev/null || true
   while read -r state <"/proc/$PGPOOL/stat" && [[ $state != *") "[TZX]" "* ]]; do pause 0.02; done 2>/dev/null
-  read -ra children <"/proc/$PGPOOL/task/$PGPOOL/children" || true
-  kill -KILL "$PGPOOL" "${children[@]}" 2>/dev/null || true
-  wait "$PGPOOL" 2>/dev/null || true
-  for child in "${children[@]}"; do
+  read -ra CHILDREN <"/proc/$PGPOOL/task/$PGPOOL/children" || true
+}
+
+# wait_until_gone PID...
+wait_until_gone() {
+  local child
+  for child; do
     while [[ -e /proc/$child/exe ]]; do pause 0.02; done
   done
+}
+
+# Most processes have no client, but keep sessions for which the primary's shutdown would wait. Before a switchover, they
+# end while the others still serve.
+kill_idle_children() {
+  local child title idle=0 killed=()
+  stop_parent
+  for child in "${CHILDREN[@]}"; do
+    { IFS= read -r -d "" title <"/proc/$child/cmdline"; } 2>/dev/null || continue
+    if [[ $title == "pgpool: wait for accept lock"* ]] && ((++idle > SPARE_CHILDREN)); then
+      kill -KILL "$child" 2>/dev/null || true
+      killed+=("$child")
+    fi
+  done
+  wait_until_gone "${killed[@]}"
+}
+
+# A parent that waits for a server reacts only to SIGKILL, and its children would keep its port.
+kill_pgpool() {
+  stop_parent
+  kill -KILL "$PGPOOL" "${CHILDREN[@]}" 2>/dev/null || true
+  wait "$PGPOOL" 2>/dev/null || true
+  wait_until_gone "${CHILDREN[@]}"
   "$FILES/free-memory.sh" &
 }

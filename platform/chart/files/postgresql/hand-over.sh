@@ -82,16 +82,16 @@ wait_for_answers() {
   done
 }
 
-# tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, every 10 ms until it leaves.
+# tell_pgpools SUCCESSOR: wake each PgPool's follower, which reads this session's name, every 25 ms until it leaves.
 # The PgPools then wait at the successor, and their clients' new logins do not delay the shutdown.
 tell_pgpools() {
   local followers="FROM pg_stat_activity WHERE usename = 'pgpool' AND application_name LIKE '%-follower'"
   ask_voter "$INSTANCE" "SET application_name = 'hand-over to ${1##*-}';
-    DO \$\$ BEGIN FOR i IN 1 .. 200 LOOP
+    DO \$\$ BEGIN FOR i IN 1 .. 100 LOOP
       PERFORM pg_stat_clear_snapshot();
       PERFORM CASE WHEN wait_event = 'PgSleep' THEN pg_cancel_backend(pid) END $followers;
       EXIT WHEN NOT FOUND;
-      PERFORM pg_sleep(0.01);
+      PERFORM pg_sleep(0.025);
     END LOOP; END \$\$; SELECT 1" 10 >/dev/null || true
 }
 
