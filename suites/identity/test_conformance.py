@@ -17,7 +17,8 @@ from suites.identity.contract_machines import *  # noqa: F403
 from suites.identity.contract_parties import Issuer, Login, Person
 from suites.identity.contract_refusals import *  # noqa: F403
 
-pytestmark = pytest.mark.usefixtures("stand_in")
+# One worker runs them all, because ZITADEL's SDK takes several seconds to import.
+pytestmark = [pytest.mark.usefixtures("stand_in"), pytest.mark.xdist_group("identity")]
 OWNERS_METRICS = (
     "zitadel_auth_requests_total",
     "zitadel_auth_failures_total",

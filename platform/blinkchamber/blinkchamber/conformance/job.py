@@ -57,7 +57,7 @@ def turn(target: Target, alone: bool) -> Iterator[None]:
 
 Progress = Callable[[str], None]
 WORKERS = 3
-"""On two cores, all suites take 59 to 62 s with two workers, 48 to 62 s with three, and no less with four."""
+"""On two cores, a fourth worker makes the suites no quicker."""
 AGAIN = ("--reruns=1", "--reruns-delay=10")
 """Options of pytest-rerunfailures: retry a failed test once after 10 s, long enough for a failover."""
 _REASONS_SHOWN = 4
