@@ -35,7 +35,7 @@ backend identity
   option http-buffer-request
   stick-table type integer size 1 store conn_cur
   http-request track-sc0 int(1) if { req.len gt 14000 }
-  http-request deny deny_status 429 if { sc0_conn_cur gt $(((EDGE_IDENTITY_REQUESTS + 1) / 2)) }
+  http-request deny deny_status 429 if { sc0_conn_cur gt $(((EDGE_IDENTITY_REQUESTS + 3) / 4)) }
   http-request lua.hold unless { path_beg /debug/ }
   # Further requests queue here, in the order that follow.lua gives them.
   default-server maxconn $EDGE_IDENTITY_REQUESTS
