@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import urlencode
 
 from kubernetes.stream.ws_client import create_websocket, get_websocket_url
-from websocket import ABNF, WebSocketBadStatusException, WebSocketException
+from websocket import ABNF, WebSocketBadStatusException, WebSocketException, WebSocketTimeoutException
 
 from chaosblink.platforms.kubernetes.api import CORE, Api
 from chaosblink.platforms.kubernetes.listing import Member
@@ -20,6 +20,12 @@ PROTOCOL = {"sec-websocket-protocol": "v4.channel.k8s.io"}
 """Each message begins with a byte that names its channel. We send on channel 0."""
 RELAY = 'exec 3<>"/dev/tcp/$0/$1" || exit; cat <&0 >&3 & cat <&3 & wait -n; kill $(jobs -p); wait'
 """It waits for its children, because a PostgreSQL with pid 1 takes the death of an orphan for a crash."""
+ON_CALL = f"echo; read -t 60 || exit 0; {RELAY}"
+"""A relay that says when it has started, and connects when it gets a line."""
+SPARE_RELAYS = 3
+"""Relays for each pod that start before the first question. On a busy node, a start takes longer than a timeout."""
+REFUSES_WITHIN_S = 1.0
+"""Seconds in which a pod's loopback refuses a forwarded connection."""
 IDLE_S = 10.0
 """Seconds of silence after which a connection is closed; every question has timed out by then."""
 
@@ -33,7 +39,7 @@ class Tunnel:
     def __init__(self, api: Api, member: Member, port: int) -> None:
         self._api, self._headers = api, api.credentials() | PROTOCOL
         self._pod = f"{CORE}/namespaces/{member.namespace}/pods/{member.instance.name}"
-        command = ["bash", "-c", RELAY, member.instance.address, port]
+        command = ["bash", "-c", ON_CALL, member.instance.address, port]
         self._ways: dict[str, dict[str, Any]] = {
             "portforward": {"ports": port},
             "exec": {"container": member.box, "command": command, "stdin": "true", "stdout": "true"},
@@ -42,12 +48,47 @@ class Tunnel:
         """The way over which the server has answered."""
         self.refused: set[str] = set()
         """The ways for which the user has no right."""
+        self._spare: list[Any] = []
         self._listener = socket.create_server((LOOPBACK, 0))
         self.port: int = self._listener.getsockname()[1]
         threading.Thread(target=self._accept, daemon=True).start()
 
+    def prepare(self) -> None:
+        """Start relays if the server needs them, so that their start does not count as its silence."""
+        with suppress(OSError, WebSocketException):
+            if not self._forwards():
+                del self._ways["portforward"]
+                self._spare += filter(None, (self._open("exec") for _ in range(SPARE_RELAYS)))
+
+    def _forwards(self) -> bool:
+        if not (stream := self._open("portforward")):
+            return False
+        try:
+            stream.recv_data(), stream.recv_data()  # the greetings
+            stream.settimeout(REFUSES_WITHIN_S)
+            return bool(stream.recv_data()[1][:1] == b"\0")
+        except WebSocketException as error:
+            return isinstance(error, WebSocketTimeoutException)
+        finally:
+            _end(stream)
+
+    def _open(self, way: str) -> Any:
+        """Return a stream that is ready for a client; None if the API refuses it."""
+        url = f"{self._api.configuration.host}{self._pod}/{way}?{urlencode(self._ways[way], doseq=True)}"
+        try:
+            stream = create_websocket(self._api.configuration, get_websocket_url(url), self._headers)
+        except WebSocketBadStatusException as error:
+            self.refused |= {way} if error.status_code in (401, 403) else set()
+            return None
+        stream.settimeout(IDLE_S)
+        while way == "exec" and len(stream.recv_data()[1]) == 1:  # a channel's number without data
+            pass
+        return stream
+
     def close(self) -> None:
-        """Stop listening."""
+        """Stop listening, and end the unused relays."""
+        while self._spare:
+            _end(self._spare.pop())
         with closing(self._listener), suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
 
@@ -61,19 +102,18 @@ class Tunnel:
         sent = bytearray()
         with client, suppress(OSError, WebSocketException):
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            for way in [self.working] if self.working else self._ways:
-                url = f"{self._api.configuration.host}{self._pod}/{way}?{urlencode(self._ways[way], doseq=True)}"
+            for way in [self.working] if self.working else [*self._ways]:
                 try:
-                    stream = create_websocket(self._api.configuration, get_websocket_url(url), self._headers)
-                except WebSocketBadStatusException as error:
-                    self.refused |= {way} if error.status_code in (401, 403) else set()
+                    stream = self._spare.pop()
+                except IndexError:
+                    stream = self._open(way)
+                if not stream:
                     continue
                 try:
                     if self._carry(client, stream, way, sent):
                         return
                 finally:
-                    stream.close(timeout=0)
-                    stream.shutdown()
+                    _end(stream)
 
     def _carry(self, client: socket.socket, stream: Any, way: str, sent: bytearray) -> bool:
         """Copy in both directions; return False if the pod's side ends before the server has answered."""
@@ -82,6 +122,8 @@ class Tunnel:
         with DefaultSelector() as selector, suppress(OSError, WebSocketException):
             for end in (client, stream.sock):
                 selector.register(end, EVENT_READ)
+            if way == "exec":
+                stream.send_binary(b"\0\n")
             if sent:
                 stream.send_binary(b"\0" + sent)
             while True:
@@ -106,3 +148,8 @@ class Tunnel:
                 else:  # an error, or the end of the command
                     break
         return answered
+
+
+def _end(stream: Any) -> None:
+    stream.close(timeout=0)
+    stream.shutdown()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -10,7 +12,7 @@ from pathlib import Path
 from chaosblink.instances import Instance, Service, Services, refuse
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.kubernetes import described
-from chaosblink.platforms.kubernetes._forwarding import LOOPBACK, Tunnel
+from chaosblink.platforms.kubernetes._forwarding import IDLE_S, LOOPBACK, Tunnel
 from chaosblink.platforms.kubernetes.api import Api, connect
 from chaosblink.platforms.platform_file import Part, Parts
 
@@ -50,11 +52,22 @@ def _behind(tunnel: Tunnel, server: Instance) -> Instance:
     return replace(server, address=LOOPBACK, port=tunnel.port, known_as=server.address, own_port=server.port)
 
 
+def _prepare(tunnels: list[Tunnel]) -> None:
+    """Prepare all tunnels at once. One that hangs, as on a dead node, is left behind."""
+    threads = [threading.Thread(target=tunnel.prepare, daemon=True) for tunnel in tunnels]
+    deadline = time.monotonic() + IDLE_S
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join(deadline - time.monotonic())
+
+
 @contextmanager
 def opened(name: str, parts: Parts, private: Path) -> Iterator[FileTarget]:
     """Yield the target. Afterwards, PlatformError if a missing right has kept all servers of a kind from answering."""
     target = _Forwarded(connect(name), parts, private)
     try:
+        _prepare([tunnel for _, tunnel in target.tunnels])
         yield target
     finally:
         for _, tunnel in target.tunnels:
