@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -23,14 +24,16 @@ from chaosblink.waiting import Timeout, until
 
 _SETTLES_WITHIN_S = 60.0
 """Seconds in which a rule may recover after service is back. A manager needs several of its cycles to tidy up."""
+_FRESH_S = 3.0
+"""Seconds for which a round's last reading also serves as the first one of the next round."""
 
 
-def before_fault(target: Target, stores: Collection[str], run: Path, progress: Callable[[str], None]) -> Reading:
+def before_fault(target: Target, stores: Collection[str], folder: Path, progress: Callable[[str], None]) -> Reading:
     """Return the first reading, and warn of the rules that fail before the run's first fault."""
-    found = _read(target, stores, [])
+    found = _read(target, stores, [], _just_read(folder.parent))
     if any(each.status == UNKNOWN for each in found.rules):
         found = _read(target, stores, [])
-    if not any(run.glob(f"*/round-*/{READINESS}")):
+    if not any(folder.parents[1].glob(f"*/round-*/{READINESS}")):
         for failed in (each for each in found.rules if each.status == FAIL):
             progress(f"warning: {failed.line()}")
     return found
@@ -54,10 +57,22 @@ def record(target: Target, before: Reading, folder: Path, progress: Callable[[st
     text_files.write_text(folder / READINESS, msgspec.json.format(msgspec.json.encode(found), indent=1).decode())
 
 
-def _read(target: Target, stores: Collection[str], before: list[RuleResult]) -> Reading:
+def _just_read(experiment: Path) -> list[RuleResult] | None:
+    """Return the rules as the last round has just read them. Another burst of logins would slow a small platform."""
+    for file in experiment.glob(f"round-*/{READINESS}"):
+        if 0 <= time.time() - file.stat().st_mtime < _FRESH_S:
+            last = msgspec.json.decode(file.read_bytes(), type=Readiness)
+            return last.after.rules if last.after.rules == last.before.rules else None
+    return None
+
+
+def _read(
+    target: Target, stores: Collection[str], before: list[RuleResult], known: list[RuleResult] | None = None
+) -> Reading:
     with ThreadPoolExecutor() as pool:
         sizes = {store: pool.submit(_size, target, store) for store in stores}
-        return Reading(apply_rules(target, before=before), {store: each.result() for store, each in sizes.items()})
+        rules = known or apply_rules(target, before=before)
+        return Reading(rules, {store: each.result() for store, each in sizes.items()})
 
 
 def _size(target: Target, store: str) -> Size | None:

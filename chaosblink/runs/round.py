@@ -171,7 +171,8 @@ class RoundUnderWay:
         log_ends = {instance.name: self._target.log_end(instance) for instance in self._target.instances()}
         with self._extras.watching(self._experiment.component, self._folder), self._writers() as writers:
             with self._toolkit(weakened) as toolkit:
-                before = _readiness.before_fault(self._target, stores.written_to(self.told), self._run, self._progress)
+                written = stores.written_to(self.told)
+                before = _readiness.before_fault(self._target, written, self._folder, self._progress)
                 self._prepare(writers, toolkit, weakened)
                 fault = self._inject(toolkit)
             self._look()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -104,3 +105,13 @@ def test_a_failure_that_could_not_be_checked_before_is_a_warning():
 def test_a_rule_that_the_first_round_broke_is_no_warning_in_the_second():
     both = [a_round(reading(PASS), reading(FAIL)), a_round(reading(FAIL), reading(FAIL))]
     assert _scope.of(Run(Path()), both).warnings == []
+
+
+@pytest.mark.parametrize(("after", "age_s", "used"), [(PASS, 1, PASS), (PASS, 60, OFF), (FAIL, 1, OFF)])
+def test_the_next_round_reuses_only_a_fresh_and_unchanged_reading(tmp_path, monkeypatch, after, age_s, used):
+    (file := tmp_path / "kill/round-01/readiness.json").parent.mkdir(parents=True)
+    file.write_bytes(msgspec.json.encode(Readiness(reading(PASS), reading(after))))
+    os.utime(file, (0, 0))
+    monkeypatch.setattr(_readiness, "time", SimpleNamespace(time=lambda: age_s))
+    monkeypatch.setattr(_readiness, "apply_rules", lambda *_, **__: reading(OFF).rules)
+    assert _readiness.before_fault(None, [], tmp_path / "kill/round-02", print) == reading(used)
