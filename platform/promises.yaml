@@ -548,6 +548,18 @@ promises:
     reason: Identity reads its secrets from Vault when it starts and keeps them; no step of a login needs Vault.
     source: "ZITADEL: >= 2 nodes behind a load balancer; Vault Injector: secrets read from files"
 
+  - id: zitadel-forms-work-again
+    sentence: No login through ZITADEL's forms fails if it begins more than {bound} after the fault
+    component: identity
+    applies_to: {tags: [default]}
+    checker: form_logins
+    bound: 12000
+    in_cluster: 15000
+    unit: ms
+    reason: >-
+      The forms cost too much CPU to time an outage, so they are tried only every few seconds. They have the longest
+      bound of these faults, that of logins-recover-with-postgresql. Only runs with zitadel.program record this.
+
   - id: logins-recover-with-postgresql
     like: postgresql-writes-back
     sentence: Logins succeed again within {bound} after the PostgreSQL primary is killed

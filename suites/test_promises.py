@@ -7,18 +7,19 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from blinkchamber.runs import cache_watch
+from blinkchamber.runs import _forms_watch, cache_watch
 from chaosblink.judgement import promises
 
 if TYPE_CHECKING:
     from chaosblink.runs.run import Session
 
+_ONLY_ON_ZITADEL = (cache_watch.PROMISE, _forms_watch.PROMISE)
 PAIRS = sorted(((name, promise.id) for promise in promises.load() for name in promise.experiments), key=itemgetter(0))
 
 
 @pytest.mark.parametrize(("experiment", "promise"), PAIRS)
 def test_a_promise_is_kept(session: Session, experiment: str, promise: str) -> None:
     recording = session.recording(experiment)
-    if promise == cache_watch.PROMISE and all(each.promise != promise for each in recording.verdicts):
+    if promise in _ONLY_ON_ZITADEL and all(each.promise != promise for each in recording.verdicts):
         pytest.skip("only judged on ZITADEL itself (docs/guides/zitadel.md)")
     recording.keeps(promise)

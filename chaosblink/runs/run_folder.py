@@ -21,7 +21,7 @@ import click
 import psutil
 
 from chaosblink import __version__, subject, text_files
-from chaosblink.history import CACHE_USE
+from chaosblink.history import CACHE_USE, FORM_LOGINS
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.locations import RUNS
 from chaosblink.platforms import PlatformError, Target
@@ -127,7 +127,7 @@ def create(
         "subject": subject.current(),
         "commit": commit(),
         "command": _command(sys.argv),
-        "records": [name for name in ADDED if name != CACHE_USE],
+        "records": [name for name in ADDED if name not in (CACHE_USE, FORM_LOGINS)],
         "options": options,
         "seed": options["seed"],
         "values": target.settings,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -10,7 +11,12 @@ from typing import Any
 import pytest
 
 from blinkchamber.clients import credentials, routes
+from blinkchamber.runs import _forms_watch
+from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import Spec, secret
+from chaosblink.clients.workload import login_path
+from chaosblink.history import FORM_LOGINS, read_operations
+from chaosblink.products.identity.login_path import LoginPath
 from chaosblink.products.identity.route import LoginRoute
 from chaosblink.products.identity.sessions import Sessions
 from tests.clients.conftest import HERE
@@ -97,3 +103,19 @@ def test_a_vault_that_is_down_is_reported_and_asked_again(
     assert "cannot be read from Vault" in caplog.text
     del fake.status_of["approle"]
     assert credentials.login_route(target).client_id == "1"
+
+
+def test_the_prober_takes_the_session_api_while_the_forms_are_recorded_apart(
+    fake: Fake, certificate: Path, password_file: Path, tmp_path: Path
+) -> None:
+    files = map(str, (certificate, password_file, password_file))
+    route = LoginRoute(HERE, fake.port, *files, host="platform.test", forms=True)
+    prober = LoginPath(Spec("run", "", [], []).using(route), login_path())
+    asyncio.run(prober.operate(Attempt("1", 0, 0, 5)))
+    assert (fake.seen["session"], fake.seen["userinfo"]) == (1, 1)
+    fake.status_of = {"authorize": 503}
+    with _forms_watch.watched(route, tmp_path):
+        assert len(read_operations(tmp_path / FORM_LOGINS)) == 1
+    assert [(op.outcome, op.reason) for op in read_operations(tmp_path / FORM_LOGINS)] == [
+        ("fail", "authorize:503")
+    ] * 2

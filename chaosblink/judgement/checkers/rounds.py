@@ -15,6 +15,7 @@ from chaosblink.history import (
     BEHIND,
     CACHE_USE,
     CONFIRMED,
+    FORM_LOGINS,
     HOLD,
     IN_SETS,
     LOCUST,
@@ -52,7 +53,7 @@ __all__ = ["Round", "load", "store_of"]
 HISTORY, TIMELINE = "history.jsonl", "timeline.jsonl"
 FINAL_READS, EVENT_READS, LOAD = "final_reads.jsonl", "event_reads.jsonl", "logins.jsonl"
 JOURNAL, READINESS = "journal.json", "readiness.json"
-ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE, HOLD, STOCK_READS, READINESS)
+ADDED = (APPLICATIONS, SESSIONS, METRICS, TRANSFERS, JOURNAL, CACHE_USE, FORM_LOGINS, HOLD, STOCK_READS, READINESS)
 """Files that early releases did not record or judge. `records` in run.json lists those that a run has."""
 T0 = "t0"
 """What a checker may need: files of the round, and the moment at which the fault hit."""

@@ -13,7 +13,6 @@ from chaosblink.clients.connections import Attempt, turns
 from chaosblink.clients.https import session
 from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.history import Outcome
-from chaosblink.products.identity import login_forms
 from chaosblink.products.identity.login import Answer, Login, LoginFailed, Person, Request, Tokens, login
 from chaosblink.products.identity.route import LoginRoute
 
@@ -35,9 +34,7 @@ class LoginPath:
     async def operate(self, attempt: Attempt) -> None:
         """One whole login; LoginFailed names the step."""
         attempt.sent = True
-        person = next(self._people)
-        steps = login_forms.login(person) if self._route.forms else login(person)
-        await drive(self._route, self._turns, self._context, steps, attempt)
+        await log_in(self._route, self._turns, self._context, next(self._people), attempt)
 
     async def close(self) -> None:
         """Nothing is kept."""

@@ -29,7 +29,7 @@ class LoginRoute(Route):
     api_secret_file: str = ""
     """Empty if the API's secret is the login client's token."""
     forms: bool = False
-    """Whether the login prober goes through the forms of ZITADEL's login v1 instead of the session API."""
+    """Whether the forms of ZITADEL's login v1 are checked too. The prober always uses the session API."""
 
     def trust(self) -> tls.Trust:
         """Return a browser's TLS context; OSError or SSLError if the CA's file cannot be used."""

@@ -161,7 +161,7 @@ class Sessions(Checks):
         if self._route.forms:
             steps, attempt = login_forms.login(self._people[0]), Attempt("session", 0, 0, WITHIN_S)
             tokens.append(await drive(self._route, turns(self._route.address), self._context, steps, attempt))
-        self._tokens, self.way = tokens, tokens[-1].way
+        self._tokens, self.way = tokens, tokens[0].way
 
     async def _look_back(self) -> None:
         await self._try_what_is_valid("a session", self._people[0], self._tokens[0])

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import json
 import sys
-from contextlib import AbstractContextManager
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from blinkchamber._moved import present_name
 from blinkchamber.clients import routes
+from blinkchamber.components.identity import runs_program
 from chaosblink.clients.extras import Extras
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.workload import DEADLINE
@@ -89,10 +91,14 @@ class PlatformExtras(Extras):
             if move.wait(ENDED_WITHIN_S):
                 move.check()
 
-    def watching(self, component: str, folder: Path) -> AbstractContextManager[None]:
-        from blinkchamber.runs import cache_watch
+    @contextmanager
+    def watching(self, component: str, folder: Path) -> Iterator[None]:
+        from blinkchamber.runs import _forms_watch, cache_watch
 
-        return cache_watch.watched(self.target, component, folder)
+        has_forms = runs_program(self.target.settings)
+        forms = _forms_watch.watched(routes.login_route(self.target), folder) if has_forms else nullcontext()
+        with forms, cache_watch.watched(self.target, component, folder):
+            yield
 
     def record(self, experiment: str, component: str, writers: Spec, since: float) -> None:
         """Read the monitoring and the events. Every server gets a log file, even if it has said nothing."""

@@ -1,0 +1,31 @@
+"""Did logins through the forms work before the fault, and again after it?"""
+
+from __future__ import annotations
+
+from chaosblink.history import FORM_LOGINS, HistoryError, read_operations
+from chaosblink.judgement.checkers.finding import Finding, checks, commonest, milliseconds, unknown
+from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
+
+
+@checks(FORM_LOGINS, TIMELINE, T0, timing=True, sampled=False)
+def form_logins(recorded: Round, bound: float) -> Finding:
+    """Check that the last login succeeded, and that none failed which began over `bound` ms after the fault.
+
+    These logins are seconds apart, so the figure is only the least time for which the forms were down.
+    """
+    try:
+        logins = read_operations(recorded.folder / FORM_LOGINS)
+    except (HistoryError, OSError) as error:
+        return unknown(f"logins through the forms were not recorded: {error}")
+    t0 = recorded.hit_at
+    if not logins or not logins[0].end <= t0 < logins[-1].start:
+        return unknown("logins through the forms were not recorded both before and after the fault")
+    failed = [op for op in logins if op.outcome != "ok"]
+    told = f"{len(failed)} of {len(logins)} logins through the forms failed"
+    told += f": {commonest(op.reason for op in failed)}" if failed else ""
+    if not any(op.outcome == "ok" and op.end <= t0 for op in logins):
+        return Finding("fail", None, f"the forms did not work before the fault; {told}")
+    if logins[-1].outcome != "ok":
+        return Finding("fail", None, f"the forms still did not work when the round ended; {told}")
+    down = milliseconds(max([t0, *(op.start for op in failed)]) - t0)
+    return Finding("pass" if down <= bound else "fail", down, told)

@@ -1,0 +1,47 @@
+"""Logs in through ZITADEL's forms now and then. They cost too much CPU to be the prober that times an outage."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from chaosblink.clients.connections import Attempt, turns
+from chaosblink.history import FORM_LOGINS, Operation, Outcome, write_lines
+from chaosblink.products.identity import login_forms
+from chaosblink.products.identity.login import LoginFailed
+from chaosblink.products.identity.login_path import drive, people
+from chaosblink.products.identity.logins import FAILURES
+from chaosblink.products.identity.route import LoginRoute
+from chaosblink.waiting import repeated
+
+PROMISE = "zitadel-forms-work-again"
+"""The promise that is judged by this recording, and only in runs that have it."""
+_PAUSE_S, _WITHIN_S = 5.0, 10.0
+"""Seconds between two logins, and for one. It has about twice the requests of a login through the session API."""
+
+
+@contextmanager
+def watched(route: LoginRoute, folder: Path) -> Iterator[None]:
+    """Record a login before the block, one after each pause during it, and one at its end."""
+    users, edges, trust = itertools.cycle(people(route)), turns(route.address), route.trust()
+
+    def record() -> None:
+        start, reason = time.monotonic_ns(), ""
+        attempt = Attempt(f"forms-{start}", start, start, _WITHIN_S)
+        try:
+            login = drive(route, edges, trust, login_forms.login(next(users)), attempt)
+            asyncio.run(asyncio.wait_for(login, _WITHIN_S))
+        except FAILURES as error:
+            reason = str(error) if isinstance(error, LoginFailed) else f"{attempt.step}:{type(error).__name__}"
+        outcome: Outcome = "fail" if reason else "ok"
+        done = Operation("forms", "login", attempt.id, start, start, time.monotonic_ns(), outcome, reason)
+        write_lines(folder / FORM_LOGINS, [done])
+
+    record()
+    with repeated(record, _PAUSE_S, ends_within=2 * _WITHIN_S):
+        yield
+    record()
