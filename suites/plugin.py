@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 BAD_INPUT = 2
 TARGET = pytest.StashKey[Target]()
 WITH_KILLS = pytest.StashKey[bool]()
+_TURN, _HEIR = pytest.StashKey[ExitStack](), pytest.StashKey[pytest.Item]()
 CHOICES = [option for option in fields(Options) if option.name not in JUDGING]
 """Options of a chaos run that a suite knows as well."""
 
@@ -69,6 +70,12 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "only_on(kind, why): what is tested exists on this kind of target alone")
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Give all disturbing tests to one worker, so that the others can meanwhile run tests that need no platform."""
+    if _disturbs(item):
+        item.add_marker(pytest.mark.xdist_group("disturbs"))
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Keep the tests of the chosen experiments, in the order that the seed draws; those marked `soak` if asked for.
 
@@ -85,7 +92,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             chosen = [each.name for each in plan.ordered(_chosen(options, warnings.warn), options.seed)]
 
     def turn(item: pytest.Item) -> tuple[int, int]:
-        if item.get_closest_marker("disturbs"):
+        if _disturbs(item):
             return 0, 0
         if name := _experiment(item):
             return 4, chosen.index(name)
@@ -130,9 +137,22 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
             held.enter_context(command.turn(item.config.stash[SHARED], alone=False))
             held.enter_context(job.shared(target))
-        if not _not_here(item, target):
-            held.enter_context(job.turn(target, alone=item.get_closest_marker("disturbs") is not None))
-        return (yield)
+        if _TURN in item.stash:
+            held.push(item.stash[_TURN])
+        elif _not_here(item, target):
+            return (yield)
+        else:
+            held.enter_context(job.turn(target, alone=_disturbs(item)))
+        result = yield
+        if heir := item.stash.get(_HEIR, None):  # or else a long test of another worker could slip in
+            heir.stash[_TURN] = held.pop_all()
+        return result
+
+
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> None:
+    """Let a disturbing test pass its lock on to the next one."""
+    if nextitem and _disturbs(item) and _disturbs(nextitem) and not item.config.stash[WITH_KILLS]:
+        item.stash[_HEIR] = nextitem
 
 
 @pytest.fixture(scope="session")
@@ -211,6 +231,10 @@ def _chosen(options: Options, complain: Callable[[str], None]) -> list[Experimen
 
 def _uses_platform(item: pytest.Item) -> bool:
     return "shared_platform" in getattr(item, "fixturenames", ())
+
+
+def _disturbs(item: pytest.Item) -> bool:
+    return _uses_platform(item) and item.get_closest_marker("disturbs") is not None
 
 
 def _kills(item: pytest.Item) -> bool:

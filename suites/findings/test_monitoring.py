@@ -22,7 +22,7 @@ from chaosblink.platforms import Instance, Target
 from chaosblink.state import write_private
 from chaosblink.waiting import until
 
-pytestmark = pytest.mark.xdist_group("monitoring")
+scratch_servers = pytest.mark.xdist_group("monitoring")
 
 DOCUMENTS = {
     "vault": {
@@ -80,6 +80,7 @@ def highest(page: str) -> float:
     return max(one.value for one in samples(page, "vault_core_unsealed"))
 
 
+@scratch_servers
 def test_5_the_alert_called_vault_unsealed_fires_when_vault_is_sealed(sealed: ScratchVault) -> None:
     assert sealed.ask("GET", "sys/seal-status").json()["sealed"] is True
     assert fires(sealed.metrics(), "vault_core_unsealed") != []
@@ -170,6 +171,7 @@ def test_6_on_the_platform_every_name_of_the_document_has_data(prometheus: Prome
     assert {name for name in named if not prometheus.query(name)} == set()
 
 
+@scratch_servers
 def test_7_a_dead_server_has_no_sample_and_the_alert_never_fires(sealed: ScratchVault) -> None:
     """Test the same server sealed, then dead. Only the failed scrape (`up`) shows that it is dead."""
     page = sealed.metrics()
@@ -200,6 +202,7 @@ def test_7_this_suite_takes_no_answer_for_an_answer(target: Target) -> None:
     assert (Vault(target).role(gone), Vault(target).healthy(gone)) == ("", False)
 
 
+@scratch_servers
 def test_19_an_unsealed_server_also_says_it_is_sealed(unsealed: ScratchVault) -> None:
     """The series from before the server knew its cluster's name stays at 0, so `== 0` fires on a healthy leader."""
     page = unsealed.metrics()
@@ -214,5 +217,6 @@ def test_19_on_the_platform_only_one_series_a_server_counts(target: Target, prom
     assert told == {instance.name: "1" for instance in target.instances("vault")}
 
 
+@scratch_servers
 def test_19_the_maximum_by_instance_tells_sealed_from_unsealed(unsealed: ScratchVault, sealed: ScratchVault) -> None:
     assert (highest(unsealed.metrics()), highest(sealed.metrics())) == (1.0, 0.0)
