@@ -6,15 +6,14 @@ import contextlib
 import datetime
 import os
 import socket
+import socketserver
 import ssl
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from cryptography import x509
-from cryptolyzer.tls.client import L7ClientTlsBase
-from cryptolyzer.tls.versions import AnalyzerVersions
-from cryptolyzer.tls.vulnerabilities import AnalyzerVulnerabilities
 
 from blinkchamber.components import edge, mail, vault
 from blinkchamber.local.certificates import Authority
@@ -32,6 +31,7 @@ WITHIN_S = 5.0
 HARMLESS = {"dheat", "inappropriate_version_fallback", "lucky13"}
 """Findings that do not matter: every key exchange costs a server more than its client; there is nothing below TLS 1.2
 to fall back to; OpenSSL and Go process CBC suites in constant time."""
+one_scanner = pytest.mark.xdist_group("scanner")
 
 
 @pytest.fixture(params=[*NAMES, *OPTIONAL])
@@ -79,15 +79,46 @@ def test_who_trusts_another_ca_refuses_it(server: Instance, tmp_path: Path) -> N
         pass
 
 
-def test_a_scanner_finds_no_old_protocol_and_no_weak_cipher(server: Instance) -> None:
-    asked = (SCHEMES.get(server.component, "tls"), server.address, server.port)
-    versions = AnalyzerVersions().analyze(L7ClientTlsBase.from_scheme(*asked), None).versions
-    assert {str(version) for version in versions} <= {"TLS 1.2", "TLS 1.3"}
-    found = AnalyzerVulnerabilities().analyze(L7ClientTlsBase.from_scheme(*asked), None)
+def scanned(scheme: str, address: str, port: int) -> set[str]:
+    """Return a server's old protocols and weaknesses. Only one worker imports the scanner, which takes many seconds."""
+    from cryptolyzer.tls.client import L7ClientTlsBase
+    from cryptolyzer.tls.versions import AnalyzerVersions
+    from cryptolyzer.tls.vulnerabilities import AnalyzerVulnerabilities
+
+    versions = AnalyzerVersions().analyze(L7ClientTlsBase.from_scheme(scheme, address, port), None).versions
+    found = AnalyzerVulnerabilities().analyze(L7ClientTlsBase.from_scheme(scheme, address, port), None)
     weak = {
         name
         for kind in (found.ciphers, found.dhparams, found.versions)
         for name, one in vars(kind).items()
         if getattr(one, "value", None)
     }
-    assert weak <= HARMLESS
+    return (weak - HARMLESS) | ({str(version) for version in versions} - {"TLS 1.2", "TLS 1.3"})
+
+
+@one_scanner
+def test_the_scanner_notices_a_weak_cipher() -> None:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    try:
+        context.set_ciphers("AECDH-AES128-SHA:@SECLEVEL=0")
+    except ssl.SSLError:
+        pytest.skip("this OpenSSL has no anonymous cipher")
+
+    class Handshake(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            self.request.settimeout(WITHIN_S)
+            with contextlib.suppress(OSError):
+                context.wrap_socket(self.request, server_side=True).close()
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handshake) as weak:
+        threading.Thread(target=weak.serve_forever, daemon=True).start()
+        try:
+            assert "anonymous_dh" in scanned("tls", "127.0.0.1", weak.server_address[1])
+        finally:
+            weak.shutdown()
+
+
+@one_scanner
+def test_a_scanner_finds_no_old_protocol_and_no_weak_cipher(server: Instance) -> None:
+    assert scanned(SCHEMES.get(server.component, "tls"), server.address, server.port) == set()
