@@ -9,6 +9,7 @@ import secrets
 import smtplib
 import socket
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psutil
@@ -153,15 +154,18 @@ def test_a_person_reads_and_writes_in_the_webmail(mailfront: Mail) -> None:
 
 
 def test_a_wrong_password_opens_nothing(mailfront: Mail) -> None:
+    """Try all four ways at once, because each refusal is delayed by seconds."""
     mailfront.password = "wrong"
-    with mailfront.submission() as client, pytest.raises(smtplib.SMTPAuthenticationError) as refused:
-        client.login(SENDER, "wrong")
-    assert refused.value.smtp_code == 535
+    with mailfront.submission() as client, ThreadPoolExecutor() as pool:
+        smtp = pool.submit(client.login, SENDER, "wrong")
+        imap, pop = pool.submit(mailfront.mailbox), pool.submit(mailfront.pop)
+        assert mailfront.browser().log_in(SENDER, "wrong") == 401
+    with pytest.raises(smtplib.SMTPAuthenticationError, match="535"):
+        smtp.result()
     with pytest.raises(imaplib.IMAP4.error, match="AUTHENTICATIONFAILED"):
-        mailfront.mailbox()
+        imap.result()
     with pytest.raises(poplib.error_proto, match="AUTH"):
-        mailfront.pop()
-    assert mailfront.browser().log_in(SENDER, "wrong") == 401
+        pop.result()
 
 
 def test_nobody_sends_without_a_login(mailfront: Mail) -> None:
