@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -55,7 +56,7 @@ class VerdictList:
 
 def by_pytest(test: str) -> str:
     """Return the command that repeats a single test on a platform that this machine can reach."""
-    return f"pytest {test}"
+    return shlex.join(["pytest", test])
 
 
 def _verdict(
