@@ -181,6 +181,7 @@ SENTINEL = SentinelSigns(
 
 
 _TO_PERSIST = "set `appendonly yes`, or keep a dead master down until it is replaced"
+_TO_REGAIN_QUORUM = "start the missing Sentinels; if they are gone for good, run `SENTINEL RESET *` on each other one"
 RETURNS_AS_MASTER = re.compile("-(master-restart|all-kill)$")
 """The experiments in which a killed master starts again at once."""
 
@@ -204,11 +205,7 @@ class RedisAdvice(Advice):
                 f"Raising `min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss."
             )
         if "NOQUORUM" in failure.why and not failure.lost_writes:
-            yield (
-                "The Sentinels had no majority for a failover. "
-                "Start those that `SENTINEL SENTINELS` lists as down. "
-                "If they are gone for good, run `SENTINEL RESET *` on each of the others."
-            )
+            yield f"The Sentinels had no majority for a failover. To restore it, {_TO_REGAIN_QUORUM}."
 
 
 ADVICE = RedisAdvice(

@@ -20,7 +20,7 @@ from chaosblink.components.rules import (
 from chaosblink.platforms.place_keys import MACHINES
 from chaosblink.platforms.platform_file import seconds
 from chaosblink.products.redis._readings import State, quorums, state, watched
-from chaosblink.products.redis.description import _TO_PERSIST
+from chaosblink.products.redis.description import _TO_PERSIST, _TO_REGAIN_QUORUM
 from chaosblink.products.redis.server import _down_after
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
@@ -64,7 +64,7 @@ def quorum(servers: Servers) -> Found:
             if "s_down" in seen["flags"]:
                 yield Finding(f"{one} cannot reach the master {name}", "check its auth-pass and the network")
             forgotten = max(forgotten, int(seen["num-other-sentinels"]) + 1 - len(servers.answers) - servers.unlisted)
-    reset = f"they count {forgotten} more than the file, so start those or run SENTINEL RESET on each Sentinel"
+    reset = f"they count {forgotten} more than the file, so {_TO_REGAIN_QUORUM}"
     yield from (Finding(said, reset if forgotten else "") for each in servers.each(quorums).values() for said in each)
 
 

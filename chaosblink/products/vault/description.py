@@ -88,6 +88,7 @@ SIGNS = VaultSigns(
         Product("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
     ),
 )
+_TO_UNSEAL_ITSELF = "use auto-unseal; outside a cluster, after_start can name a command that unseals it"
 
 
 class VaultAdvice(Advice):
@@ -98,8 +99,7 @@ class VaultAdvice(Advice):
         if settings.get("seal") == "shamir" and "is sealed" in failure.why:
             yield (
                 "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir. "
-                "Unseal it, and configure auto-unseal. "
-                "Outside a cluster, the entry's after_start can name a command that unseals it."
+                f"Unseal it, and {_TO_UNSEAL_ITSELF}."
             )
 
 

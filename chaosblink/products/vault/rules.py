@@ -7,7 +7,7 @@ from typing import Any
 from chaosblink.components.rules import SILENT, TAKEOVER, Found, NotApplicable, NotChecked, Present, Servers, rule
 from chaosblink.instances import Instance
 from chaosblink.platforms.place_keys import AFTER_START
-from chaosblink.products.vault.description import ADMIN_TOKEN
+from chaosblink.products.vault.description import _TO_UNSEAL_ITSELF, ADMIN_TOKEN
 from chaosblink.products.vault.server import Vault
 from chaosblink.products.vault.survey import RAFT
 
@@ -40,7 +40,7 @@ def quorum(servers: Servers) -> Found:
     TAKEOVER,
     "A server that restarts is unsealed again",
     effect="a killed server stays sealed until you unseal it",
-    fix="use auto-unseal; outside a cluster, after_start can name a command that unseals it",
+    fix=_TO_UNSEAL_ITSELF,
     experiment=_KILL,
 )
 def auto_unseal(servers: Servers) -> Found:
