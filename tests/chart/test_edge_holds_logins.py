@@ -101,14 +101,6 @@ def test_requests_wait_for_the_time_that_was_last_announced(platform: Platform) 
     assert 0.95 < time.monotonic() - began < 2.5
 
 
-@pytest.mark.parametrize("platform", ["8"], indirect=True)
-@pytest.mark.long
-def test_a_node_gets_fewer_requests_for_some_seconds_after_a_hold(platform: Platform) -> None:
-    platform.announce(0.1)
-    for limit in (2, 8):
-        platform.shows(f'server_limit_sessions{{proxy="identity",server="identity"}} {limit}')
-
-
 def test_a_pgpool_that_dies_cannot_hold_requests_for_long(platform: Platform) -> None:
     platform.announce(3600)
     until(platform.is_held, 2, "requests are held")

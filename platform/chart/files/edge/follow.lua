@@ -6,9 +6,8 @@ local ASK_EVERY_MS, RECONNECT_MS, LOOK_EVERY_MS = 250, 1000, 25
 local SENTINEL_TIMEOUT, PGPOOL_TIMEOUT = 2, 5
 -- The most seconds that a request is held, and that a PgPool waits for identity's open requests.
 local LONGEST_HOLD, LONGEST_DRAIN = 4, 1
--- After an outage, a node that works on all waiting logins at once finishes none in time. So for some seconds it gets
--- only a few requests, and a new login queues as if it had come later.
-local BACKLOG_SECONDS, BACKLOG_REQUESTS, NEW_LOGIN_LATER_MS = 8, 2, 4000
+-- A new login queues as if it had come later, so that those which have begun finish in time.
+local NEW_LOGIN_LATER_MS = 4000
 local VOTES_NEEDED = 2
 
 -- By Sentinel: the master's address, or false without an answer. An entry is missing until the first attempt has ended.
@@ -96,16 +95,6 @@ local function hold_ends()
   return latest
 end
 
-local usual_limit = math.tointeger(tonumber(os.getenv("EDGE_IDENTITY_REQUESTS")))
-local limit = usual_limit
-
-local function limit_identity()
-  local wanted = now() < hold_ends() + BACKLOG_SECONDS and math.min(BACKLOG_REQUESTS, usual_limit) or usual_limit
-  if wanted == limit then return end
-  limit = wanted
-  for _, server in pairs(core.backends.identity.servers) do server:set_maxconn(tostring(limit)) end
-end
-
 local function identity_is_busy()
   for _, server in pairs(core.backends.identity.servers) do
     if server:get_stats().scur > 0 then return true end
@@ -122,9 +111,7 @@ for _, name in ipairs(names_in("PGPOOL")) do
         if line:find("^drained ") then wait_while(identity_is_busy, LONGEST_DRAIN) end
         -- Every line is answered, because HAProxy 2.6 times out a socket that only receives.
         assert(socket:send(line .. "\n"))
-        limit_identity()
       end)
-      limit_identity()
       core.msleep(RECONNECT_MS)
     end
   end)

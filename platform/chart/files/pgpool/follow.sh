@@ -164,7 +164,7 @@ await_restart() {
     ENDED=""
     hold_logins "$POOLS_CHECK_AFTER"
     wait_for_primary
-    # The edges ration logins for some seconds after a hold. If that hold is long over, let those seconds begin now.
+    # After a hold, requests wait some seconds for an identity node to be ready. If it is long over, let those begin now.
     ((SECONDS - ended < 3)) || hold_logins 0
   else
     ENDED=${EPOCHREALTIME/[.,]/}
