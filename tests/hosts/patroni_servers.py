@@ -1,4 +1,4 @@
-"""Two real PostgreSQL servers under Patroni, with etcd and PgPool, as processes on loopback."""
+"""Two real PostgreSQL servers under Patroni, with etcd and PgPool, as processes on loopback or on test machines."""
 
 import json
 import os
@@ -32,6 +32,7 @@ class Servers:
     def __init__(self, folder, programs=BIN):
         self.folder, self.service = folder, free_port()
         self.ports, self.apis = ({name: free_port() for name in NAMES} for _ in range(2))
+        self.hosts, self.inside = dict.fromkeys(("etcd", *NAMES), "127.0.0.1"), {}
         (folder / "start.sh").write_text(START.replace(str(BIN), str(programs), 1))
         (folder / "password").write_text("not-asked-for")
 
@@ -56,11 +57,11 @@ class Servers:
         if version:
             into = ["--quiet", "--no-deps", "--target", str(self.folder / "packages")]
             subprocess.run([sys.executable, "-m", "pip", "install", *into, f"patroni=={version}"], check=True)
-        etcd, peers = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
+        etcd, peers = (f"http://{self.hosts['etcd']}:{free_port()}" for _ in range(2))
         urls = f"--listen-client-urls={etcd} --advertise-client-urls={etcd} --listen-peer-urls={peers}"
         self._start("etcd", f"etcd {urls} --initial-advertise-peer-urls={peers} --initial-cluster=default={peers}")
         for name in NAMES:
-            api, address = (f"127.0.0.1:{ports[name]}" for ports in (self.apis, self.ports))
+            api, address = f"127.0.0.1:{self.apis[name]}", f"{self.hosts[name]}:{self.ports[name]}"
             servers = {"use_pg_rewind": True, "parameters": {"unix_socket_directories": "", "max_connections": 150}}
             settings = {
                 "scope": "test",
@@ -70,6 +71,7 @@ class Servers:
                 "bootstrap": {
                     "dcs": {"loop_wait": 2, "retry_timeout": 8, "postgresql": servers, **dynamic},
                     "initdb": ["data-checksums", "no-sync"],
+                    "pg_hba": ["host all,replication all samenet trust"] if self.inside else [],
                 },
                 "postgresql": {
                     "listen": address,
@@ -127,7 +129,8 @@ class Servers:
         return -1
 
     def _start(self, name, command):
-        subprocess.run(["setsid", "-f", "sh", self.folder / "start.sh", name, *shlex.split(command)], check=True)
+        words = ["setsid", "-f", "sh", self.folder / "start.sh", name, *shlex.split(command)]
+        subprocess.run([*self.inside.get(name, ()), *words], check=True)
 
     def end(self, name, how):
         """End a server. PgPool and PostgreSQL must remove their shared memory themselves."""
@@ -139,12 +142,34 @@ class Servers:
 
 @contextmanager
 def on_loopback(version="", programs=BIN, **dynamic):
+    with _servers(programs) as servers:
+        servers.start(version, **dynamic)
+        yield servers
+
+
+@contextmanager
+def on_machines(machines):
+    """Yield the entry of two servers whose APIs can be reached only from their own machines."""
+    places = {"db1": "r1", "db2": "r2", "etcd": "r3"}
+    with _servers(BIN) as servers:
+        servers.hosts = {name: machines.addresses[place] for name, place in places.items()}
+        servers.inside = {name: machines.inside(place) for name, place in places.items()}
+        servers.ports, servers.apis = dict.fromkeys(NAMES, 5432), dict.fromkeys(NAMES, 8008)
+        servers.start()
+        yield {key: value for key, value in servers.entry.items() if key != "processes"} | {
+            "machines": ["r1", "r2"],
+            "ssh_config": str(machines.folder / "ssh_config"),
+            "service": f"{servers.hosts['db1']}:5432",
+        }
+
+
+@contextmanager
+def _servers(programs):
     with tempfile.TemporaryDirectory() as folder:
         if AS_POSTGRES:
             shutil.chown(folder, "postgres")
         servers = Servers(Path(folder), programs)
         try:
-            servers.start(version, **dynamic)
             yield servers
         finally:
             for name in NAMES:

@@ -136,6 +136,7 @@ class Machines:
 
     def _write_logins(self):
         folder = self.folder
+        folder.chmod(0o755)  # sshd reads the user's key as that user
         Path("/run/sshd").mkdir(exist_ok=True)
         for key in ("host_key", "user_key"):
             call("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / key)

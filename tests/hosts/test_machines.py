@@ -25,7 +25,6 @@ pytestmark = pytest.mark.skipif(bool(os.geteuid() or MISSING), reason=f"needs ro
 @pytest.fixture(scope="module")
 def machines():
     with tempfile.TemporaryDirectory() as folder:
-        Path(folder).chmod(0o755)  # sshd reads the user's key as that user
         with Machines(Path(folder)).running() as running:
             yield running
 

@@ -150,7 +150,6 @@ def test_a_path_alone_shows_that_its_only_server_is_a_single_point(tmp_path, sta
 @pytest.mark.parametrize("name", ["redis-master-machine-kill", "quorum-kill"])
 def test_servers_are_lost_together_over_ssh(tmp_path, started, name):
     with tempfile.TemporaryDirectory() as folder:
-        Path(folder).chmod(0o755)
         with Machines(Path(folder)).running() as machines:
             until_steady(machines.sentinels)
             agent = machines.content["sentinel"] | started("sleep 900", "r1", prefix=machines.inside("r1"))

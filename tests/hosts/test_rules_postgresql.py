@@ -3,7 +3,10 @@
 import json
 import os
 import re
+import shutil
 import signal
+import subprocess
+import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -13,10 +16,12 @@ import pytest
 from chaosblink.products.postgresql import _readings
 from chaosblink.waiting import until
 from tests.hosts import forwarding_api, patroni_servers
-from tests.hosts.patroni_servers import BIN, MISSING
+from tests.hosts.claims import free_port
+from tests.hosts.patroni_servers import AS_POSTGRES, BIN, MISSING, PATH
 from tests.hosts.postgresql_servers import on_loopback, sql
+from tests.hosts.redis_servers import Machines
 from tests.hosts.rule_checks import Rules
-from tests.hosts.support import one_round
+from tests.hosts.support import call, one_round
 
 pytestmark = pytest.mark.skipif("postgres" in MISSING, reason="needs PostgreSQL")
 needs_patroni = pytest.mark.skipif(bool({"patroni", "etcd"} & {*MISSING}), reason="needs Patroni and etcd")
@@ -126,6 +131,27 @@ def test_a_slot_that_was_there_before_must_stay(servers, rules):
     assert rules.results(before)["postgresql-logical-slots"].why == "the logical slot warehouse is gone"
 
 
+@pytest.mark.skipif(not shutil.which("pgbouncer", path=PATH), reason="needs PgBouncer")
+def test_a_pooler_that_leads_nowhere(servers, rules):
+    def lead_to(backend):
+        (servers.folder / "pooler.ini").write_text(
+            f"[databases]\npostgres = host=127.0.0.1 port={backend} user=postgres\n"
+            f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\n"
+            "server_login_retry = 1\npidfile = pooler.pid\nignore_startup_parameters = options\n"
+        )
+
+    port, pid_file = free_port(), f"{servers.folder}/pooler.pid"
+    rules.content["pooler"] = {"processes": {"pool": f"127.0.0.1:{port}"}, "pid_file": pid_file, "start": "false"}
+    lead_to(free_port())
+    command = [*AS_POSTGRES.split(), shutil.which("pgbouncer", path=PATH), "pooler.ini"]
+    with subprocess.Popen(command, cwd=servers.folder) as pooler, ExitStack() as stack:
+        stack.callback(pooler.kill)
+        until(Path(pid_file).exists, 30, "PgBouncer listens")
+        with rules.until_fixed("pooler-in-service", "pool "):
+            lead_to(servers.ports["db1"])
+            pooler.send_signal(signal.SIGHUP)
+
+
 def test_a_rule_without_its_right_names_a_grant_that_works(servers, rules):
     servers.sql("db1", 'CREATE ROLE "the app" LOGIN')
     rules.content["postgresql"]["username"] = "the app"
@@ -209,6 +235,28 @@ def test_patroni_in_pods(patroni, tmp_path, monkeypatch):
         sql(patroni.ports[primary], SLOT.replace("warehouse", "kept"))
         with rules.until_fixed("postgresql-logical-slots", "kept has no copy"):
             configure(slots={"kept": {"type": "logical", "database": "postgres", "plugin": "pgoutput"}})
+
+
+@pytest.mark.long
+@needs_patroni
+@pytest.mark.skipif(bool(os.geteuid()) or not shutil.which("sshd"), reason="needs root and sshd")
+def test_patronis_api_is_read_over_ssh_if_it_listens_only_on_loopback(tmp_path):
+    def pause(value):
+        patch = ["--fail", "--noproxy", "*", "-X", "PATCH", "-d", json.dumps({"pause": value})]
+        call(*machines.inside("r1"), "curl", *patch, "http://127.0.0.1:8008/config")
+
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        Machines(Path(folder)).running() as machines,
+        patroni_servers.on_machines(machines) as entry,
+    ):
+        rules = Rules(tmp_path, {"postgresql": entry})
+        rules.until("postgresql-candidate", "pass")  # only the API has the standby's tags
+        rules.until("postgresql-manager", "pass")
+        pause(True)
+        with rules.until_fixed("postgresql-manager", "Patroni is paused"):
+            pause(None)
+        assert any("Accepted publickey" in log.read_text() for log in Path(folder).glob("*/sshd.log"))
 
 
 @pytest.mark.long
