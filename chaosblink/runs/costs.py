@@ -43,6 +43,8 @@ TIMED_OUT = 0.99
 """The share of its deadline after which a failed operation has timed out; a timer may fire a millisecond early."""
 _ROOM, _ROOM_FOR_QUICK_PROBES = 0.1, 0.6
 """The cores that the usual load must leave idle, and the cores of the reference machine that a quicker pace must."""
+_COSTLY_LOGIN_MS = 200.0
+"""Slower logins must leave half of the spare CPU idle, or they could not catch up after an outage."""
 _SCARCE = 0.2
 """Timeouts in a trial are blamed on the machine if its cores were idle for less than this share of the time."""
 _NO_CPU, _TIMEOUTS = "this machine is short of CPU", "operations timed out although this machine had idle CPU"
@@ -102,9 +104,16 @@ def _obstacle(target: Target, load: Rates, progress: Callable[[str], None]) -> s
     limits = {path.path: path.deadline_ms for path in told.paths}
     if any(_ms(op) >= limits.get(op.path, inf) * TIMED_OUT for op in operations):
         return _NO_CPU if idle_share < _SCARCE else _TIMEOUTS
+    return "" if _leaves_room(load, idle, slowness) else _NO_CPU
+
+
+def _leaves_room(load: Rates, idle: float, slowness: float) -> bool:
+    """Return whether the cores that were idle under a load are enough for a failover."""
+    if (load.paths[rates.LOGIN].cost_ms or 0) > _COSTLY_LOGIN_MS and idle / slowness < (load.spare_cores or 0) / 2:
+        return False
     if load.pace != rates.QUARTER:
-        return "" if idle / slowness >= _ROOM_FOR_QUICK_PROBES else _NO_CPU
-    return "" if load.lower_load or idle >= _ROOM else _NO_CPU
+        return idle / slowness >= _ROOM_FOR_QUICK_PROBES
+    return bool(load.lower_load) or idle >= _ROOM
 
 
 def spare_cores() -> float:

@@ -121,6 +121,12 @@ def test_timeouts_beside_idle_cores_do_not_lower_the_usual_load(monkeypatch):
     assert "because operations timed out although this machine had idle CPU" in found.summary
 
 
+@pytest.mark.parametrize(("login_ms", "idle", "fits"), [(150, 0.4, True), (250, 0.4, False), (250, 0.8, True)])
+def test_costly_logins_must_leave_half_of_the_spare_cpu(login_ms, idle, fits):
+    load = rates.chosen(USUAL | {"login": Cost(200, login_ms)}, 0.5, {})
+    assert costs._leaves_room(load, idle, slowness=2.8) == fits
+
+
 def test_slow_logins_are_not_blamed_on_the_machine(monkeypatch):
     found = measured(monkeypatch, 3, lambda *_: "", {}, USUAL | {"login": Cost(200, 400)})
     assert found.arriving == 10
