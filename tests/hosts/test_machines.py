@@ -24,9 +24,8 @@ pytestmark = pytest.mark.skipif(bool(os.geteuid() or MISSING), reason=f"needs ro
 
 @pytest.fixture(scope="module")
 def machines():
-    with tempfile.TemporaryDirectory() as folder:
-        with Machines(Path(folder)).running() as running:
-            yield running
+    with tempfile.TemporaryDirectory() as folder, Machines(Path(folder)).running() as running:
+        yield running
 
 
 @pytest.fixture

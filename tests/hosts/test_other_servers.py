@@ -149,13 +149,12 @@ def test_a_path_alone_shows_that_its_only_server_is_a_single_point(tmp_path, sta
 @pytest.mark.skipif(bool(os.geteuid() or MISSING), reason=f"needs root and programs: {MISSING}")
 @pytest.mark.parametrize("name", ["redis-master-machine-kill", "quorum-kill"])
 def test_servers_are_lost_together_over_ssh(tmp_path, started, name):
-    with tempfile.TemporaryDirectory() as folder:
-        with Machines(Path(folder)).running() as machines:
-            until_steady(machines.sentinels)
-            agent = machines.content["sentinel"] | started("sleep 900", "r1", prefix=machines.inside("r1"))
-            more = {"servers": {"agent": agent | {"machines": ["r1"]}}, "groups": {"quorum": ["r1", "sentinel-r2"]}}
-            short = {"experiments": {"*": {"back_within": "15s", "hold_for": "5s"}}}
-            done, run, verdicts = one_round(written(tmp_path, machines.content | more | short), name)
+    with tempfile.TemporaryDirectory() as folder, Machines(Path(folder)).running() as machines:
+        until_steady(machines.sentinels)
+        agent = machines.content["sentinel"] | started("sleep 900", "r1", prefix=machines.inside("r1"))
+        more = {"servers": {"agent": agent | {"machines": ["r1"]}}, "groups": {"quorum": ["r1", "sentinel-r2"]}}
+        short = {"experiments": {"*": {"back_within": "15s", "hold_for": "5s"}}}
+        done, run, verdicts = one_round(written(tmp_path, machines.content | more | short), name)
     assert is_proven(verdicts), done.stdout
     on_r1 = "agent-r1 + redis-r1 + sentinel-r1"
     expected = {"found": [f"{on_r1} + sentinel-r2"]} if name == "quorum-kill" else {"served_without": [on_r1]}
