@@ -170,9 +170,11 @@ class RoundUnderWay:
         self._facts |= {"wall": began.isoformat(), "monotonic_ns": time.monotonic_ns()}
         log_ends = {instance.name: self._target.log_end(instance) for instance in self._target.instances()}
         with self._extras.watching(self._experiment.component, self._folder), self._writers() as writers:
+            # The writers, the rules and the toolkit take turns, or they would slow a platform that shares our cores.
+            with suppress(Timeout):  # `_prepare` reports writers that never succeed
+                until(lambda: all(writers.succeeded(each.path) for each in self._paths), 3, "the writers work", 0.1)
+            before = _readiness.before_fault(self._target, stores.written_to(self.told), self._folder, self._progress)
             with self._toolkit(weakened) as toolkit:
-                written = stores.written_to(self.told)
-                before = _readiness.before_fault(self._target, written, self._folder, self._progress)
                 self._prepare(writers, toolkit, weakened)
                 fault = self._inject(toolkit)
             self._look()

@@ -219,16 +219,10 @@ class Streams:
         return locust.headless(self._target, log, chosen.users, chosen.think_s)
 
     def _start_clients(self, started: ExitStack) -> None:
-        """Start one client after another, because the load of a joint start would cause an outage of the platform.
-
-        Only Locust starts early: its imports take seconds, during which it sends nothing.
-        """
-
-        def launch(name: str, command: list[str], env: dict[str, str] | None) -> Companion:
-            return started.enter_context(Companion(name, command, self._folder / f"{name}.log", env))
+        """Start one client after another, because the load of a joint start would cause an outage of the platform."""
 
         def start(name: str, command: list[str], output: str, env: dict[str, str] | None = None) -> None:
-            first_line(launch(name, command, env), output)
+            first_line(started.enter_context(Companion(name, command, self._folder / f"{name}.log", env)), output)
 
         def first_line(client: Companion, output: str) -> None:
             self._clients.append(client)
@@ -248,7 +242,6 @@ class Streams:
             [*python, "chaosblink.observer", str(observer.write(self._folder / "observer.json"))],
             "timeline.jsonl",
         )
-        load = launch("locust", *self._locust()) if self.with_logins else None
         assert self.told is not None
         spec_file = str(self.told.write(self._folder / "logins.json"))
         if self.with_logins:
@@ -258,8 +251,9 @@ class Streams:
             self._between = self._interlude.end() if self._interlude else []
         if any(stores.of(self.told, name).stock_clients for name in stores.written_to(self.told)):
             start("applications", [*python, "chaosblink.clients.applications", spec_file], APPLICATIONS)
-        if load:
-            first_line(load, "logins.jsonl")
+        if self.with_logins:
+            command, env = self._locust()
+            start("locust", command, "logins.jsonl", env)
         if locustfile := own_locustfile():
             command, env = locust.own(locustfile, self._folder / OWN_REQUESTS)
             start("your locustfile", command, OWN_REQUESTS, env)
