@@ -9,7 +9,7 @@
 VOTE_OF_STANDBY="SELECT CASE WHEN pg_try_advisory_lock($VOTE) THEN 'vote' ELSE 'taken' END"
 
 # Seconds for which the old primary leaves the CPU to the returning clients, if its successor commits without it.
-CLIENTS_FIRST=4
+CLIENTS_FIRST=6
 REJOIN_IN=0
 
 # hand_over: stop the server and promote a standby; false, without any change, if no standby can lead.
