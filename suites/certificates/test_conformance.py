@@ -80,7 +80,7 @@ def test_who_trusts_another_ca_refuses_it(server: Instance, tmp_path: Path) -> N
 
 
 def scanned(scheme: str, address: str, port: int) -> set[str]:
-    """Return a server's old protocols and weaknesses. Only one worker imports the scanner, which takes many seconds."""
+    """Return a server's old protocols and weaknesses. Only one worker imports the scanner, which takes seconds."""
     from cryptolyzer.tls.client import L7ClientTlsBase
     from cryptolyzer.tls.versions import AnalyzerVersions
     from cryptolyzer.tls.vulnerabilities import AnalyzerVulnerabilities
