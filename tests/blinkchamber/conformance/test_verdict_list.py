@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.conformance.verdict_list import sentence
+from blinkchamber.conformance.verdict_list import by_pytest, sentence
 
 SUITE = """
 import os
@@ -115,6 +115,10 @@ def test_workers_give_the_same_verdicts_and_a_dead_worker_does_not_pass(
     assert parallel["vault/dies"]["verdict"] in ("fail", "unknown")
     words = {name: one["verdict"] for name, one in parallel.items() if name != "vault/dies"}
     assert words == {name: one["verdict"] for name, one in found.items() if name != "vault/dies"}
+
+
+def test_a_shell_passes_the_repeated_tests_name_on_unchanged() -> None:
+    assert by_pytest("a.py::test_it[vault-${POD_NAME} first]") == "pytest 'a.py::test_it[vault-${POD_NAME} first]'"
 
 
 def test_names_become_sentences() -> None:
