@@ -551,7 +551,7 @@ promises:
   - id: zitadel-forms-work-again
     sentence: No login through ZITADEL's forms fails if it begins more than {bound} after the fault
     component: identity
-    applies_to: {tags: [default]}
+    experiments: [identity-node-kill, postgresql-primary-kill, postgresql-switchover, redis-master-kill, redis-switchover, vault-leader-kill]
     checker: form_logins
     bound: 12000
     in_cluster: 15000
