@@ -256,7 +256,7 @@ def test_a_standby_is_cloned_only_if_it_cannot_stream_and_never_while_it_runs(
     assert done.stdout.split() == steps.split(), done.stderr
 
 
-@pytest.mark.parametrize(("follower", "paused"), [("postgresql-2", "4\n"), ("", "")])
+@pytest.mark.parametrize(("follower", "paused"), [("postgresql-2", "6\n"), ("", "")])
 def test_the_old_primary_lets_clients_return_first_unless_commits_wait_for_it(
     cluster: Cluster, follower: str, paused: str
 ) -> None:
