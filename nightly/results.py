@@ -6,6 +6,7 @@ import shutil
 import sys
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.recorded_run import RUN
@@ -189,6 +190,11 @@ def _changes(compared: comparison.Comparison) -> list[str]:
     rows = [row for row in comparison_view.rows(compared) if row["word"] in telling]
     return [
         comparison_view.sentence(compared),
-        *("{key} is {word}: its worst round went from {old_worst} to {new_worst}".format(**row) for row in rows),
+        *map(_change, rows),
         *(f"{name} was {old}, and is now {new}" for name, old, new in compared.differences()),
     ]
+
+
+def _change(row: dict[str, Any]) -> str:
+    figures = ": its worst round went from {old_worst} to {new_worst}" if row["old_worst"] != row["new_worst"] else ""
+    return ("{key} is {word}" + figures).format(**row)
