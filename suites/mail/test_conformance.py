@@ -160,8 +160,9 @@ def test_a_wrong_password_opens_nothing(mailfront: Mail) -> None:
         smtp = pool.submit(client.login, SENDER, "wrong")
         imap, pop = pool.submit(mailfront.mailbox), pool.submit(mailfront.pop)
         assert mailfront.browser().log_in(SENDER, "wrong") == 401
-    with pytest.raises(smtplib.SMTPAuthenticationError, match="535"):
+    with pytest.raises(smtplib.SMTPAuthenticationError) as refused:
         smtp.result()
+    assert refused.value.smtp_code == 535
     with pytest.raises(imaplib.IMAP4.error, match="AUTHENTICATIONFAILED"):
         imap.result()
     with pytest.raises(poplib.error_proto, match="AUTH"):
