@@ -132,6 +132,15 @@ def test_pgpool_learns_when_identity_has_finished_its_requests(platform: Platfor
         assert platform.answer(within=0.6) == b"drained 1\n"
 
 
+def test_a_request_that_was_just_admitted_counts_as_open(platform: Platform) -> None:
+    """Another thread may not have given it to a node yet."""
+    began = time.monotonic()
+    platform.client.get("/")
+    platform.announce("drained 1")
+    assert platform.answer(within=5) == b"drained 1\n"
+    assert time.monotonic() - began > 0.09
+
+
 @pytest.mark.long
 def test_an_edge_stays_connected_to_a_quiet_pgpool(platform: Platform) -> None:
     """An announcement would be lost while it reconnects."""

@@ -6,6 +6,8 @@ local ASK_EVERY_MS, RECONNECT_MS, LOOK_EVERY_MS = 250, 1000, 25
 local SENTINEL_TIMEOUT, PGPOOL_TIMEOUT = 2, 5
 -- The most seconds that a request is held, and that a PgPool waits for identity's open requests.
 local LONGEST_HOLD, LONGEST_DRAIN = 4, 1
+-- Seconds that a thread on a busy machine may take to give an admitted request to a node, which only then counts it.
+local COUNTED_WITHIN = 0.1
 -- A new login queues as if it had come later, so that those which have begun finish in time.
 local NEW_LOGIN_LATER_MS = 4000
 local VOTES_NEEDED = 2
@@ -14,6 +16,7 @@ local VOTES_NEEDED = 2
 local votes = {}
 -- By PgPool: the time until which requests to identity are held.
 local holds = {}
+local last_admitted = 0
 
 local function now()
   local time = core.now()
@@ -96,6 +99,7 @@ local function hold_ends()
 end
 
 local function identity_is_busy()
+  if now() < last_admitted + COUNTED_WITHIN then return true end
   for _, server in pairs(core.backends.identity.servers) do
     if server:get_stats().scur > 0 then return true end
   end
@@ -124,6 +128,7 @@ core.register_action("hold", {"http-req"}, function(txn)
   wait_while(function()
     return now() < hold_ends() or now() < hold_ends() + LONGEST_HOLD and txn.f:nbsrv("identity") == 0
   end, LONGEST_HOLD)
+  last_admitted = now()
   local later = txn.sf:path() == "/oauth/v2/authorize" and NEW_LOGIN_LATER_MS or 0
   txn:set_priority_offset(later - math.floor(1000 * (now() - arrived)))
 end)
