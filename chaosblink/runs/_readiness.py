@@ -24,8 +24,8 @@ from chaosblink.waiting import Timeout, until
 
 _SETTLES_WITHIN_S = 60.0
 """Seconds in which a rule may recover after service is back. A manager needs several of its cycles to tidy up."""
-_FRESH_S = 3.0
-"""Seconds for which a round's last reading also serves as the first one of the next round."""
+_FRESH_S = 6.0
+"""Seconds for which a round's last reading also serves the next round, whose writers may take half of them to start."""
 
 
 def before_fault(target: Target, stores: Collection[str], folder: Path, progress: Callable[[str], None]) -> Reading:

@@ -107,7 +107,7 @@ def test_a_rule_that_the_first_round_broke_is_no_warning_in_the_second():
     assert _scope.of(Run(Path()), both).warnings == []
 
 
-@pytest.mark.parametrize(("after", "age_s", "used"), [(PASS, 1, PASS), (PASS, 60, OFF), (FAIL, 1, OFF)])
+@pytest.mark.parametrize(("after", "age_s", "used"), [(PASS, 4, PASS), (PASS, 60, OFF), (FAIL, 1, OFF)])
 def test_the_next_round_reuses_only_a_fresh_and_unchanged_reading(tmp_path, monkeypatch, after, age_s, used):
     (file := tmp_path / "kill/round-01/readiness.json").parent.mkdir(parents=True)
     file.write_bytes(msgspec.json.encode(Readiness(reading(PASS), reading(after))))
