@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from statistics import median
 
 import click
 
@@ -20,6 +21,7 @@ from chaosblink.judgement.verdicts import judge, read_verdicts
 from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.report import answers
 from chaosblink.report.answers import seconds
+from chaosblink.report.combining import SHARDS
 from chaosblink.report.conditions import text
 from chaosblink.report.downtime import Judged, downtimes
 from chaosblink.report.figures import ExperimentFigures, measure_run
@@ -125,11 +127,12 @@ def _method(result: Result) -> str:
 
 
 def _command(run: Run) -> str:
-    """Return the run's command without what is incidental; earlier releases recorded only some of its options."""
+    """Return the command of a run or its first shard, without what is incidental. Early runs have only some options."""
     options = run.facts.get("options") or {}
     rebuilt = ["chaosblink", "run", *(["--strict"] if options.get("strict") else [])]
     rebuilt += ["--rounds", str(options["rounds"])] if options.get("rounds") else []
-    words = iter(shlex.split(run.facts["command"]) if run.facts.get("command") else rebuilt)
+    given = next(iter((run.facts.get(SHARDS) or {}).values()), {}).get("command") or run.facts.get("command")
+    words = iter(shlex.split(given) if given else rebuilt)
     names, kept = {each.name for each in run.experiments}, []
     for word in words:
         if word in INCIDENTAL:
@@ -155,18 +158,31 @@ def _rounds(results: Results) -> str:
 
 
 def _without_writes(results: Results) -> str:
-    """Return the shortest and the longest round, those that did not count included, and the bound."""
+    """Return the median and the worst round, those that did not count included, and the bound."""
     found = [downtimes(each.judged, each.figures.rounds)[0] for each in results]
     rounds = [away for each in found for away in (*each.rounds, *each.aside)]
     if not rounds:
         return answers.NOT_MEASURED
-    low, high = (seconds(pick(away.ms for away in rounds)) for pick in (min, max))
-    if not all(away.complete for away in rounds):
-        high = f"over {high}"
     bounds = (seconds(each.bound) + answers.AFTER.get(each.checker, "") for each in found if each.bound)
     limit = ", ".join(dict.fromkeys(bounds))
-    said = high if high.endswith(f" {low}") or high == low else f"{low.removesuffix(' s')} to {high}"
+    said = _median_and_worst([away.ms for away in rounds], all(away.complete for away in rounds))
     return f"{said} ({limit})" if limit else said
+
+
+def _without_logins(results: Results) -> str:
+    every = [answers.logins(each.judged, [one]).figures for each in results for one in each.figures.rounds]
+    times = [ms for figures in every if (ms := figures.get("down")) is not None]
+    if not times:
+        return answers.NOT_MEASURED
+    said = _median_and_worst(times, not any(figures.get("never_back") for figures in every))
+    limit = ", ".join(dict.fromkeys(seconds(bound) for figures in every if (bound := figures.get("promised"))))
+    return f"{said} ({limit})" if limit else said
+
+
+def _median_and_worst(times: Sequence[float], all_ended: bool) -> str:
+    middle, worst = seconds(median(times)), seconds(max(times))
+    said = worst if all_ended else f"over {worst}"
+    return said if middle == worst else f"{middle.removesuffix(' s')} / {said}"
 
 
 def _answer(question: Callable[..., answers.Answer], results: Results) -> answers.Answer:
@@ -178,7 +194,7 @@ def _answer(question: Callable[..., answers.Answer], results: Results) -> answer
 
 def _logins(results: Results) -> str:
     found = _answer(answers.logins, results)
-    return ", ".join([found.measured, *found.details])
+    return ", ".join([found.measured, *(each for each in found.details if not each.startswith("down for"))])
 
 
 def _lost(results: Results) -> str:
@@ -196,7 +212,8 @@ def _only_redis(results: Results) -> bool:
 
 CELLS: dict[str, Callable[[Results], str]] = {
     "rounds": _rounds,
-    "without writes (promised)": _without_writes,
+    "writes down: median / worst (limit)": _without_writes,
+    "logins down": _without_logins,
     "failed logins": _logins,
     "writes lost": _lost,
     "runs": lambda results: _tally(each.outcome for each in results),

@@ -58,6 +58,14 @@ def test_a_target_has_one_table_that_counts_every_run_once(runs, tmp_path):
     assert [file.name for file in tmp_path.iterdir()] == ["results.md"]
 
 
+@pytest.mark.parametrize(
+    ("times", "all_ended", "said"),
+    [([9000, 1000, 2500], True, "2.5 / 9 s"), ([9000, 1000], False, "5 / over 9 s"), ([0, 0], True, "0 s")],
+)
+def test_a_time_is_the_median_and_the_worst_round(times, all_ended, said):
+    assert results._median_and_worst(times, all_ended) == said
+
+
 def test_the_manual_has_a_place_for_both_targets():
     page = results.filled(results.PAGE.read_text(encoding="utf-8"), {"local": "first", "kubernetes": "second"})
     assert "| experiment | rounds |" not in page
