@@ -191,7 +191,7 @@ def _changes(compared: comparison.Comparison) -> list[str]:
     return [
         comparison_view.sentence(compared),
         *map(_change, rows),
-        *(f"{name} was {old}, and is now {new}" for name, old, new in compared.differences()),
+        *(f"{name} changed from “{old}” to “{new}”" for name, old, new in compared.differences()),
     ]
 
 
