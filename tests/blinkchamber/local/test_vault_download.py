@@ -78,7 +78,7 @@ def test_only_a_user_who_chose_no_product_gets_openbao(
         "no connection": lambda: monkeypatch.setenv(download.MIRROR, f"http://me:hush@127.0.0.1:{free_port()}"),
     }[problem]()
     program, said = chosen()
-    assert (program, problem in said, "runs OpenBao" in said, "hush" in said) == (None, True, True, False)
+    assert (program, problem in said, "runs OpenBao" in said, "hush" in said) == (None, True, True, False), said
     with pytest.raises(PlatformError, match=rf"^.*{problem}.*vault\.program=PATH$"):
         chosen("vault.product=vault")
     assert [file for file in download.place().parent.glob("*") if file.stat().st_size] == []
