@@ -24,7 +24,7 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
 from chaosblink.components import KNOWN, store_for
 from chaosblink.environment import DESCRIPTION
-from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, Tail, read_operations
+from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, Tail
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
@@ -115,6 +115,10 @@ class Streams:
         self._between: list[dict[str, Any]] = []
         """The logins between the last experiment and the start of this one's last client."""
         self._logins: Companion | None = None
+        self._stock_file = Tail(self._folder / APPLICATIONS, from_start=True)
+        self._stock: list[Operation] = []
+        self._earlier_ids: set[str] = set()
+        """The stock clients' writes before the last round. Its reads leave them out, or they would grow with each."""
         self.rates = rates or of_run(run)
         self.with_logins = False
 
@@ -187,7 +191,7 @@ class Streams:
     def read_stock_writes(
         self, earlier: Iterable[FinalRead] = (), servers: list[Instance] | None = None
     ) -> tuple[list[Operation], list[FinalRead]]:
-        """Return the stock clients' writes that can be looked for, and what each server holds.
+        """Return the stock clients' writes that the last round can look for, and what each server holds.
 
         A follower whose `earlier` read is incomplete stays so, and is not waited for again.
         """
@@ -198,8 +202,17 @@ class Streams:
         behind = {(kind, name) for (kind, name), role in failed.items() if _follows(kind, role)}
         servers = [one for one in servers or self._target.instances() if (one.component, one.name) not in behind]
         began, now = time.monotonic_ns(), replace(self.told, paths=paths, instances=servers)
-        reads = [replace(read, at=began) for read in read_all(now)]
-        return looked_for(read_operations(self._folder / APPLICATIONS), reads), reads
+        reads = read_all(now)
+        self._follow_stock()
+        reads = [replace(read, at=began, ids=[x for x in read.ids if x not in self._earlier_ids]) for read in reads]
+        return looked_for(self._stock, reads), reads
+
+    def _follow_stock(self) -> None:
+        """Read the stock clients' new operations, and keep those that `share_out` will give to the last round."""
+        since = max((span.recovered_before for span in self._spans.values()), default=0)
+        self._stock += (Operation(**line) for line in self._stock_file.new_lines())
+        self._earlier_ids.update(op.id for op in self._stock if op.start < since)
+        self._stock = [op for op in self._stock if op.start >= since]
 
     def count_from_here(self) -> None:
         """Begin the next round's recording."""

@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import json
+import time
+from dataclasses import make_dataclass
 from pathlib import Path
+from types import SimpleNamespace
 
-from chaosblink.runs.streams import Span, share_out
+from chaosblink.history import APPLICATIONS, FinalRead, Operation, write_lines
+from chaosblink.runs.streams import Span, Streams, share_out
 
 
 def logins(folder: Path) -> list[int]:
@@ -39,3 +43,25 @@ def test_an_operation_cut_short_by_the_next_fault_belongs_only_to_that_round(tmp
 
 def test_no_round_no_file(tmp_path: Path) -> None:
     assert shared(tmp_path, [], [(1, 2)]) == []
+
+
+def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, monkeypatch):
+    stored = ["stock-not-logged-yet"]
+    monkeypatch.setattr("chaosblink.runs.streams.read_all", lambda _: [FinalRead("vault", "vault-0", "", 0, stored)])
+    monkeypatch.setattr("chaosblink.clients.stores.written_to", lambda _: [])
+    clients = Streams(SimpleNamespace(instances=list), tmp_path, SimpleNamespace(component="vault", name="kill"))
+    clients.told = make_dataclass("Spec", ["paths", "instances"])([], [])
+    (file := tmp_path / "kill/streams-1" / APPLICATIONS).parent.mkdir(parents=True)
+
+    def write(name):
+        stored.append(name)
+        write_lines(file, [Operation("vault/hvac", "write", name, *[time.monotonic_ns()] * 3, "ok")])
+
+    clients.count_from_here()
+    for number in (1, 2):
+        write(f"stock-in-{number}")
+        clients.recovered(tmp_path / f"round-{number}", injecting=0)
+        write(f"stock-after-{number}")
+        wanted, (read,) = clients.read_stock_writes()
+    own = ["stock-after-1", "stock-in-2", "stock-after-2"]
+    assert ([op.id for op in wanted], read.ids) == (own, ["stock-not-logged-yet", *own])
