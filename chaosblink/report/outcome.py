@@ -163,7 +163,7 @@ def _sentence(facts: Facts, decision: Decision) -> str:
     elif decision.too_slow:
         said += "; the machine was too slow for this platform"
     elif decision.word == "INCONCLUSIVE" and FAILING.intersection(decision.rules):
-        said += ", and a time is above its ceiling" if facts.beyond else ", and a strict run needs every time"
+        said += ", and a time is above its ceiling" if facts.beyond else "; a strict run must time every promise"
     if facts.known:
         said += f"; {counted(len(facts.known), 'known failure')}"
     if unmet := [each.sentence[:1].lower() + each.sentence[1:] for each in facts.failures if each.id != JUDGED]:

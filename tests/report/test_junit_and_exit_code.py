@@ -58,7 +58,7 @@ CASES = {
     "kept": Case(0, "KEPT", signs=True),
     "late": Case(1, "BROKEN", "1 broken", LATE),
     "not timed": Case(0, "INCONCLUSIVE", "not timed", UNTIMED),
-    "strict": Case(1, "INCONCLUSIVE", "needs every time", UNTIMED, replace(STRICT, confirm=True)),
+    "strict": Case(1, "INCONCLUSIVE", "must time every promise", UNTIMED, replace(STRICT, confirm=True)),
     "nothing judged": Case(1, "UNKNOWN", "no promise was kept", dict.fromkeys((TIME, DATA, FAULT), "not run")),
     "slow machine": Case(0, "BROKEN", "--slow-machine ignores it", LATE, SLOW),
     "slow machine, unknown": Case(1, "UNKNOWN", "", {TIME: "unknown"}, SLOW),
