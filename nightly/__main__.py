@@ -163,7 +163,9 @@ def _whole(night: Night, chosen: list[Part], page_only: bool) -> int:
     try:
         for part in chosen:
             publish()
-            _run(part, [] if page_only else _steps(night, part))
+            for step in [] if page_only else _steps(night, part):
+                _run(part, [step])
+                publish()
             result = judged[part.name] = results.concluded(night, part)
             click.echo(
                 "\n  ".join([f"{part.name}: {result.word} ({page.took(result.seconds)})", *page.details(result)])

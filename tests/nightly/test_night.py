@@ -113,6 +113,13 @@ def test_the_page_of_several_machines_notices_a_missing_shard(home, monkeypatch)
     assert "another commit or other options" in night(home, "defects", "--night=7", "--rounds=2").output
 
 
+@pytest.mark.usefixtures("scripts")
+def test_the_page_shows_a_failed_step_before_its_part_ends(home, monkeypatch):
+    monkeypatch.setattr(Part, "steps", lambda *_: [Step([["false"]]), Step([["cp", "nights/7/index.html", "seen"]])])
+    night(home, "defects", "--night=7")
+    assert "No: defects failed." in home.with_name("seen").read_text()
+
+
 def test_a_hung_step_is_stopped(home, monkeypatch):
     monkeypatch.setattr(Part, "steps", lambda *_: [Step([["sleep", "20"]], within_s=0.1)])
     assert night(home, "bitnami").exit_code == 1
