@@ -26,7 +26,7 @@ from nightly import nights, page, parts, results, steps
 from nightly.nights import Night
 from nightly.parts import PARTS, Part, Size, Step
 
-_ROUND_MB = 5
+_ROUND_MB = 7
 """The disk space for a round's recording and for its copy in the combined run."""
 _POSITIVE = click.IntRange(1)
 

@@ -186,7 +186,7 @@ def test_a_night_needs_the_folder_to_itself_and_enough_disk(home, monkeypatch):
     with nights.locked(home):
         assert "another night is running" in night(home, *SHORT).output
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=1e6))
-    assert "needs about 5 MB, but 1 are free" in night(home, *SHORT).output
+    assert "needs about 7 MB, but 1 are free" in night(home, *SHORT).output
 
 
 @pytest.mark.parametrize(
