@@ -131,7 +131,7 @@ def _command(run: Run) -> str:
     options = run.facts.get("options") or {}
     rebuilt = ["chaosblink", "run", *(["--strict"] if options.get("strict") else [])]
     rebuilt += ["--rounds", str(options["rounds"])] if options.get("rounds") else []
-    given = next(iter((run.facts.get(SHARDS) or {}).values()), {}).get("command") or run.facts.get("command")
+    given = run.facts.get("command") or run.facts.get(SHARDS, {}).get("1", {}).get("command")
     words = iter(shlex.split(given) if given else rebuilt)
     names, kept = {each.name for each in run.experiments}, []
     for word in words:
