@@ -20,7 +20,9 @@ write_repmgr_conf() {
   cat >"$REPMGR_CONF" <<CONF
 node_id=$NODE_ID
 node_name='$INSTANCE'
-conninfo='$(conninfo_of "$INSTANCE")'
+# repmgrd does not ping while a query hangs, so a dead connection delays the failover. Dropping a live one only costs a
+# login. The timeout leaves room to resend a SYN, which takes a second.
+conninfo='$(conninfo_of "$INSTANCE") tcp_user_timeout=1500'
 data_directory='$PGDATA_DIR'
 pg_bindir='$PG_BIN'
 passfile='$PGPASSFILE'
