@@ -256,6 +256,16 @@ def test_a_standby_is_cloned_only_if_it_cannot_stream_and_never_while_it_runs(
     assert done.stdout.split() == steps.split(), done.stderr
 
 
+@pytest.mark.parametrize("deletion_ends", ["return 1", "exit"])
+def test_a_clone_is_usable_if_the_old_data_is_only_half_deleted(cluster: Cluster, deletion_ends: str) -> None:
+    (data := cluster.folder / "pgdata").mkdir()
+    (data / "old").touch()
+    script = f"""leads() {{ :; }}; ensure_slot() {{ :; }}; nice() {{ mkdir -p "$new/copied"; }}
+        rm() {{ [[ ! -e $2/old ]] || {deletion_ends}; }}; clone postgresql-1 || true"""
+    cluster.bash(script, "postgresql/settings", "postgresql/peers", "postgresql/rejoin")
+    assert [each.name for each in data.iterdir()] == ["copied"]
+
+
 @pytest.mark.parametrize(("follower", "paused"), [("postgresql-2", "6\n"), ("", "")])
 def test_the_old_primary_lets_clients_return_first_unless_commits_wait_for_it(
     cluster: Cluster, follower: str, paused: str

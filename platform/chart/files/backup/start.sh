@@ -39,6 +39,7 @@ CONF
 }
 
 copy_cluster() {
+  rm -f "$STANDBY/PG_VERSION" # first, so that the next start does not use a half-deleted copy
   rm -rf "$STANDBY" "$STANDBY.new"
   until pg_basebackup -d "$(cluster any)" -D "$STANDBY.new" -X stream -c fast -w --no-manifest --no-sync; do sleep 1; done
   touch "$STANDBY.new/standby.signal"

@@ -70,15 +70,17 @@ rewind() {
 
 # Make a full copy beside the old data, which is deleted only when the copy is complete.
 clone() {
-  local new=$DATA/pgdata.new
-  rm -rf "$new"
+  local new=$DATA/pgdata.new old=$DATA/pgdata.replaced
+  rm -rf "$new" "$old"
   leads "$1" || return 1
   log "cloning from $1"
   ensure_slot "$1" || return 1
   nice -n 19 pg_basebackup -d "$(conninfo_of "$1")" -D "$new" -X stream -c fast -w --no-manifest --no-sync >&2 || return 1
-  rm -rf "$PGDATA_DIR"
-  mv "$new" "$PGDATA_DIR"
+  # Data that is half deleted could no longer tell its cluster, so it is first moved out of the way.
+  [[ ! -e $PGDATA_DIR ]] || mv -T "$PGDATA_DIR" "$old" || return 1
+  mv -T "$new" "$PGDATA_DIR" || return 1
   rm -f "$DATA/rewinding"
+  rm -rf "$old" || log "could not delete the old data"
 }
 
 # Tell the cluster whose standby this instance is. Its record exists once it has joined for the first time.

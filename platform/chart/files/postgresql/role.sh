@@ -8,7 +8,7 @@ was_primary() { has_data && [[ ! -e $PGDATA_DIR/standby.signal ]]; }
 is_first() { [[ ${PEERS:?} == "$INSTANCE="* ]]; }
 
 decide_and_start() {
-  rm -rf "$DATA/pgdata.new"
+  rm -rf "$DATA/pgdata.new" "$DATA/pgdata.replaced"
   until decide; do
     [[ -z ${POSTGRES:-} ]] || stop_postgres
     pause 0.3
