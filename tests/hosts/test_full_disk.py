@@ -164,6 +164,9 @@ def test_postgresql_starts_as_a_standby_but_cannot_be_promoted(way, disk, tmp_pa
                 30,
                 "it is traced",
             )
+            if way == "ours" and os.uname().machine == "x86_64":  # its scripts can still delete a copy of the data
+                with psycopg.connect(f"host=127.0.0.1 port={target.instances()[0].port} user=postgres") as link:
+                    link.execute("COPY (SELECT) TO PROGRAM 'cat; mkdir old && touch old/standby.signal && rm -r old'")
             call(
                 *f"{patroni_servers.AS_POSTGRES} {patroni_servers.BIN}/pg_ctl promote -WD {disk}/data".split(), cwd="/"
             )

@@ -22,12 +22,12 @@ segments() (
 # On a real full disk, the server panics because its WAL cannot grow, and then shuts down because its recovery cannot
 # finish. The logs of transactions, which grow too, cause the latter. pg_control is overwritten in place, and never fails.
 # A promotion needs a new segment, whose draft has a name that cannot be foreseen. Its next step fails instead, which is
-# to remove standby.signal. Only the server itself uses that relative path.
+# to remove standby.signal. `rm -r` uses that relative path too, but with unlinkat, which is spared if unlink exists.
 plan_full_disk() (
   pid=$(postmaster) || exit 0
   wal=$(readlink "/proc/$pid/cwd/pg_wal")
   case $wal in /*) wal=/proc/$pid/root$wal ;; *) wal=/proc/$pid/cwd/pg_wal ;; esac
-  echo "$writes,?unlink,unlinkat"
+  if [ "$(uname -m)" = x86_64 ]; then echo "$writes,unlink"; else echo "$writes,?unlink,unlinkat"; fi
   echo "On a real full disk, PostgreSQL crashes only when its allocated WAL is used up, and may fail statements before." \
     "Its recovery also fails sooner there, which can decide whether Patroni fails over."
   for place in "$wal" "/proc/$pid/cwd/pg_xact" "/proc/$pid/cwd/pg_subtrans"; do segments "$place/"; done
