@@ -138,7 +138,8 @@ class Rates:
         pace = min(self.pace, HALF) if path.patient else _paced(path.interval_ms, self.pace)
         if (kind := kind_of_path(path.path)) and kind.checks_a_password:
             login = self.paths.get(LOGIN)
-            return max(pace, login.interval_ms / login.usual_ms) if login else pace
+            slowed = login.interval_ms / login.usual_ms if login else 0
+            return slowed if slowed > self.pace else pace
         rate = self.paths.get(path.path) or self.paths.get(for_all_sets(path.path))
         return rate.interval_ms / rate.usual_ms if rate else pace
 

@@ -141,6 +141,11 @@ def test_an_expensive_password_hash_slows_only_the_paths_that_log_in() -> None:
     assert "login (1000 ms). An outage of logins under 3.2 s can be missed." in chosen.summary
 
 
+def test_the_slowest_pace_can_still_time_the_mail() -> None:
+    paths = rates.chosen(USUAL, 0, {}).applied(workload.focus_paths("dovecot", 1))
+    assert max(each.interval_ms for each in paths) <= 1000
+
+
 def test_an_expensive_connection_slows_only_new_connections_to_that_store() -> None:
     assert factors(rates.chosen(USUAL | {"redis/fresh": Cost(25, 30)}, QUIET, {})) == {"redis-2/fresh": 4}
 
