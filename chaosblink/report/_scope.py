@@ -40,7 +40,7 @@ def of(run: Run, rounds: Sequence[Round]) -> Scope:
         for each in rounds
         for clause in _readiness.vanished(each).values()
     ]
-    limits = [*_left_out(run), *_whose_writes(run, rounds), *_sizes(every)]
+    limits = [*_left_out(run), *_whose_writes(run, rounds), *_sizes(every, "shards" in run.facts)]
     return Scope(vanished, _warnings(every), limits, list(_about_rules(every)))
 
 
@@ -59,12 +59,16 @@ def _whose_writes(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
         yield f"Only our own {what} were timed: add `paths` to see whether your application had to wait."
 
 
-def _sizes(every: Sequence[Readiness]) -> Iterator[str]:
+def _sizes(every: Sequence[Readiness], is_combined: bool) -> Iterator[str]:
+    """Word the stores' sizes. The shards of a combined run had platforms of their own, so it has no before and after."""
     told, untold = [], []
     for kind in dict.fromkeys(store.partition("-")[0] for each in every for store in each.before.sizes):
         mine = [each for each in every if any(store.partition("-")[0] == kind for store in each.before.sizes)]
         was, now, title = _total(mine[0].before, kind), _total(mine[-1].after, kind), class_of(kind).title or kind
-        if was or now:
+        known = [size for each in mine for reading in (each.before, each.after) if (size := _total(reading, kind))]
+        if is_combined and known:
+            told.append(f"{title} had up to {max(known, key=lambda size: size.bytes)}.")
+        elif was or now:
             told.append(f"{title} had {was or 'an unknown size'} before, and {now or 'an unknown size'} after.")
         else:
             untold.append(title)

@@ -83,6 +83,11 @@ def test_data_has_vanished_if_most_of_what_should_last_is_gone(before, after, go
     assert bool(_scope.of(Run(Path()), [one]).vanished) == gone
 
 
+def test_a_combined_run_tells_the_largest_size_of_its_platforms():
+    rounds = [a_round(*(reading(PASS, postgresql=Size(mb * 10**6)) for mb in pair)) for pair in ((50, 90), (20, 30))]
+    assert "PostgreSQL had up to 90.0 MB." in _scope.of(Run(Path(), {"shards": {"1": {}}}), rounds).limits
+
+
 def test_the_report_says_what_it_looked_at():
     run = Run(Path(), {"target": "processes/shop", _scope.OFFERED: 20}, experiments=[RunExperiment("kill")])
     before, after = (reading(FAIL, postgresql=Size(size), vault=None) for size in (550_000_000, 1_200_000_000))
