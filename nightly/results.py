@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import sys
+import time
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -78,7 +79,7 @@ def concluded(night: Night, part: Part) -> Result:
     """Return a part's result, and store it if every step has ended."""
     if found := stored(night, part.name):
         return found
-    ends = _ends(night, part)
+    ends, began = _ends(night, part), time.monotonic()
     result = _of_steps(night, part, ends)
     try:
         if isinstance(part, Experiments):
@@ -88,6 +89,7 @@ def concluded(night: Night, part: Part) -> Result:
     except PlatformError as error:
         result.add(INCOMPLETE, str(error))
     _compare(night, part, result)
+    result.seconds += round(time.monotonic() - began, 1)
     if all(ends.values()):
         nights.write(night.folder / part.name / nights.RESULT, result)
     return result
