@@ -134,7 +134,10 @@ class Experiments(Part):
 
     def _wanted(self, size: Size) -> list[Experiment]:
         own = [each for each in _every() if each.broken or self.has(each)]
-        return [each for each in own if not size.only or each.name in size.only]
+        if size.only:
+            return [each for each in own if each.name in size.only]
+        lacking = shards.crashes_for(own) - {each.name for each in own}
+        return own + [each for each in _every() if each.name in lacking]
 
     def _is_too_heavy(self, each: Experiment) -> bool:
         return self.on_kind and each.kind_cores > (os.cpu_count() or 1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 from itertools import chain
 
 from chaosblink.judgement import promises
@@ -25,11 +26,21 @@ def split(experiments: Sequence[Experiment], count: int, rounds: int | None) -> 
     return shards
 
 
+def crashes_for(experiments: Sequence[Experiment]) -> set[str]:
+    """Return the names of the crashes that promises compare these experiments with."""
+    names = {each.name for each in experiments}
+    return {crash for crash, switchovers in _compared() if names & switchovers}
+
+
+@cache
+def _compared() -> list[tuple[str, set[str]]]:
+    return [(crash, {*each.experiments}) for each in promises.load() if (crash := each.arguments.get("crash"))]
+
+
 def _groups(experiments: Sequence[Experiment]) -> list[list[Experiment]]:
     """Keep each switchover with the crash that a promise compares it with, because both need the same machine."""
     groups = [[each] for each in experiments]
-    for promise in promises.load():
-        if crash := promise.arguments.get("crash"):
-            linked = [group for group in groups if {crash, *promise.experiments} & {each.name for each in group}]
-            groups = [group for group in groups if group not in linked] + [[*chain(*linked)]]
+    for crash, switchovers in _compared():
+        linked = [group for group in groups if {crash, *switchovers} & {each.name for each in group}]
+        groups = [group for group in groups if group not in linked] + [[*chain(*linked)]]
     return groups

@@ -66,7 +66,8 @@ def test_each_experiment_is_in_one_shard_that_ends_in_time(part: str, monkeypatc
 
 def test_a_night_and_the_weekly_parts_each_cover_every_experiment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 4)
-    assert sorted([*names("gate"), *names("local"), *names("cluster")]) == sorted(experiment.known())
+    twice = "vault-leader-kill"  # Vault's switchover is not in the gate, and is compared with it
+    assert sorted([*names("gate"), *names("local"), *names("cluster")]) == sorted([*experiment.known(), twice])
     local, kind = names("all-local"), names("all-kind")
     assert local | kind == set(experiment.known())
     assert ("storm" in local - kind, "node-kill" in kind - local, "redis-master-kill" in local & kind) == (True,) * 3
