@@ -6,8 +6,8 @@ import shlex
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
+import venv
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -56,7 +56,8 @@ class Servers:
         """A `version` of Patroni comes from PyPI, and uses the libraries of the installed one."""
         if version:
             into = ["--quiet", "--no-deps", "--target", str(self.folder / "packages")]
-            subprocess.run([sys.executable, "-m", "pip", "install", *into, f"patroni=={version}"], check=True)
+            venv.create(self.folder / "pip", with_pip=True)  # tox's environments have none
+            subprocess.run([self.folder / "pip/bin/pip", "install", *into, f"patroni=={version}"], check=True)
         etcd, peers = (f"http://{self.hosts['etcd']}:{free_port()}" for _ in range(2))
         urls = f"--listen-client-urls={etcd} --advertise-client-urls={etcd} --listen-peer-urls={peers}"
         self._start("etcd", f"etcd {urls} --initial-advertise-peer-urls={peers} --initial-cluster=default={peers}")
