@@ -49,7 +49,7 @@ def test_partitioned_master(trial: Trial) -> None:
 def test_manual_failover(trial: Trial) -> None:
     """After SENTINEL FAILOVER the old master is not demoted for seconds, so neither master has a replica."""
     trial.misconfigure("sentinel/start.sh", 'echo "sentinel client-reconfig-script', ': "')
-    trial.misconfigure("redis/lease.pl", "renew($info);", "")
+    trial.misconfigure("redis/lease.pl", r"lead_alone(\%info, @replicas)", "0")  # it would also demote the old master
     master, replica = started(trial)
     with trial.component("sentinel").client() as sentinel:
         asked = time.monotonic_ns()
