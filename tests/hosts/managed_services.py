@@ -76,7 +76,9 @@ def postgresql():
         run("initdb", "-D", "first", "-U", "app", "--pwfile=password", "--auth=password", "--no-sync", "--no-locale")
         primary = start("first", first, "synchronous_standby_names=*")
         run("pg_basebackup", "-D", "second", "-h", "127.0.0.1", "-p", first, "-U", "app", "-RN", "-c", "fast")
-        start("second", second)
+        start("second", second, "synchronous_standby_names=*")
+        run("pg_basebackup", "-D", "third", "-h", "127.0.0.1", "-p", second, "-U", "app", "-RN", "-c", "fast")
+        start("third", free_port())  # keeps commits synchronous after the failover
         endpoint = _proxy(stack, folder, first, second)
         streams = "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'"
         until(lambda: _ask(endpoint, streams) is not None, 60, "the standby confirms commits")

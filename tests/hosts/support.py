@@ -90,9 +90,9 @@ def timer_of(victim):
     return Path(f"/tmp/chaosblink-{victim.place['token']}")
 
 
-def one_round(file, experiment):
+def one_round(file, experiment, *options):
     """Run one round, and return the command's result, the run's folder and each promise's verdict."""
-    done = chaosblink("run", "--platform", file, "--yes", experiment, "--rounds", "1", "--slow-machine")
+    done = chaosblink("run", "--platform", file, "--yes", experiment, "--rounds", "1", "--slow-machine", *options)
     assert "report: " in done.stdout, done.stdout + done.stderr
     folder = Path(done.stdout.rpartition("report: ")[2].splitlines()[0]).parent
     recorded = read_run(folder)

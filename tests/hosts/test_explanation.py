@@ -18,7 +18,7 @@ needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="needs
 
 def explained(folder, content, experiment):
     """Run a round, and return the stages of the sentence that the terminal and the page show."""
-    done, run, _ = one_round(written(folder, content), experiment)
+    done, run, _ = one_round(written(folder, content), experiment, "--verbose")
     [fault] = summary.read(run).faults
     print(fault.explanation or done.stdout)
     assert fault.explanation
@@ -83,5 +83,5 @@ def test_patronis_and_pgpools_waits_are_named_and_their_stages_shrink_with_them(
     for stage, setting in (("leader", "ttl"), ("proxy", "health_check_max_retries")):
         before, after = (each[stage] for each in rounds)
         assert setting in before.settings
-        assert setting in after.settings
+        assert "least that it supports" in after.limit if setting == "ttl" else setting in after.settings
         assert after.ms < before.ms - 3000

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -219,13 +220,13 @@ def test_check_says_what_the_servers_refuse_and_rejects_a_stranger_in_the_list(s
             from_file.check("local", written(tmp_path, {"postgresql": entry}), print)
 
 
-def failover(folder, kind, entry, script):
+def failover(folder, kind, entry, script, **more):
     """Run a failover after which NAME has the second address; return the run's folder and each promise's verdict."""
     if os.geteuid():
         pytest.skip("needs root to give the run its own /etc/hosts")
     (folder / "hosts").write_text(f"127.0.0.1 localhost\n{FIRST} {NAME}\n")
     (folder / "failover.sh").write_text(f"{script}\nprintf '127.0.0.1 localhost\\n{SECOND} {NAME}\\n' 1<>hosts\n")
-    file = written(folder, {kind: entry | {"failover": "sh failover.sh", "failover_within": "60s"}})
+    file = written(folder, {kind: entry | {"failover": "sh failover.sh", "failover_within": "60s"}} | more)
     done = moving_servers.with_own_names(folder, CHAOSBLINK, "run", "--platform", file, "--yes", "--slow-machine")
     assert "report: " in done.stdout, done.stdout + done.stderr
     run = Path(done.stdout.rpartition("report: ")[2].splitlines()[0]).parent
@@ -253,8 +254,10 @@ def test_a_postgresql_that_refuses_what_aurora_does_fails_over(tmp_path, caller,
         caller("SSL_CERT_FILE", running.bundle)
         url = f"postgres://app:{ENCODED}@{place.format(port=running.port)}&schema=shop"
         (tmp_path / ".env").write_text(f'PORT=80\nDATABASE_URL="{url}"\n')
-        run, verdicts = failover(tmp_path, "postgresql", {"endpoint": "file:.env"}, running.failover)
-        assert "permission denied" not in (running.folder / "second.log").read_text()
+        off = {"postgresql-synchronous": "this service builds no new standby"}
+        run, verdicts = failover(tmp_path, "postgresql", {"endpoint": "file:.env"}, running.failover, rules_off=off)
+        refused = re.findall("permission denied for (.*)", (running.folder / "second.log").read_text())
+    assert {*refused} == {"function pg_get_replication_slots"}  # a rule asks for them after the fault; no client does
     assert verdicts["nothing-acknowledged-is-lost"] == "pass"
     assert "not checked: logical replication slots" in (run / "index.html").read_text()
 

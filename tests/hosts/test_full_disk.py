@@ -203,7 +203,8 @@ def test_a_demoted_redis_crashes_if_it_catches_up_before_it_has_saved(way, disk,
                 new.incr("counter")
                 return write() == "accepted" and old.bgsave()
 
-        with repeated(use_both), full(way, disk, target, "redis/master"):
+        stack.enter_context(repeated(use_both))  # it crashes only if a write arrives after the fault
+        with full(way, disk, target, "redis/master"):
             until(lambda: write() == "refused", 30, "it has noticed", every=0.2)
             old.replicaof("127.0.0.1", port)
             until(lambda: log.read_text().count("Full resync") > 1, 30, "it cannot catch up", every=0.2)
