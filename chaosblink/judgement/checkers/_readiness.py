@@ -76,7 +76,7 @@ def rules_still_hold(recorded: Round, bound: float) -> Finding:
     if len(broken := found.broken()) > bound:
         return Finding("fail", len(broken), "; ".join(each.line() for each in broken))
     if doubts := found.in_doubt():
-        return unknown("; ".join(f"{each.rule} could not be read both times: {each.why}" for each in doubts))
+        return unknown("; ".join(f"{each.rule} could not be checked both times: {each.why}" for each in doubts))
     if found.unsettled:
         return Finding("not run", None, f"{names(found.unsettled)} did not become redundant again")
     if held := sum(each.status == PASS for each in found.after.rules):
