@@ -60,7 +60,7 @@ def _whose_writes(run: Run, rounds: Sequence[Round]) -> Iterator[str]:
 
 
 def _sizes(every: Sequence[Readiness], is_combined: bool) -> Iterator[str]:
-    """Word the stores' sizes. The shards of a combined run had platforms of their own, so it has no before and after."""
+    """Word the stores' sizes. A combined run had several platforms, so it has no before and after."""
     told, untold = [], []
     for kind in dict.fromkeys(store.partition("-")[0] for each in every for store in each.before.sizes):
         mine = [each for each in every if any(store.partition("-")[0] == kind for store in each.before.sizes)]
