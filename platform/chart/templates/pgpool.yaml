@@ -8,7 +8,7 @@
 {{ include "blinkchamber.statefulset" (merge (include "blinkchamber.servedProbes" . | fromJson) (dict "env" $env
   "service" "postgresql-ha-pgpool-headless" "replicas" $values.replicaCount "run" "/var/run/postgresql"
   "secrets" (include "blinkchamber.databasePasswords" . | fromJsonArray)
-  "ports" (dict "postgresql" 5432 "restarts" 9181)) $pgpool) }}
+  "ports" (dict "postgresql" 5432 "restarts" 9181) "stopDelay" 3) $pgpool) }}
 ---
 {{ include "blinkchamber.budget" (merge (dict "budget" "maxUnavailable: 1") $pgpool) }}
 ---
