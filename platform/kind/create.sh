@@ -220,15 +220,20 @@ metrics_server() {
   sed "s|\${IMAGE}|$METRICS_IMAGE|" "$KIND_DIR/metrics-server.yaml" | kubectl --context "kind-$NAME" apply -f -
 }
 
-# Move CoreDNS to the workers. It starts on the control plane, which is ready first, and would be lost together with it.
-names_on_workers() {
-  kubectl --context "kind-$NAME" --namespace kube-system patch deployment coredns --patch '
+# Give each node its own CoreDNS. A Service leads to a lost node until Kubernetes notices, and a Sentinel that waits for
+# a name for 2 s enters tilt mode: it then starts no failover for 30 s.
+names_on_every_node() {
+  local patch=(kubectl --context "kind-$NAME" --namespace kube-system patch)
+  "${patch[@]}" service kube-dns --patch 'spec: {trafficDistribution: PreferSameNode}'
+  "${patch[@]}" deployment coredns --patch "
 spec:
+  replicas: ${#NODES[@]}
+  strategy: {rollingUpdate: {maxUnavailable: 100%}} # the old pods must make room
   template:
     spec:
-      containers: [{name: coredns, env: [{name: GOMAXPROCS, value: "1"}]}] # as in frugal/
-      affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [
-        {matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: DoesNotExist}]}]}}}'
+      containers: [{name: coredns, env: [{name: GOMAXPROCS, value: '1'}]}] # as in frugal/
+      affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [
+        {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {k8s-app: kube-dns}}}]}}"
 }
 
 # Without a request, kube-proxy gets almost no CPU on a restarted node: the servers that wait for its route to the DNS use it.
@@ -241,7 +246,7 @@ check_needs
 say "cluster $NAME, $MODE"
 "${MODE//-/_}"
 timed "metrics-server" metrics_server
-((${#NODES[@]} == 1)) || timed "names on workers" names_on_workers
+((${#NODES[@]} == 1)) || timed "names on every node" names_on_every_node
 timed "CPU for kube-proxy" favour_proxy
 timed "all nodes ready" nodes_ready
 [[ -n $NODES_ONLY ]] || timed "all pods ready" pods_ready
