@@ -1,6 +1,7 @@
 {{/* The objects around a workload's pods. These templates take the arguments of "blinkchamber.pod" and "name". */}}
 
 {{/* Pods are replaced one by one, but start in parallel, because after a power failure they need each other. */}}
+{{/* "minReady" is the number of seconds that a rollout waits after each pod. */}}
 {{- define "blinkchamber.statefulset" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -13,6 +14,9 @@ spec:
   replicas: {{ .replicas }}
   serviceName: {{ .service }}
   podManagementPolicy: Parallel
+  {{- with .minReady }}
+  minReadySeconds: {{ . }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "blinkchamber.selector" . | nindent 6 }}

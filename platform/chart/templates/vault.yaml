@@ -11,6 +11,8 @@
 {{/* Every server that answers is alive, also a sealed or uninitialised one. */}}
 {{- $probes := include "blinkchamber.httpProbes" (dict "port" 8200 "scheme" "HTTPS"
   "ready" "/v1/sys/health?standbyok=true" "alive" "/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200") -}}
+{{/* A new pod is ready while the leader still dials its old address, for up to 10 s. A rollout must wait for that. */}}
+{{- $_ := set $vault "minReady" 15 -}}
 {{ include "blinkchamber.filesMap" $vault }}
 ---
 {{ include "blinkchamber.account" $vault }}
