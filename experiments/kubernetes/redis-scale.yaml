@@ -1,7 +1,7 @@
 title: Every Redis master gets a second replica and loses it again
 description: >-
   Each master gets a second replica, six instead of three, and loses it again. The other servers keep running, and the
-  edges restart one after the other to learn of the new ones.
+  edges and Sentinels restart one after the other to learn of the new ones.
 tags: [redis, scale, kubernetes, every-store, every-pod-replaced-twice, held-then-undone]
 extensions: [{name: chaosblink, method: upgrade, round_takes_s: 420}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves

@@ -277,3 +277,13 @@ def test_backups_count_redis_sets_by_names_and_not_by_addresses(tmp_path: Path, 
         check=True,
     )
     assert done.stdout.strip() == "2"
+
+
+def test_a_sentinel_forgets_only_the_replicas_that_were_removed(render: Render, tmp_path: Path, show: Path) -> None:
+    variables = env(pod_templates(render(""))["redis-sentinel"]) | {"REDIS_SERVER": str(show)}
+    pods = ("redis-master-0.redis-masters", "redis-replica-2.redis-replicas", "redis-replica-3.redis-replicas")
+    known = [f"sentinel known-replica set-1 {pod}.database.svc.cluster.local 6379" for pod in pods]
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/sentinel.conf").write_text("\n".join([*known, ""]))
+    said = start("sentinel", tmp_path, variables, INSTANCE="redis-sentinel-0")
+    assert [line for line in said.splitlines() if "known-replica" in line] == known[:2]

@@ -75,7 +75,7 @@ def test_more_masters_bring_their_replicas_along(render: Render) -> None:
 
 def test_more_replicas_restart_no_redis_server(render: Render) -> None:
     few, many = (pod_templates(render(f"redis.replica.replicaCount={count}")) for count in (3, 6))
-    for name in ("redis-master", "redis-replica", "redis-sentinel"):
+    for name in ("redis-master", "redis-replica"):
         assert few[name] == many[name]
 
 

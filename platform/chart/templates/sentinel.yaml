@@ -4,7 +4,8 @@
 {{- $sets = append $sets (printf "set-%d=%s" (add1 $number) (index (splitList "=" $pod) 1)) -}}
 {{- end -}}
 {{- $env := merge (deepCopy .Values.redis.sentinel.env) (dict "PEERS" (include "blinkchamber.sentinelPods" $)
-  "MASTERS" (join " " $sets) "SENTINEL_HOSTNAMES" "yes" "EXTRA_BIND" "127.0.0.1") -}}
+  "MASTERS" (join " " $sets) "REPLICAS" (include "blinkchamber.redisReplicaPods" $)
+  "SENTINEL_HOSTNAMES" "yes" "EXTRA_BIND" "127.0.0.1") -}}
 {{ include "blinkchamber.filesMap" $sentinel }}
 ---
 {{ include "blinkchamber.account" $sentinel }}

@@ -4,7 +4,7 @@
 # Environment: INSTANCE ADDRESS DATA SECRETS FILES (docs/reference/configuration.md), RUN_AS, MASTERS (set-1=address ...:
 # the masters at the very first start), REDIS_SERVER (redis-server), EXTRA_BIND, SENTINEL_QUORUM (2),
 # SENTINEL_DOWN_AFTER_MS (2000), SENTINEL_FAILOVER_TIMEOUT_MS (3000), SENTINEL_HOSTNAMES (no; yes if addresses in
-# MASTERS are names).
+# MASTERS are names), and optionally REPLICAS (name=address ...: all other servers).
 #
 # failover-timeout: a Sentinel that voted, or lost an election, tries again after twice this. With less than half of what a
 # failover may take (votes 1 s, start spread 1 s, INFO 1 s, hello 2 s: 5 s), a second Sentinel would start another
@@ -99,12 +99,23 @@ adjust_masters() {
   done
 }
 
+# Sentinel never forgets a replica. It would look up the name of a removed one every second, and do nothing else meanwhile.
+forget_removed_replicas() {
+  known=$(sed -n 's/^sentinel known-replica [^ ]* \([^ ]*\) .*/\1/p' "$CONF")
+  for host in $known; do
+    case "$MASTERS $REPLICAS " in *"=$host "*) ;; *) sed -i "/^sentinel known-replica [^ ]* $host /d" "$CONF" ;; esac
+  done
+}
+
+# All names are full names. That of a missing pod must not also be tried in every search domain.
+export LOCALDOMAIN=
 umask 077
 mkdir -p "$DATA"
 PASSWORD=$(cat "$SECRETS/redis-password")
 if [ -s "$CONF" ]; then
   echo "start.sh: $INSTANCE keeps its configuration"
   adjust_masters
+  [ -z "${REPLICAS-}" ] || forget_removed_replicas
   sed -i "s/^bind .*/bind $ADDRESS ${EXTRA_BIND:-}/; s/^bind-source-addr .*/bind-source-addr $ADDRESS/
     s/^sentinel announce-ip .*/sentinel announce-ip $ADDRESS/
     /^port 0$/d; /^tls-/d; /^sentinel client-reconfig-script /d" "$CONF"
