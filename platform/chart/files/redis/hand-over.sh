@@ -49,7 +49,10 @@ has() { look_up "$1" "$2" && [[ $SAID == "$3" ]]; }
 
 # Writes that this server accepts after the replica has caught up would be lost. Each step renews the pause, because all
 # steps together may take longer; one step takes 6 s at most. If this script dies, the pause ends by itself.
-hold_writes() { tell "$ADDRESS" "CLIENT PAUSE 10000 WRITE" && [[ $SAID == OK* ]]; }
+hold_writes() {
+  true 2>/dev/null >"$DATA/handing-over" || true # for lease.pl; the disk may be full
+  tell "$ADDRESS" "CLIENT PAUSE 10000 WRITE" && [[ $SAID == OK* ]]
+}
 
 # Twice, in case the connection was cut.
 resume_writes() { tell "$ADDRESS" $'CLIENT UNPAUSE\nCLIENT UNPAUSE' || true; }
@@ -124,7 +127,7 @@ give_up() {
 }
 
 trap '' PIPE
-trap 'kill -KILL "${SESSIONS[@]}" 2>/dev/null || true' EXIT
+trap 'kill -KILL "${SESSIONS[@]}" 2>/dev/null || true; rm -f "$DATA/handing-over" || true' EXIT
 has "$ADDRESS" role master || exit 0
 NEXT=$(other)
 has "$NEXT" master_link_status up || give_up "has no replica in sync"

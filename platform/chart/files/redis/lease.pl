@@ -26,6 +26,7 @@ use constant {
     CONFIRMED_S => 1,       # the age up to which an answer renews the lease
     LEASE_S => 1.5,         # the time without a renewal after which it is given up; a failover takes over 2 s
     SILENT_S => 3,          # the time after which a Sentinel's last answer says nothing
+    PAUSE_S => 10,          # the time for which hand-over.sh pauses writes
 };
 
 my ($self, $number, $own) = @ARGV;
@@ -221,12 +222,15 @@ sub stand_for_promotion {
     command($server, @$_) for ['MULTI'], [qw(REPLICAOF NO ONE)], [ 'REPLICAOF', $info->{master_host}, 6379 ], ['EXEC'];
 }
 
+# In a hand-over, the replica leaves before most Sentinels know why. A record would then make that successor step down.
+sub is_handing_over { return abs(time - ((stat 'handing-over')[9] // 0)) < PAUSE_S }
+
 # Each of the next three does what one state needs, and returns whether a change is near.
 sub lead_alone {
     my ($info, @silent) = @_;
     undef $missed_up_to;
     $alone_since //= now();
-    return 1 if now() - $alone_since < OBJECTION_S;
+    return 1 if now() - $alone_since < OBJECTION_S or is_handing_over();
     my @heard = views_since(max($alone_since, now() - CONFIRMED_S));
     if (now() - $alone_since > CONFIRMED_S and most { is_foreign($_) } @heard) {    # after a switchover, the owner attaches sooner
         step_down();
