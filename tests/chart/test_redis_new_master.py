@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import signal
+import socket
 import socketserver
 import threading
 import time
@@ -155,6 +156,23 @@ def test_a_master_that_is_not_replaced_takes_writes_again(servers: Set) -> None:
         assert servers.script("redis-master-0", "hand-over.sh").wait(30) == 1
     assert "was not replaced" in servers.said("redis-master-0")
     until(lambda: is_complete(FIRST), 5, "the master takes writes before its pause of 10 s ends by itself")
+
+
+def test_a_master_leaves_no_record_while_it_hands_over(watched: Set) -> None:
+    """Its replica is promoted before any Sentinel says so. A record would make that successor step down."""
+
+    def is_recorded() -> bool:
+        return any(ask_sentinel(address, "MASTER")["parallel-syncs"] != 1 for address in SENTINELS.values())
+
+    with socket.create_server((THIRD, 26379)) as silent:
+        silent.settimeout(20)
+        asked = watched.script("redis-master-0", "hand-over.sh", SENTINELS=f"late={THIRD} later={THIRD}")
+        with silent.accept()[0]:
+            answer(SECOND, "REPLICAOF", "NO", "ONE")
+            with pytest.raises(Timeout):
+                until(is_recorded, 2, "the master records that it is alone")
+        assert asked.wait(30) == 1
+    until(is_recorded, 5, "the master goes on alone after the failed hand-over")
 
 
 def fail_over() -> float:
