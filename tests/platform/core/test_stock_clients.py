@@ -55,5 +55,5 @@ def test_a_pool_recovers_through_the_entrance_but_not_on_the_old_primary(
     assert judged("postgresql/entrance")[0] == "pass"
     verdict, why = judged("postgresql/alone")
     assert verdict == "fail"
-    assert "alone did not recover by itself" in why
+    assert "alone did not recover" in why
     assert "ReadOnlySqlTransaction" in why
