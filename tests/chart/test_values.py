@@ -77,6 +77,7 @@ def test_more_replicas_restart_no_redis_server(render: Render) -> None:
     few, many = (pod_templates(render(f"redis.replica.replicaCount={count}")) for count in (3, 6))
     for name in ("redis-master", "redis-replica"):
         assert few[name] == many[name]
+    assert few["redis-sentinel"] != many["redis-sentinel"], "only a restart makes a Sentinel forget a replica"
 
 
 def test_set_1_has_its_second_replica(render: Render) -> None:
