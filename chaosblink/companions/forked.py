@@ -95,6 +95,8 @@ def _run(module: str, arguments: list[str], streams: tuple[Connection, ...], env
     gc.freeze()  # a collection would copy every page of the libraries' objects
     os.setsid()
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
+    # Every child inherits the pipe that keeps the fork server alive. Only the run may hold it.
+    os.close(vars(forkserver)["_forkserver"]._forkserver_alive_fd)
     for number, stream in enumerate(streams):
         os.dup2(stream.fileno(), number)
         stream.close()

@@ -49,8 +49,8 @@ def test_a_signal_ends_it(program: str, tmp_path: Path) -> None:
     assert forked.wait(20) == -signal.SIGTERM
 
 
-@pytest.mark.usefixtures("program")
-def test_it_does_not_outlive_its_run(tmp_path: Path) -> None:
+def test_it_does_not_outlive_its_run_even_if_it_ignores_its_input(tmp_path: Path) -> None:
+    (tmp_path / "forked_program.py").write_text("import time; print(flush=True); time.sleep(30)")
     run = f"""
 import os, sys
 from pathlib import Path
@@ -63,9 +63,10 @@ if __name__ == "__main__":
     os.kill(os.getpid(), 9)
 """
     (tmp_path / "run.py").write_text(run)
-    ended = subprocess.run([sys.executable, tmp_path / "run.py"], capture_output=True, text=True, check=False)
-    assert ended.returncode == -signal.SIGKILL, ended.stderr
-    until(lambda: not os.path.exists(f"/proc/{ended.stdout}/exe"), 10, "the kernel ends it", every=0.05)  # noqa: PTH110
+    with (tmp_path / "pid").open("w") as output:  # with a pipe, this would wait for the fork server too
+        assert subprocess.call([sys.executable, tmp_path / "run.py"], stdout=output) == -signal.SIGKILL
+    pid = int((tmp_path / "pid").read_text())
+    until(lambda: not os.path.exists(f"/proc/{pid}/exe"), 10, "the kernel ends it", every=0.05)  # noqa: PTH110
 
 
 def test_neither_a_long_tmpdir_nor_the_files_of_the_current_folder_matter(tmp_path: Path) -> None:
