@@ -25,7 +25,7 @@ from chaosblink.clients.stores import Acknowledged, Write
 from chaosblink.clients.workload import allowed
 from chaosblink.companions.address_book import follow, update_instances
 from chaosblink.companions.companion import watch
-from chaosblink.history import APPLICATIONS, UNUSED, Operation, Outcome, kind_of, store_of
+from chaosblink.history import APPLICATIONS, UNANSWERED, UNUSED, Operation, Outcome, kind_of, store_of
 from chaosblink.instances import LIBRARIES, Service
 
 EVERY_S = 0.25
@@ -50,17 +50,25 @@ def client(path: str, spec: Spec) -> Write:
     return stores.of(spec, store_of(path)).stock_client(kind_of(path))
 
 
-def work(name: str, write: Write, record: Callable[[Operation], object], stopping: threading.Event) -> None:
-    """Write sequentially until `stopping` is set, and record each write."""
+def work(
+    name: str,
+    write: Write,
+    record: Callable[[Operation], object],
+    stopping: threading.Event,
+    waiting: dict[str, int] | None = None,
+) -> None:
+    """Write sequentially until `stopping` is set, and record each write. `waiting` has its start while it runs."""
     number = failed = 0
+    waiting = {} if waiting is None else waiting
     while not stopping.wait(pause(failed)):
         number += 1
-        start = time.monotonic_ns()
+        start = waiting[name] = time.monotonic_ns()
         try:
             done = write()
             reason, failed = "", 0
         except Exception as error:  # an application would get any of these; the message may quote values
             done, reason, failed = None, type(error).__name__, failed + 1
+        del waiting[name]
         outcome: Outcome = "fail" if reason else "ok"
         end, (server, stored) = time.monotonic_ns(), done if isinstance(done, Acknowledged) else ("", "")
         record(Operation(name, "write", stored or f"{name}-{number}", start, start, end, outcome, reason, server))
@@ -72,16 +80,17 @@ def pause(failed: int) -> float:
 
 
 async def run(spec: Spec) -> None:
-    """Run every application until this process is told to stop."""
+    """Run every application until this process is told to stop. Writes that still wait then are recorded too."""
     over, stopping, loop = asyncio.Event(), threading.Event(), asyncio.get_running_loop()
     clients = clients_of(spec)
     recorder = Recorder(Path(spec.folder), list(clients), APPLICATIONS)
+    waiting: dict[str, int] = {}
 
     def record(operation: Operation) -> None:
         loop.call_soon_threadsafe(recorder.operation, operation)
 
     for name, connect in clients.items():
-        arguments = (name, await asyncio.to_thread(connect, spec), record, stopping)
+        arguments = (name, await asyncio.to_thread(connect, spec), record, stopping, waiting)
         threading.Thread(target=work, args=arguments, daemon=True).start()
     watching = asyncio.create_task(watch(over))
     following = asyncio.create_task(follow(spec.book, partial(update_instances, spec.instances)))
@@ -93,6 +102,9 @@ async def run(spec: Spec) -> None:
     stopping.set()
     watching.cancel()
     following.cancel()
+    for name, start in waiting.copy().items():
+        end = time.monotonic_ns()
+        recorder.operation(Operation(name, "write", f"{name}-last", start, start, end, "unknown", UNANSWERED))
     recorder.flush()
 
 

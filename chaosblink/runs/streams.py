@@ -24,7 +24,8 @@ from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion
 from chaosblink.components import KNOWN, store_for
 from chaosblink.environment import DESCRIPTION
-from chaosblink.history import APPLICATIONS, ARRIVALS, Event, FinalRead, Operation, Tail
+from chaosblink.history import APPLICATIONS, ARRIVALS, UNANSWERED, Event, FinalRead, Operation, Tail
+from chaosblink.judgement.checkers.clients import STOCK_PAUSE_MS
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.stock_writes import looked_for
 from chaosblink.judgement.checkers.windows import FEWEST
@@ -298,8 +299,17 @@ def share_out(streams: Path, spans: dict[Path, Span], ended: int) -> None:
         lines = sorted(((line[begins], line[ends], _text(line)) for line in _lines(streams / name)), key=itemgetter(0))
         for (folder, span), next_fault in zip(spans.items(), [*faults[1:], ended], strict=False):
             first, last = (bisect_left(lines, at, key=itemgetter(0)) for at in (span.recovered_before, next_fault))
-            chosen = ((start, text) for start, end, text in lines[first:last] if end < next_fault)
+            chosen = [(start, text) for start, end, text in lines[first:last] if end < next_fault]
+            if name == APPLICATIONS:
+                chosen += _hanging(lines[first:last], next_fault)
             _merge_texts(folder / ("history.jsonl" if name == OWN_REQUESTS else name), chosen, begins)
+
+
+def _hanging(writes: Iterable[tuple[int, int, str]], at: int) -> Iterator[tuple[int, str]]:
+    """Yield the stock clients' writes that hang at this time, cut off there. Their clients would seem to be silent."""
+    for start, end, text in writes:
+        if start + STOCK_PAUSE_MS * 1e6 < at <= end:
+            yield start, _text(json.loads(text) | {"end": at, "outcome": "unknown", "reason": UNANSWERED})
 
 
 def _merge(path: Path, added: list[dict[str, Any]], field: str) -> None:

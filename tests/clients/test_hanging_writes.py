@@ -1,0 +1,53 @@
+"""A stock client's write that never ends is an outage, not a gap in the recording."""
+
+import asyncio
+import threading
+
+import pytest
+
+from chaosblink.clients import applications
+from chaosblink.clients.spec import Spec
+from chaosblink.history import APPLICATIONS, UNANSWERED, Operation, read_operations, write_lines
+from chaosblink.judgement.checkers import unaided
+from chaosblink.runs.streams import Span, share_out
+from tests.support.synthetic_history import T0, a_round, around, history
+from tests.support.synthetic_scenarios import SECOND
+
+POOL = "postgresql/psycopg_pool"
+END = T0 + 30 * SECOND
+
+
+def test_the_write_that_waits_at_the_end_is_recorded(tmp_path, monkeypatch):
+    answers, hangs = [None], threading.Event()
+
+    def write():
+        if answers:
+            return answers.pop()
+        hangs.set()
+        return threading.Event().wait()
+
+    async def stop_once_it_hangs(over):
+        await asyncio.to_thread(hangs.wait, 30)
+        over.set()
+
+    monkeypatch.setattr(applications, "clients_of", lambda _: {POOL: lambda _: write})
+    monkeypatch.setattr(applications, "watch", stop_once_it_hangs)
+    asyncio.run(applications.run(Spec("run", str(tmp_path), [], [])))
+    answered, waiting = read_operations(tmp_path / APPLICATIONS)
+    assert (answered.outcome, waiting.outcome, waiting.reason) == ("ok", "unknown", UNANSWERED)
+    assert answered.end < waiting.start < waiting.end
+
+
+@pytest.mark.parametrize(("waited_s", "last", "verdict"), [(30, "unknown", "fail"), (2, "ok", "pass")])
+def test_only_a_long_wait_at_the_end_counts_against_the_round(tmp_path, waited_s, last, verdict):
+    start, folder = END - waited_s * SECOND, tmp_path / "round"
+    folder.mkdir()
+    served = history([("ok", 35 - waited_s)], POOL, 250, begin=T0 - 5 * SECOND)
+    waiting = Operation(POOL, "write", "last", start, start, END + SECOND, "unknown", UNANSWERED)
+    write_lines(tmp_path / APPLICATIONS, [*served, waiting])
+    share_out(tmp_path, {folder: Span(0, T0)}, END)
+    recorded = a_round(around([("ok", 30)]), held_until=T0 + 20 * SECOND)
+    recorded.applications = read_operations(folder / APPLICATIONS)
+    assert recorded.applications[-1].outcome == last
+    assert recorded.applications[-1].end <= END
+    assert unaided.recovers_unaided(recorded, 0).verdict == verdict
