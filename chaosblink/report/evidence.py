@@ -70,11 +70,18 @@ def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
         return
     since, until = (recorded.hit_at + ms * 1e6 for ms in (min(led, _STUCK_MS), undone))
     hung = {op.path for op in recorded.applications if op.start < since and op.end > until}
-    if clients := sorted(kind_of(path) for path in hung if store_of(path) == course.store):
+    if not (clients := sorted(kind_of(path) for path in hung if store_of(path) == course.store)):
+        return
+    waited = f"New connections reached {course.leader}, but the open connections of {names(clients)} waited for"
+    if course.fault.startswith("node"):
         yield (
-            f"New connections reached {course.leader}, but the open connections of {names(clients)} waited for the old "
-            "leader until we ended the fault. Give the clients a timeout, or let the proxy close such connections "
-            "(in HAProxy: on-marked-down shutdown-sessions)."
+            f"{waited} the lost node. Give the clients a deadline for each query, because a proxy on that node "
+            "cannot close its connections."
+        )
+    else:
+        yield (
+            f"{waited} the old leader until we ended the fault. Give the clients a timeout, or let the proxy close "
+            "such connections (in HAProxy: on-marked-down shutdown-sessions)."
         )
 
 

@@ -85,6 +85,15 @@ def test_open_connections_are_named_only_if_they_hung_as_long_as_the_old_leader(
     assert ("open connections of pool waited for the old leader" in told(recorded)) == named
 
 
+@pytest.mark.parametrize("fault", ["node-pause", "node-isolate"])
+def test_a_proxy_on_a_lost_node_is_not_asked_to_close_connections(fault):
+    recorded = a_round(around([("fail", 6), ("ok", 20)], "postgresql/fresh", 50), FAILOVER, held_until=T0 + 20 * SECOND)
+    recorded.faults("bitten")[0].data.update(fault=fault, victims=[OLD, "edge-0"])
+    recorded.applications = [replace(write(21, path="postgresql/pool"), start=T0, outcome="unknown")]
+    assert "pool waited for the lost node. Give the clients a deadline" in told(recorded)
+    assert "on-marked-down" not in told(recorded)
+
+
 def test_the_servers_are_quoted():
     states = {"under_fault": True, "servers": {OLD: "down", NEW: "primary", "etcd": "down"}, "obstacles": ["it waits"]}
     errors = [replace(write(n), outcome="fail", said=said) for n, said in enumerate(["rare", "often", "often"], 1)]
