@@ -16,12 +16,11 @@ from chaosblink import text_files, yaml_files
 from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import kinds
-from chaosblink.judgement.recorded_run import PLAN, Run, check_folder, is_strict, read_run
+from chaosblink.judgement.recorded_run import PLAN, SHARDS, Run, check_folder, is_strict, read_run
 from chaosblink.judgement.verdicts import judge, read_verdicts
 from chaosblink.locations import EXPERIMENTS, ROOT
 from chaosblink.report import answers
 from chaosblink.report.answers import seconds
-from chaosblink.report.combining import SHARDS
 from chaosblink.report.conditions import text
 from chaosblink.report.downtime import Judged, downtimes
 from chaosblink.report.figures import ExperimentFigures, measure_run

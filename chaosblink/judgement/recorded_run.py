@@ -14,6 +14,8 @@ from chaosblink.judgement.checkers import rounds
 from chaosblink.judgement.checkers.rounds import Round
 
 RUN, PLAN = "run.json", "plan.json"
+SHARDS = "shards"
+"""In the run.json of a combined run: the experiments, seed and machine of each shard."""
 WORDS = "words"
 """The key of run.json with the report's wording for the `platform`, the `load` and the `stand_ins`."""
 
@@ -76,6 +78,11 @@ class Run:
     def target(self) -> str:
         """Return the kind of target; `local`, which has the narrower bounds, if run.json does not say."""
         return str(self.facts.get("target") or "local")
+
+    @property
+    def facts_with_shards(self) -> list[dict[str, Any]]:
+        """Return `facts`, followed by those of each shard if the run was combined."""
+        return [self.facts, *(self.facts.get(SHARDS) or {}).values()]
 
     def command(self, recorded: Round) -> str:
         """Return the command that reproduces a round. A retry has the command of its original round."""

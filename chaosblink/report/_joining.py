@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink.judgement.recorded_run import PLAN, RUN, Run
+from chaosblink.judgement.recorded_run import PLAN, RUN, SHARDS, Run
 from chaosblink.report import combining
 from chaosblink.signoff.signature import check_unsigned
 
@@ -69,7 +69,7 @@ def join(runs: list[Path], folder: Path) -> None:
 def _keep_addresses(runs: list[Run], folder: Path) -> None:
     """Note the values of each run whose servers were not those of the first."""
     facts = text_files.read_json(folder / RUN)
-    for run, shard in zip(runs, facts[combining.SHARDS].values(), strict=True):
+    for run, shard in zip(runs, facts[SHARDS].values(), strict=True):
         if run.facts.get("values") != facts.get("values"):
             shard["values"] = run.facts.get("values")
     text_files.write_text(folder / RUN, json.dumps(facts, indent=1))

@@ -123,7 +123,7 @@ def key(row: Row) -> str:
 
 def _day(run: Run) -> date:
     """Return the day on which the run or its last shard began, in UTC, so that its outcome does not change later."""
-    parts = [run.facts, *(run.facts.get("shards") or {}).values()]
+    parts = run.facts_with_shards
     try:
         return max(datetime.fromisoformat(str(part.get("wall"))).astimezone(UTC).date() for part in parts)
     except ValueError:

@@ -11,7 +11,7 @@ from chaosblink.judgement.checkers import _readiness
 from chaosblink.judgement.checkers._readiness import Readiness, Reading
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.recorded_run import Run
+from chaosblink.judgement.recorded_run import SHARDS, Run
 from chaosblink.judgement.rule_results import FAIL, OFF, PASS
 from chaosblink.report.verdict_view import class_of, counted
 
@@ -40,12 +40,12 @@ def of(run: Run, rounds: Sequence[Round]) -> Scope:
         for each in rounds
         for clause in _readiness.vanished(each).values()
     ]
-    limits = [*_left_out(run), *_whose_writes(run, rounds), *_sizes(every, "shards" in run.facts)]
+    limits = [*_left_out(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
     return Scope(vanished, _warnings(every), limits, list(_about_rules(every)))
 
 
 def _left_out(run: Run) -> Iterator[str]:
-    parts = [run.facts, *(run.facts.get("shards") or {}).values()]
+    parts = run.facts_with_shards
     offered = max((part[OFFERED] for part in parts if isinstance(part.get(OFFERED), int)), default=0)
     if (left := offered - len(run.experiments)) > 0:
         yield f"This run left out {left} of {offered} experiments."

@@ -17,7 +17,7 @@ from chaosblink.history import HistoryError, read_events
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import own_tests, promises
 from chaosblink.judgement.checkers.rounds import TIMELINE
-from chaosblink.judgement.recorded_run import PLAN, RUN, Run, check_folder, read_run
+from chaosblink.judgement.recorded_run import PLAN, RUN, SHARDS, Run, check_folder, read_run
 from chaosblink.judgement.verdicts import CONFORMANCE, STOPPED
 from chaosblink.report import circumstances, outcome
 from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
@@ -25,8 +25,6 @@ from chaosblink.report.known import Known
 from chaosblink.report.verdict_view import ORDER, word_of
 from chaosblink.signoff.snapshot import NO_VERSION, started
 
-SHARDS = "shards"
-"""In the run.json of a combined run: the experiments, seed and machine of each shard."""
 ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins")
 """Keys of run.json that say what was tested, and so must be the same in all shards."""
 GENERATED = ("values.tls.caBundle", "values.tls.caChecksum", "values.tls.certificates")

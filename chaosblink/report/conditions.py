@@ -97,7 +97,7 @@ def load(run: Run) -> dict[str, str]:
 
 
 def _recorded_rates(run: Run) -> list[dict[str, Any]]:
-    parts = [run.facts, *(run.facts.get("shards") or {}).values()]
+    parts = run.facts_with_shards
     return [part["rates"] for part in parts if isinstance(part.get("rates"), dict)]
 
 

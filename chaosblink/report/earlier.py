@@ -37,7 +37,7 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
     sampled = {promise.id for promise in promises.of_run(run.folder) if checker(promise.checker).sampled}
     every = [*promises.of_run(run.folder), *promises.replaced(run.folder)]
     on_data = {promise.id for promise in every if about_data(promise.checker)}
-    parts = [run.facts, *(run.facts.get("shards") or {}).values()]
+    parts = run.facts_with_shards
     return Snapshot(
         name=run.folder.resolve().name,
         wall=text(run.facts.get("wall")),
