@@ -23,12 +23,11 @@ from chaosblink.report import circumstances, outcome
 from chaosblink.report.conditions import LEFT_BEHIND, left_behind, pairs, warnings
 from chaosblink.report.known import Known
 from chaosblink.report.verdict_view import ORDER, word_of
-from chaosblink.signoff.snapshot import NO_VERSION, started
+from chaosblink.signoff.snapshot import GENERATED_VALUES, NO_VERSION, started
 
 ALIKE = ("subject", "commit", "target", "chaosblink", "records", "values", "versions", "stand_ins")
 """Keys of run.json that say what was tested, and so must be the same in all shards."""
-GENERATED = ("values.tls.caBundle", "values.tls.caChecksum", "values.tls.certificates")
-"""Values that every installation generates anew."""
+GENERATED = tuple(f"values.{name}" for name in GENERATED_VALUES)
 OWN = ("seed", "wall", "monotonic_ns", "machine", "options", SHARDS)
 """Keys of run.json that stay with their shard even if all shards agree."""
 SUITES = "conformance"

@@ -108,7 +108,7 @@ class Comparison:
         for kind, before, after in (
             ("live setting ", old_live, new_live),
             ("machine: ", old.machine, new.machine),
-            ("value ", old.values, new.values),
+            ("value ", old.chosen_values, new.chosen_values),
         ):
             for name in sorted(before | after):
                 if before.get(name) != after.get(name):

@@ -18,6 +18,8 @@ FIGURES, BASELINE = "figures.json", "baseline.json"
 """In a run's folder: its own snapshot, and that of the run it is compared with."""
 NO_VERSION = "not told"
 """What a run records for a server that does not report its version."""
+GENERATED_VALUES = ("tls.caBundle", "tls.caChecksum", "tls.certificates")
+"""Values that every installation generates anew."""
 Stored = TypeVar("Stored")
 
 
@@ -84,6 +86,11 @@ class Snapshot:
     def word(self) -> str:
         """The run's headline. If an earlier release did not record it, it follows from the figures."""
         return self.verdict or headline_of(figure.verdict for figure in self.figures.values())
+
+    @property
+    def chosen_values(self) -> dict[str, str]:
+        """The values without the generated ones, which would show as a change in every run."""
+        return {name: value for name, value in self.values.items() if name not in GENERATED_VALUES}
 
     @property
     def load(self) -> dict[str, str]:

@@ -74,7 +74,7 @@ class Entry:
 def entry(run: Snapshot) -> Entry:
     """Reduce a run to its line. The figure is the worst round, since that is what a promise bounds."""
     groups: dict[str, list[tuple[str, str]]] = {}
-    for name, value in sorted(run.values.items()):
+    for name, value in sorted(run.chosen_values.items()):
         groups.setdefault(name.partition(".")[0], []).append((name, value))
     values = {name: hashlib.sha256(json.dumps(group).encode()).hexdigest()[:8] for name, group in groups.items()}
     figures = {

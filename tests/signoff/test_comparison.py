@@ -149,6 +149,12 @@ def test_a_tuned_platform_is_compared_and_its_differences_are_named():
     assert trend.entry(new).changed_since(trend.entry(old)) == ["redis 8", "values of redis"]
 
 
+def test_the_certificates_of_a_new_cluster_are_no_change():
+    old, new = (replace(run(SOUND), values={"tls.caBundle": ca, "tls.caChecksum": ca}) for ca in "ab")
+    assert compare(old, new).differences() == []
+    assert trend.entry(new).changed_since(trend.entry(old)) == []
+
+
 def test_concatenated_histories_give_the_last_thirty_runs_once_and_in_order(tmp_path):
     runs = [trend.entry(run(SOUND, minute=minute)) for minute in range(40)]
     trend.write(tmp_path / "a", [*runs[1::2], replace(runs[20], target="kubernetes")])
