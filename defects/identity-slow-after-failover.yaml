@@ -13,6 +13,10 @@ patches:
   - file: platform/identity/zitadel_standin/database.py
     old: "            else:\n                metrics.CONNECTIONS_LOST.inc()\n"
     new: "            else:\n                self.delay = 0.2\n"
+  # The edge holds new connections during a quick failover, so a node may only lose the ones that it is using.
+  - file: platform/identity/zitadel_standin/database.py
+    old: "        if not usable:\n"
+    new: "        if not usable:\n            self.delay = 0.2\n"
 experiment: postgresql-primary-kill
 breaks: normal-service
 because: login stayed slow
