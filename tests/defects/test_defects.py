@@ -14,6 +14,8 @@ from blinkchamber.locations import CHART, SUITES
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
 from chaosblink.locations import ROOT
+from chaosblink.methods import completed
+from chaosblink.yaml_files import read_yaml
 from defects import __main__ as runner
 from defects import catalog, false_alarms, planting
 from tests.support.synthetic_run import build
@@ -150,3 +152,13 @@ def test_rounds_add_up_without_copies_and_planted_defects(tmp_path: Path, broken
     assert counted() == (1, "1 of 3 rounds: at most 86.5 % false alarms, 95 % confidence")
     facts.write_text(json.dumps(json.loads(facts.read_text()) | {"commit": "abc" + planting.PLANTED}))
     assert counted() == (0, "0 of 1 rounds: at most 95 % false alarms, 95 % confidence")
+
+
+def test_shorter_waits_leave_the_default_experiments_usable(tmp_path: Path) -> None:
+    shutil.copytree(ROOT / "experiments", tmp_path / "experiments")
+    (tmp_path / "platform").mkdir()
+    described = Path(shutil.copy(ROOT / "platform/description.yaml", tmp_path / "platform"))
+    (defect,) = catalog.load(["pgpool-writes-to-standby"]).values()
+    planting._shorten(defect, tmp_path)
+    assert f"within: {defect.wait_s}" in described.read_text()
+    assert completed(read_yaml(tmp_path / f"experiments/{defect.experiment}.yaml"))["method"]
