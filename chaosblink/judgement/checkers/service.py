@@ -30,7 +30,6 @@ class Tolerance:
 
 
 TOLERANCES = (Tolerance("median", 0.5, 3, 100, 5), Tolerance("90th percentile", 0.9, 3, 750, 1))
-"""docs/results.md compares these with what sound runs showed."""
 STRAYS = 1
 """How many bad operations a window may have. The run waits for a clean window, but one may fail before it stops."""
 RECENT = 3
