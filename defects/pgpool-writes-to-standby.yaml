@@ -3,6 +3,10 @@ patches:
   - file: platform/chart/files/pgpool/follow.sh
     old: request_restart() {
     new: request_restart() { [[ $INSTANCE != pgpool-1 ]] || sleep infinity;
+  # This step stops PgPool's parent. Without the restart, PgPool would be frozen instead.
+  - file: platform/chart/files/pgpool/kill.sh
+    old: kill_idle_children() {
+    new: kill_idle_children() { [[ $INSTANCE != pgpool-1 ]] || return 0;
 experiment: postgresql-switchover
 wait_s: 5
 breaks: postgresql-switchover-writes-back
