@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import subprocess
+import sys
+import textwrap
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -60,12 +62,19 @@ class Backups:
         The restored servers (`server`) run until the block ends; PlatformError when there is nothing to restore.
         """
         command, variables = self._script(f"drill-{store}.sh", *filter(None, [moment]))
-        drill = subprocess.Popen(command, env=variables, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        pipe = subprocess.PIPE
+        drill = subprocess.Popen(command, env=variables, stdin=pipe, stdout=pipe, stderr=subprocess.STDOUT, text=True)
         with drill:
             assert drill.stdout is not None
-            told = next((line for line in drill.stdout if line.startswith(READY)), "")
-            if not told:
-                raise PlatformError(f"the backup of {store} could not be restored: the lines above say why")
+            said: list[str] = []
+            for told in drill.stdout:
+                if told.startswith(READY):
+                    break
+                said.append(told)
+                sys.stderr.write(told)
+            else:
+                why = textwrap.shorten("".join(said[-5:]), 1000) or "the drill gave no reason"
+                raise PlatformError(f"the backup of {store} could not be restored: {why}")
             try:
                 yield int(told.removeprefix(READY)) / 1000
             finally:
