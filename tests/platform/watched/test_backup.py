@@ -6,7 +6,11 @@ from pathlib import Path
 
 import pytest
 
+from blinkchamber.clients.restore import Backups
+from blinkchamber.clients.restore_drill import Rows
+from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import open_target
+from chaosblink.platforms.selectors import resolve
 from chaosblink.waiting import until
 from tests.platform.conftest import Cli
 
@@ -19,6 +23,20 @@ def truncate(repository: Path) -> None:
             bundle.truncate(file.stat().st_size // 2)
 
 
+def test_a_database_that_is_being_dropped_does_not_fail_the_drill(platform: str) -> None:
+    target = open_target(platform)
+    backups, rows = Backups(target), Rows(target)
+    backups.until_there()
+    rows.write({"before the drop"})
+    with Postgresql(target).administrator(resolve(target, "postgresql/primary")[0]) as asked:
+        asked.execute("CREATE DATABASE dropped")
+        moment = rows.moment()  # the recovery goes on until just before the next commit
+        asked.execute("DROP DATABASE dropped")
+    backups.make("postgresql")
+    with backups.restored("postgresql", moment):
+        assert "before the drop" in rows.read(backups)
+
+
 def test_a_damaged_repository_fails_the_drill(cli: Cli, platform: str) -> None:
     data = open_target(platform).state / "instances" / "backup-0" / "data"
     whole = cli("restore-drill", "--name", platform)
@@ -26,7 +44,7 @@ def test_a_damaged_repository_fails_the_drill(cli: Cli, platform: str) -> None:
     truncate(data / "repository")
     done = cli("restore-drill", "--name", platform)
     assert done.returncode != 0
-    assert "could not be restored" in done.stderr, done.stdout + done.stderr
+    assert "ERROR" in done.stderr.partition("could not be restored")[2], done.stdout + done.stderr
     (data / "last-full").unlink()
     until((data / "last-full").exists, 30, "another full backup is there", every=0.5)
 

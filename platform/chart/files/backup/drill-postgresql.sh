@@ -37,7 +37,8 @@ until [[ $(asked "SELECT pg_is_in_recovery()" 2>/dev/null) == f ]]; do
   sleep 0.1
 done
 took=$(($(milliseconds) - began))
-for database in $(asked "SELECT datname FROM pg_database WHERE datallowconn"); do
+# A database that was being dropped at that time is invalid (-2), and accepts no connection.
+for database in $(asked "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2"); do
   # Hide the harmless warning about tables that reference each other.
   pg_dump -w -h "$ADDRESS" -p "$RESTORED_PORT" -U repmgr "$database" 2>dump.log >/dev/null || { cat dump.log >&2 && exit 1; }
 done
