@@ -6,6 +6,7 @@ It needs a quiet machine, because the times of a disturbed round cannot be judge
 from __future__ import annotations
 
 import json
+import re
 import signal
 import subprocess
 from collections.abc import Iterable, Iterator
@@ -92,7 +93,8 @@ def test_nothing_is_touched_until_it_is_allowed() -> None:
     assert "The Redis master is frozen" in typed(LIST)
     typed(LABEL)
     assert "does not allow chaos" in typed(RUN_ONE, 2)
-    assert "in shop: get secrets orders-app, cache, test-user" in typed(ALLOW, 2, answer="n")
+    [readable] = re.findall("in shop: get secrets (.*)", typed(ALLOW, 2, answer="n"))
+    assert sorted(readable.split(", ")) == ["cache", "orders-app", "test-user"]
     assert "chaosblink" not in kubectl("shop", "get", "namespaces", "--show-labels")
     typed(ALLOW, answer="y")
 
