@@ -55,6 +55,15 @@ def kubeconfig(mine: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("chaosblink.platforms.kubernetes.agent_client._kept", {})
 
 
+@pytest.fixture
+def writes() -> Iterator[None]:
+    """Write to the master, because a disk fault is proven only by a call that it hit."""
+    shell = ("exec", "cache-0", "-c", "watcher", "--", "sh", "-c")
+    writer = kubectl("shop", *shell, "redis-cli -r -1 -i 0.1 incr beats >/dev/null 2>&1 & echo $!")
+    yield
+    kubectl("shop", *shell, f"kill {writer}")
+
+
 def broken(target: DescribedTarget, name: str, **arguments: bool) -> tuple[AgentFault, Effect]:
     fault = AgentFault(target, name, 600, arguments)
     return fault, fault.inject(fault.victims(f"redis/={VICTIM}"))
@@ -113,6 +122,7 @@ def test_a_partition_cuts_off_the_peers_and_the_api(target: DescribedTarget) -> 
     assert effect.proof["victims"][0]["unreachable"] == ["cache-0", "cache-1", "the API"]
 
 
+@pytest.mark.usefixtures("writes")
 @pytest.mark.parametrize("name", ["lag", "packet-loss", "slow-disk", "full-disk"])
 def test_the_agent_undoes_a_bad_link_or_disk_by_itself(target: DescribedTarget, name: str) -> None:
     """The victim is a replica, so what lags here is its acknowledgements."""
