@@ -37,6 +37,21 @@ def test_a_database_that_is_being_dropped_does_not_fail_the_drill(platform: str)
         assert "before the drop" in rows.read(backups)
 
 
+def test_the_drill_reads_a_database_whatever_its_name(platform: str) -> None:
+    target = open_target(platform)
+    backups, rows = Backups(target), Rows(target)
+    backups.until_there()
+    with Postgresql(target).administrator(resolve(target, "postgresql/primary")[0]) as asked:
+        asked.execute('CREATE DATABASE "-old orders year=2026 *"')
+        try:
+            rows.write({"beside an odd name"})
+            backups.make("postgresql")
+            with backups.restored("postgresql"):
+                assert "beside an odd name" in rows.read(backups)
+        finally:
+            asked.execute('DROP DATABASE "-old orders year=2026 *"')
+
+
 def test_a_damaged_repository_fails_the_drill(cli: Cli, platform: str) -> None:
     data = open_target(platform).state / "instances" / "backup-0" / "data"
     whole = cli("restore-drill", "--name", platform)

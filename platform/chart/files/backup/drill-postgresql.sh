@@ -22,7 +22,7 @@ start() {
     -o "$ALONE -c port=$RESTORED_PORT -c primary_conninfo= -c archive_mode=off" start >/dev/null
 }
 
-asked() { psql -XAtqw -d "host=$ADDRESS port=$RESTORED_PORT user=repmgr dbname=${2:-postgres}" -c "$1"; }
+asked() { psql -XAtqw -d "host=$ADDRESS port=$RESTORED_PORT user=repmgr dbname=postgres" -c "$@"; }
 
 trap remove EXIT
 remove
@@ -38,10 +38,13 @@ until [[ $(asked "SELECT pg_is_in_recovery()" 2>/dev/null) == f ]]; do
 done
 took=$(($(milliseconds) - began))
 # A database that was being dropped at that time is invalid (-2), and accepts no connection.
-for database in $(asked "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2"); do
+asked "SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2" --record-separator-zero >databases
+while IFS= read -r -d '' database; do
+  # As an argument, the name could pass for an option or a connection string.
   # Hide the harmless warning about tables that reference each other.
-  pg_dump -w -h "$ADDRESS" -p "$RESTORED_PORT" -U repmgr "$database" 2>dump.log >/dev/null || { cat dump.log >&2 && exit 1; }
-done
+  PGDATABASE=$database pg_dump -w -h "$ADDRESS" -p "$RESTORED_PORT" -U repmgr 2>dump.log >/dev/null ||
+    { cat dump.log >&2 && exit 1; }
+done <databases
 log "restored within $took ms, and every row can be read"
 echo "ready $took"
 cat >/dev/null
