@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import textwrap
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,6 +17,7 @@ from blinkchamber.local.target import LocalTarget
 from chaosblink.clients import stores
 from chaosblink.clients.spec import Spec
 from chaosblink.clients.stores.final_reads import failed_read
+from chaosblink.companions.companion import what_went_wrong
 from chaosblink.history import FinalRead
 from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
@@ -73,7 +73,7 @@ class Backups:
                 said.append(told)
                 sys.stderr.write(told)
             else:
-                why = textwrap.shorten("".join(said[-5:]), 1000) or "the drill gave no reason"
+                why = what_went_wrong("".join(said)) or "the drill gave no reason"
                 raise PlatformError(f"the backup of {store} could not be restored: {why}")
             try:
                 yield int(told.removeprefix(READY)) / 1000
