@@ -15,6 +15,8 @@ injector:
 server:
   extraLabels: {app.kubernetes.io/component: vault} # by which experiments select it
   statefulSet: {securityContext: {pod: *pod, container: *container}}
+  # A dead leader keeps its label, so by default vault-active would go on sending it half of all connections.
+  service: {publishNotReadyAddresses: false}
   # With less CPU, Vault misses its heartbeats on a full node.
   resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {cpu: "2", memory: 512Mi}}
   extraEnvironmentVars: {VAULT_CACERT: /vault/userconfig/vault-tls/ca.crt}

@@ -118,6 +118,10 @@ def test_vault_can_join_whichever_peer_is_left() -> None:
         assert f'leader_api_addr = "https://vault-{ordinal}.vault-internal.' in config
 
 
+def test_vaults_services_drop_a_dead_leader() -> None:
+    assert value("vault", "server.service.publishNotReadyAddresses") is False
+
+
 def test_vault_gets_as_much_cpu_as_its_stand_in() -> None:
     """With 30m, it misses its heartbeats on a full node."""
     requests = complete({})["resources"]["vault"]["requests"]
