@@ -76,7 +76,7 @@ def advice(run: Run, verdicts: list[dict[str, Any]]) -> str:
     late = {each.get("promise") for each in verdicts if each.get("verdict") == "not timed"}
     if any(each.id in late and each.checker == "redundancy" for each in promises.of_run(run.folder)):
         return f"{step}; but a server may also rejoin late because it has a lot of data to load."
-    return f"{step}."
+    return f"{step}; a slow one can hide a real delay."
 
 
 def load(run: Run) -> dict[str, str]:
