@@ -64,3 +64,5 @@ class PlaceAdvice:
     if_unreachable: str = "check the address, and any firewall on the way"
     if_it_hangs_up: Callable[[list[Instance]], str] = lambda _servers: ""
     """Returns why these servers close connections, if the place shows the cause."""
+    warnings: Callable[[str], list[str]] = lambda _kind: []
+    """Returns what the place itself will do wrong when a server of this kind fails."""

@@ -131,6 +131,7 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
             _remove_earlier(target, kind, checked)
             _store(target, spec, leader, Demand(run_s, seconds(target.parts[kind].back_within)), checked)
         checked.warnings += [] if checked.problems else doubts
+        checked.warnings += getattr(target, "advice", PlaceAdvice()).warnings(kind)
     except Exception as error:  # client libraries raise their own types
         checked.problems.append(_line(target, kind, error))
     return checked

@@ -32,6 +32,10 @@ BY_AGENTS = ("full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slo
 RIGHTS = {"pod-delete": "pod-delete", "rolling-restart": "pod-delete", "drain": "drain", "switchover": "hand-over"}
 """The other possible faults, and the value of `allow --also` that each one needs."""
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
+KEEPS_DEAD_PODS = (
+    "includes pods that are not ready, so it may keep sending clients to a dead server; "
+    "set its publishNotReadyAddresses to false"
+)
 IN_MESH = (
     "the pod has an Istio proxy, whose strict mTLS rejects clients outside the mesh: "
     "add a PeerAuthentication with PERMISSIVE for this port"
@@ -242,7 +246,8 @@ class DescribedTarget(KubernetesTarget, FileTarget):
     @property
     def advice(self) -> PlaceAdvice:
         """The remedies that are peculiar to a cluster."""
-        return PlaceAdvice("its Secret", "the pods of the namespace chaosblink", POLICIES, self._hang_up_cause)
+        clients = "the pods of the namespace chaosblink"
+        return PlaceAdvice("its Secret", clients, POLICIES, self._hang_up_cause, self._warnings)
 
     def cannot(self, fault: str) -> str:
         return refusal(fault, self.granted)
@@ -271,6 +276,12 @@ class DescribedTarget(KubernetesTarget, FileTarget):
 
     def _raw_log(self, instance: Instance, after: float) -> str:
         return self._pod_log(instance, after, limitBytes=logs.READ, timestamps="true")
+
+    def _warnings(self, kind: str) -> list[str]:
+        part = self.parts[kind]
+        if part.service and _service(self.api, part).get("publishNotReadyAddresses"):
+            return [f"{kind}: the Service {part.service_name} {KEEPS_DEAD_PODS}"]
+        return []
 
     def _hang_up_cause(self, servers: list[Instance]) -> str:
         specs = [(self.member(each).pod or {}).get("spec", {}) for each in servers]

@@ -138,6 +138,13 @@ def test_a_service_that_leads_to_a_standby_is_found(check, orders):
     assert said.endswith("other servers than orders-rw; name the Service of the primary or of its pooler\n")
 
 
+def test_a_service_that_keeps_dead_pods_gets_a_warning(check, orders, shop):
+    warning = "warning: postgresql: the Service rw includes pods that are not ready"
+    assert warning not in check(0, postgresql=orders)
+    shop.services[0]["spec"]["publishNotReadyAddresses"] = True
+    assert warning in check(0, postgresql=orders)
+
+
 def test_each_problem_is_one_line_with_its_remedy(check, orders, shop):
     shop.pods[1]["spec"]["nodeName"] = "new"
     agent, database = check(2, postgresql=orders | {"dbname": "absent"}).splitlines()
