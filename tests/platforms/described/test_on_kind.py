@@ -57,6 +57,19 @@ def restarts(container: str) -> int:
     return sum(map(int, kubectl("shop", "get", "pods", counts).split()))
 
 
+def until_the_baseline() -> None:
+    """Wait until a run has passed its checks, which write rows too and refuse a standby that lags."""
+
+    def steady() -> str:
+        job = kubectl(names.NAMESPACE, "get", "jobs", "-oname")
+        since_the_pod_began = ("-newer", "/etc/hostname")
+        find = ("find", "/var/lib/chaosblink/runs", "-name", "go-awaited", *since_the_pod_began)
+        return kubectl(names.NAMESPACE, "exec", job, "--", *find)
+
+    until(steady, 180, "the round is in its steady state", every=0.5)
+    until(lambda: sql("orders-1", IDS), 30, "rows reach the standby")
+
+
 @contextmanager
 def operator(selector: str) -> Iterator[None]:
     """Meanwhile, delete the first of these pods whose server is killed, as some operators do."""
@@ -108,7 +121,7 @@ def test_a_wrong_entry_kills_nothing() -> None:
 def test_an_interrupted_run_removes_its_tables() -> None:
     with subprocess.Popen(RUN_ONE.split()) as run:
         try:
-            until(lambda: sql("orders-0", IDS), 180, "clients write", every=1)
+            until_the_baseline()
         finally:
             run.send_signal(signal.SIGTERM)
     assert (run.returncode, sql("orders-0", TABLES), restarts("db")) == (130, "", 0)
@@ -118,7 +131,7 @@ def test_rows_that_the_standby_never_got_are_named() -> None:
     sql("orders-0", "CREATE TABLE chaos_ops (theirs text); ALTER TABLE chaos_ops OWNER TO clerk")
     with ThreadPoolExecutor() as pool:
         run = pool.submit(typed, RUN_ONE, 1)
-        until(lambda: sql("orders-1", IDS), 180, "rows reach the standby", every=1)
+        until_the_baseline()
         sender = sql("orders-0", "SELECT pid FROM pg_stat_replication")
         kubectl("shop", "exec", "orders-0", "-c", "db", "--", "kill", "-STOP", sender)
         replayed = "SELECT pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() < 8192"
@@ -127,7 +140,10 @@ def test_rows_that_the_standby_never_got_are_named() -> None:
         run.result()
     folder, verdicts = last_run()
     one = folder / "postgresql-primary-kill/round-01"
-    acknowledged = {op.id for op in read_operations(one / "history.jsonl") if op.server == "orders-0"}
+    stock = [op for op in read_operations(one / "applications.jsonl") if op.path.startswith("postgresql/")]
+    old_primary = ("orders-0", next(op.server for op in stock if op.server))  # stock clients know only its start time
+    writes = [*read_operations(one / "history.jsonl"), *read_operations(one / "patient.jsonl"), *stock]
+    acknowledged = {op.id for op in writes if op.outcome == "ok" and op.server in old_primary}
     lost = json.loads((one / "lost.json").read_text())["orders-1"]
     assert set(lost) == acknowledged - replicated
     assert verdicts["postgresql", "nothing-acknowledged-is-lost"]["verdict"] == "fail"
@@ -181,7 +197,7 @@ def test_a_run_is_judged_again_compared_and_signed() -> None:
     typed(f"chaosblink report {run}", 0, 1)
     assert last_run() == before
     compared = typed(f"chaosblink compare {lossy} {run}", 0, 1, 2)  # 2: the times of a busy machine are not compared
-    assert "version of vault: not set -> " in compared
+    assert "better:\n  postgresql-primary-kill/nothing-acknowledged-is-lost" in compared
     typed(f"ssh-keygen -q -t ed25519 -N '' -f signer && chaosblink sign {lossy} --key signer --by test --reject")
     assert typed(f"chaosblink verify {lossy}", 1).startswith("REJECTED by its signer")
 
