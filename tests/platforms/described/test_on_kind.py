@@ -5,6 +5,7 @@ It needs a quiet machine, because the times of a disturbed round cannot be judge
 
 from __future__ import annotations
 
+import csv
 import json
 import re
 import signal
@@ -147,7 +148,9 @@ def test_rows_that_the_standby_never_got_are_named() -> None:
     lost = json.loads((one / "lost.json").read_text())["orders-1"]
     assert set(lost) == acknowledged - replicated
     assert verdicts["postgresql", "nothing-acknowledged-is-lost"]["verdict"] == "fail"
-    assert all(lost[0] in (folder / name).read_text() for name in ("index.html", "junit.xml"))
+    assert {row["id"] for row in csv.DictReader((one / "lost-writes.csv").read_text().splitlines())} == set(lost)
+    assert f"{len(lost)} acknowledged writes were lost" in (folder / "index.html").read_text()
+    assert f"max {len(lost)} writes" in (folder / "junit.xml").read_text()
     assert (restarts("db"), restarts("sidecar")) == (1, 0)
 
 
