@@ -12,10 +12,31 @@ from typing import Any
 from chaosblink import components, plugins
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.questions import PATIENCE_S, Answer
-from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, Present, Rule, Servers, _Calls
+from chaosblink.components.rules import (
+    Finding,
+    Found,
+    NotApplicable,
+    NotChecked,
+    Present,
+    Risk,
+    Rule,
+    Servers,
+    Unexamined,
+    _Calls,
+)
 from chaosblink.components.server import Server
 from chaosblink.instances import Instance, PlatformError, one_line
-from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, TAKEOVER, UNKNOWN, RuleResult
+from chaosblink.judgement.rule_results import (
+    FAIL,
+    NOT_CHECKED,
+    OFF,
+    PASS,
+    TAKEOVER,
+    UNKNOWN,
+    RuleResult,
+    Step,
+    Successor,
+)
 
 RULES_OFF = "rules_off"
 """The key of a platform file that maps rules to the reasons for turning them off."""
@@ -70,7 +91,17 @@ def apply_rules(
             results.append(calls.result(future, _JUDGING_S))
         except Exception as error:  # a plug-in's component may raise anything
             results.append(_result(rule, UNKNOWN, one_line(error)))
-    return [each for each in results if each]
+    followed = {components.store_for(rule.component) for rule, _ in rules if rule.step == Step.CHOOSE}
+    return [_with_store(each, followed) for each in results if each]
+
+
+def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
+    """Make a result part of its store's forecast, or note that the store has none."""
+    if (store := components.store_for(result.component)) in followed:
+        return replace(result, store=store)
+    if result.rule == f"{store}-in-service":
+        return replace(result, unexamined=(f"which server of {store} takes over",))
+    return result
 
 
 def _roles(component: Server, calls: _Calls) -> list[dict[Instance, Answer]]:
@@ -86,7 +117,7 @@ def _answer(component: Server, server: Instance) -> Answer:
 
 def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult | None:
     """Return a rule's result for all sets together; None if it applies to none."""
-    said: list[str | Finding | Present] = []
+    said: list[str | Finding | Present | Successor | Unexamined] = []
     applies = len(sets)
     for servers in sets:
         try:
@@ -99,25 +130,35 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
             servers.gaps.append(error)
     gaps = [gap for servers in sets for gap in servers.gaps]
     present = tuple(dict.fromkeys(each.what for each in said if isinstance(each, Present)))
-    wrong = [each if isinstance(each, Finding) else Finding(each) for each in said if not isinstance(each, Present)]
+    wrong = [each if isinstance(each, Finding) else Finding(each) for each in said if isinstance(each, str | Finding)]
     wrong += [Finding(f"{what} is gone") for what in had if what not in present and not gaps]
-    if wrong:
-        result = _result(rule, FAIL, _joined(each.why for each in wrong), _joined(x.fix or rule.fix for x in wrong))
-    elif errors := [gap for gap in gaps if not isinstance(gap, NotChecked)]:
-        result = _result(rule, UNKNOWN, _joined(map(one_line, errors)))
-    elif refusals := [gap for gap in gaps if isinstance(gap, NotChecked)]:
-        result = _result(rule, NOT_CHECKED, _joined(map(str, refusals)), _joined(each.grant for each in refusals))
-    elif applies:
-        result = _result(rule, PASS)
-    else:
+    if not (wrong or gaps or applies):
         return None
-    experiment = f"{rule.component}-failover" if sets[0].is_endpoint else rule.experiment
-    return replace(result, present=present, experiment=experiment)
+    return replace(
+        _with_status(rule, wrong, gaps),
+        present=present,
+        experiment=f"{rule.component}-failover" if sets[0].is_endpoint else rule.experiment,
+        blocks=bool(rule.step) and not all(isinstance(each, Risk) for each in wrong),
+        has_gaps=bool(gaps),
+        leaders=tuple(one.name for servers in sets for one in servers.leaders if not servers.is_endpoint),
+        successors=tuple(each for each in said if isinstance(each, Successor) and each.names),
+        unexamined=tuple(dict.fromkeys(each.what for each in said if isinstance(each, Unexamined))),
+    )
+
+
+def _with_status(rule: Rule, wrong: list[Finding], gaps: list[Exception]) -> RuleResult:
+    if wrong:
+        return _result(rule, FAIL, _joined(each.why for each in wrong), _joined(x.fix or rule.fix for x in wrong))
+    if errors := [gap for gap in gaps if not isinstance(gap, NotChecked)]:
+        return _result(rule, UNKNOWN, _joined(map(one_line, errors)))
+    if refusals := [gap for gap in gaps if isinstance(gap, NotChecked)]:
+        return _result(rule, NOT_CHECKED, _joined(map(str, refusals)), _joined(each.grant for each in refusals))
+    return _result(rule, PASS)
 
 
 def _result(rule: Rule, status: str, why: str = "", fix: str = "") -> RuleResult:
-    effect = rule.effect if status == FAIL else ""
-    return RuleResult(rule.name, rule.component, rule.question, rule.title, status, why, effect, fix, rule.experiment)
+    texts = why, rule.effect if status == FAIL else "", fix, rule.experiment
+    return RuleResult(rule.name, rule.component, rule.question, rule.title, status, *texts, step=rule.step)
 
 
 def _joined(texts: Iterable[str]) -> str:

@@ -14,6 +14,8 @@ from chaosblink.judgement.rule_results import LOSS as LOSS
 from chaosblink.judgement.rule_results import SILENT as SILENT
 from chaosblink.judgement.rule_results import SUCCESSOR as SUCCESSOR
 from chaosblink.judgement.rule_results import TAKEOVER as TAKEOVER
+from chaosblink.judgement.rule_results import Step as Step
+from chaosblink.judgement.rule_results import Successor as Successor
 
 if TYPE_CHECKING:
     from chaosblink.components.questions import Answer
@@ -30,13 +32,23 @@ class Finding(NamedTuple):
     fix: str = ""
 
 
+class Risk(Finding):
+    """A finding that breaks its rule, although the next failover still gets through the rule's step."""
+
+
+class Unexamined(NamedTuple):
+    """Something that matters, but that no reading shows. The output lists it, and the verdict stays."""
+
+    what: str
+
+
 class Present(NamedTuple):
     """Something that the servers have now, such as `the audit device file/`. The rule fails if a fault removes it."""
 
     what: str
 
 
-Found = Iterable[str | Finding | Present]
+Found = Iterable[str | Finding | Present | Successor | Unexamined]
 """What a rule yields; a plain text says what is wrong."""
 
 
@@ -64,6 +76,8 @@ class Rule:
     fix: str
     experiment: str
     check: Callable[[Servers], Found]
+    step: Step | None = None
+    """A store that has a rule for CHOOSE is READY only if a rule yields its `Successor`."""
 
     @property
     def component(self) -> str:
@@ -71,10 +85,10 @@ class Rule:
 
 
 def rule(
-    name: str, question: str, title: str, *, effect: str, fix: str, experiment: str
+    name: str, question: str, title: str, *, effect: str, fix: str, experiment: str, step: Step | None = None
 ) -> Callable[[Callable[[Servers], Found]], Rule]:
     """Turn a function that yields what is wrong into a rule."""
-    return lambda check: Rule(name, question, title, effect, fix, experiment, check)
+    return lambda check: Rule(name, question, title, effect, fix, experiment, check, step)
 
 
 class _Calls:
@@ -151,6 +165,16 @@ class Servers:
         """All servers but the leader; behind an endpoint, the rule is not checked."""
         self._need_servers()
         return [one for one in self.answers if one != self.leader]
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether every server is in service, and exactly one leads if the component has a leader."""
+        in_service = all(answer.role and not answer.trouble for answer in self.answers.values())
+        return in_service and (len(self.leaders) == 1 or not self.component.leading)
+
+    def if_healthy(self, fix: str) -> str:
+        """Return a fix that is safe only while every server is in service, or else the step that must come first."""
+        return fix if self.is_healthy else "first bring every server into service, then ask again for the next step"
 
     def _need_servers(self) -> None:
         if self.is_endpoint:

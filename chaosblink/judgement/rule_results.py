@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from enum import IntEnum
 from typing import Any
 
 import msgspec
@@ -14,6 +15,33 @@ LOSS = "What will be lost?"
 SUCCESSOR = "Can the successor do the job?"
 SILENT = "What stops silently?"
 QUESTIONS = (TAKEOVER, LOSS, SUCCESSOR, SILENT)
+
+
+class Step(IntEnum):
+    """The steps of a failover. READY needs an answer for those up to COMMIT."""
+
+    NOTICE = 1
+    """The managers notice the loss, and keep their quorum."""
+    CHOOSE = 2
+    """One server passes all of their tests."""
+    PROMOTE = 3
+    """They can promote it."""
+    COMMIT = 4
+    """It can commit, and the other servers can follow it."""
+    REACH = 5
+    """The clients' address reaches the leader."""
+    REJOIN = 6
+    """The old leader can rejoin."""
+
+
+@dataclass(frozen=True, slots=True)
+class Successor:
+    """The servers of which one takes over if `leader` dies."""
+
+    leader: str
+    names: tuple[str, ...]
+    lossless: bool = False
+    """Whether the new leader has every confirmed write."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +65,22 @@ class RuleResult:
     """The experiment that demonstrates the effect."""
     present: tuple[str, ...] = ()
     """What the rule saw that a failover must keep, such as a replication slot."""
+    step: Step | None = None
+    store: str = ""
+    """The store whose forecast this result is part of; empty if no rule names a successor for that store."""
+    blocks: bool = False
+    """Whether a finding stops the rule's step in the next failover."""
+    has_gaps: bool = False
+    """Whether a part of the rule had no answer, which the status FAIL does not show."""
+    leaders: tuple[str, ...] = field(default=(), compare=False)
+    successors: tuple[Successor, ...] = field(default=(), compare=False)
+    unexamined: tuple[str, ...] = field(default=(), compare=False)
+    """What matters to the rule, but no reading shows."""
+
+    @property
+    def is_vital(self) -> bool:
+        """Whether the rule is about a step without which no server takes writes again."""
+        return self.step is not None and self.step <= Step.COMMIT
 
     def line(self) -> str:
         """Return the cause, the effect and the remedy in one line."""
@@ -46,7 +90,7 @@ class RuleResult:
 
 def to_json(results: Iterable[RuleResult]) -> list[dict[str, Any]]:
     """Return the results as JSON's types."""
-    return [msgspec.to_builtins(each) | {"present": list(each.present)} for each in results]
+    return [msgspec.json.decode(msgspec.json.encode(each)) for each in results]
 
 
 def from_json(stored: Any) -> list[RuleResult]:

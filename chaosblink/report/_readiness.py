@@ -14,8 +14,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import click
+import msgspec
 
 from chaosblink import __version__, text_files
+from chaosblink.judgement._forecast import WORKS, Forecast, forecasts
 from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, QUESTIONS, UNKNOWN, RuleResult, to_json
 from chaosblink.report.junit import _plain, _write
 from chaosblink.report.publish import write_page
@@ -41,7 +43,20 @@ class Readiness:
 
     @property
     def status(self) -> str:
-        return next((status for status in VERDICTS if self._with(status)), NOT_CHECKED)
+        worst = next((status for status in VERDICTS if self._with(status)), NOT_CHECKED)
+        return NOT_CHECKED if worst == PASS and any(each.outcome != WORKS for each in self.forecasts) else worst
+
+    @property
+    def forecasts(self) -> list[Forecast]:
+        return forecasts(self.results)
+
+    @property
+    def answer(self) -> str:
+        return " ".join(each.answer for each in self.forecasts)
+
+    @property
+    def unexamined(self) -> list[str]:
+        return list(dict.fromkeys(what for each in self.results for what in each.unexamined))
 
     @property
     def verdict(self) -> str:
@@ -49,7 +64,7 @@ class Readiness:
 
     @property
     def exit_code(self) -> int:
-        return int(any(map(self._fails, self.results)))
+        return int(any(map(self._fails, self.results)) or bool(self._without_successor()))
 
     @property
     def counts(self) -> str:
@@ -58,12 +73,14 @@ class Readiness:
         return f"{found[PASS]} of {len(self.results)} rules hold{others}"
 
     def text(self) -> str:
-        """Return the verdict, each finding, and the rules without an answer."""
+        """Return the answer, the verdict, each finding, and the rules without an answer."""
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
         servers = f"{len(self.servers)} {'server' if len(self.servers) == 1 else 'servers'}"
         head = f"{verdict}   {self.counts}\n{servers} read in {self.seconds:.1f} s; nothing was written"
         held = "\n".join(_wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose())
-        return "\n\n".join(filter(None, [head, *map(self._finding, self._with(FAIL)), *self._unanswered(), held]))
+        head = "\n".join([*(_wrapped(each.answer) for each in self.forecasts), head])
+        rest = _wrapped(f"Not examined: {'; '.join(self.unexamined)}") if self.unexamined else ""
+        return "\n\n".join(filter(None, [head, *map(self._finding, self._with(FAIL)), *self._unanswered(), rest, held]))
 
     def write(self, folder: Path) -> Path:
         """Write the three files, and return the page."""
@@ -72,6 +89,7 @@ class Readiness:
         except OSError as error:
             raise text_files.unwritten(folder, error) from None
         stored = {
+            "answer": self.answer,
             "format": FORMAT,
             "version": __version__,
             "began": self.began.isoformat(timespec="seconds"),
@@ -79,6 +97,8 @@ class Readiness:
             "verdict": self.verdict,
             "exit_code": self.exit_code,
             "servers": self.servers,
+            "failovers": msgspec.to_builtins(self.forecasts),
+            "not_examined": self.unexamined,
             "rules": to_json(self.results),
         }
         text_files.write_text(folder / "conformance.json", json.dumps(stored, indent=2) + "\n")
@@ -90,14 +110,21 @@ class Readiness:
         return [each for each in self.results if each.status == status]
 
     def _fails(self, result: RuleResult) -> bool:
-        return result.status in (FAIL, UNKNOWN) or (self.strict and result.status == NOT_CHECKED)
+        return result.status in (FAIL, UNKNOWN) or (result.status == NOT_CHECKED and (self.strict or result.is_vital))
+
+    def _without_successor(self) -> list[Forecast]:
+        """Return the forecasts that fail the command although none of their rules does."""
+        failed = {each.store for each in self.results if self._fails(each)}
+        return [
+            each for each in self.forecasts if each.outcome != WORKS and not (each.is_waived or each.store in failed)
+        ]
 
     def _finding(self, result: RuleResult) -> str:
         lines = [f"✗ {result.rule}: {result.why}", f"  Effect: {result.effect}", f"  Fix: {result.fix}"]
-        return "\n".join([*map(_wrapped, lines), f"  Proof (a real fault): {self._proof(result)}"])
+        return "\n".join([*map(_wrapped, lines), f"  {self._proof(result)}"])
 
     def _proof(self, result: RuleResult) -> str:
-        return f"chaosblink run {self.options} {result.experiment}"
+        return f"Proof, only on a test installation: chaosblink run --platform TEST-FILE {result.experiment}"
 
     def _unanswered(self) -> Iterator[str]:
         """Yield one paragraph for all rules that have the same reason."""
@@ -115,10 +142,13 @@ class Readiness:
             time, line = f"{self.seconds / len(self.results):.3f}", _plain(f"{each.status}: {each.line()}")
             case = ElementTree.SubElement(suite, "testcase", classname=each.component, name=each.rule, time=time)
             if self._fails(each):
-                proof = _plain(f"\nproof: {self._proof(each)}") if each.status == FAIL else ""
+                proof = _plain(f"\n{self._proof(each)}") if each.status == FAIL else ""
                 ElementTree.SubElement(case, "failure", type=each.status, message=line).text = line + proof
             elif each.status != PASS:
                 ElementTree.SubElement(case, "skipped", message=line).text = line
+        for forecast in self._without_successor():
+            case = ElementTree.SubElement(suite, "testcase", classname=forecast.store, name="successor", time="0")
+            ElementTree.SubElement(case, "failure", type=UNKNOWN, message=_plain(forecast.answer))
         return suites
 
 

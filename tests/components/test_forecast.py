@@ -1,0 +1,59 @@
+"""READY needs a named successor."""
+
+import datetime
+import json
+
+import pytest
+
+from chaosblink.judgement.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, RuleResult, Step, Successor
+from chaosblink.report._readiness import Readiness
+
+
+def result(status, step=None, question="", **more):
+    more = {"store": "db", "leaders": ("db1",), "effect": "it hurts", "experiment": "db-kill"} | more
+    return RuleResult("db-rule", "db", question, "It holds", status, step=step, **more)
+
+
+def readiness(*results):
+    return Readiness(list(results), ["db1"], "--platform live.yaml", datetime.datetime.now().astimezone(), 1.0)
+
+
+NAMED = result(PASS, Step.CHOOSE, successors=(Successor("db1", ("db2",), lossless=True),))
+WORKS, NOT_KNOWN = "db2 takes over and loses nothing", "it is not known whether a server takes over"
+
+
+@pytest.mark.parametrize(
+    ("results", "answer", "verdict", "code"),
+    [
+        ([NAMED], WORKS, "READY", 0),
+        ([result(PASS)], NOT_KNOWN, "INCONCLUSIVE", 1),
+        ([NAMED, result(NOT_CHECKED, Step.COMMIT)], NOT_KNOWN, "INCONCLUSIVE", 1),
+        ([NAMED, result(NOT_CHECKED, Step.REJOIN)], WORKS, "INCONCLUSIVE", 0),
+        ([NAMED, result(OFF, Step.NOTICE)], WORKS, "READY", 0),
+        ([result(PASS), result(OFF, Step.CHOOSE)], NOT_KNOWN, "INCONCLUSIVE", 0),
+        ([NAMED, result(FAIL, Step.NOTICE, blocks=True)], "no server is sure to take over", "NOT READY", 1),
+        ([NAMED, result(FAIL, Step.NOTICE)], WORKS, "NOT READY", 1),
+        ([NAMED, result(FAIL, Step.NOTICE, has_gaps=True)], NOT_KNOWN, "NOT READY", 1),
+        ([NAMED, result(FAIL, Step.COMMIT, blocks=True)], "db2 takes over, but it hurts", "NOT READY", 1),
+        ([NAMED, result(FAIL, question=LOSS)], "db2 takes over and may lose writes", "NOT READY", 1),
+    ],
+)
+def test_the_answer_comes_first(results, answer, verdict, code, tmp_path):
+    found, answer = readiness(*results), f"If db1 dies, {answer}."
+    assert (found.text().splitlines()[0], found.verdict, found.exit_code) == (answer, verdict, code)
+    assert answer in found.write(tmp_path).read_text()
+    assert next(iter(json.loads((tmp_path / "conformance.json").read_text()).items())) == ("answer", answer)
+    assert ("<failure" in (tmp_path / "junit.xml").read_text()) == bool(code)
+
+
+def test_a_plug_ins_store_needs_no_successor():
+    found = readiness(result(PASS, store="", unexamined=("its failover",)))
+    assert (found.verdict, found.exit_code) == ("READY", 0)
+    assert "Not examined: its failover" in found.text()
+
+
+def test_no_proof_names_the_file_that_was_checked(tmp_path):
+    found = readiness(result(FAIL, why="it is wrong"))
+    for text in (found.text(), found.write(tmp_path).read_text(), (tmp_path / "junit.xml").read_text()):
+        assert "on a test installation" in text
+        assert "run --platform live.yaml" not in text
