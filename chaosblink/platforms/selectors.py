@@ -18,6 +18,7 @@ AND = " and "
 PATTERN = re.compile(
     r"(?P<component>[a-z]+|servers\.[a-z0-9-]+)/(?P<role>[a-z]+|\*)(@(?P<set>[0-9]+))?(:(?P<count>[1-9]))?"
 )
+_BY_NAME = re.compile(r"(?P<component>[a-z]+|servers\.[a-z0-9-]+)/=\S+")
 
 
 class SelectorError(PlatformError):
@@ -30,13 +31,11 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     `component/role[@set][:count]`: the servers report their roles (`leader`, `standby`, `primary`, `master`, `replica`,
     `active`), `*` is every instance that is up and `any` one of them. If several match a role, and for `any`, `seed`
     (default: environment CHAOSBLINK_SEED, else 1) picks one, or as many as `:2` says. `@2` selects Redis's second set.
+    `component/=name` is one server, whatever its role.
     """
     parts = PATTERN.fullmatch(selector)
     if parts is None:
-        wanted = set(selector.split(AND))
-        if len(named := [each for each in target.instances() if name_of(each) in wanted]) >= len(wanted):
-            return named
-        raise SelectorError(mistake(selector))
+        return _named(target, selector)
     component = components.of(target, parts["component"])
     candidates = _of_set(selector, component, parts["set"])
     if parts["role"] in ("*", "any"):
@@ -60,13 +59,25 @@ def name_of(instance: Instance) -> str:
 
 def mistake(selector: str) -> str:
     """Return why a selector matches nothing on any platform; empty if it may match."""
-    if not (parts := PATTERN.fullmatch(selector)):
-        return f"{selector!r} is not a selector; write component/role, like vault/leader or redis/master@2"
+    if AND in selector and all(map(_BY_NAME.fullmatch, selector.split(AND))):
+        return next(filter(None, map(mistake, selector.split(AND))), "")
+    if not (parts := PATTERN.fullmatch(selector) or _BY_NAME.fullmatch(selector)):
+        examples = "vault/leader, redis/master@2 or vault/=vault-0"
+        return f"{selector!r} is not a selector; write component/role or component/=name, like {examples}"
     if not (kind := components.KNOWN.get(parts["component"])):
         return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.KNOWN)}"
     roles = (*kind.working, "any", "*")
-    known = parts["role"] in (*roles, "sealed", "waiting")
+    known = parts.re is _BY_NAME or parts["role"] in (*roles, "sealed", "waiting")
     return "" if known else f"{selector}: no role {parts['role']!r}; there are {', '.join(roles)}"
+
+
+def _named(target: Target, selector: str) -> list[Instance]:
+    wanted, every = selector.split(AND), target.instances()
+    known = [name_of(each) for each in every]
+    for unknown in (each for each in wanted if each not in known):
+        alike = [name_of(each) for each in every if unknown.startswith(f"{each.component}/")] or known
+        raise SelectorError(mistake(selector) or f"{unknown} names no server; there are {', '.join(alike)}")
+    return [each for each in every if name_of(each) in wanted]
 
 
 def _of_set(selector: str, component: components.Component, number: str | None) -> list[Instance]:

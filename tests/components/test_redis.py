@@ -70,6 +70,12 @@ def test_a_set_with_two_masters_yields_no_victim(redis_set: ProcessTarget, monke
         resolve(redis_set, "redis/master@1")
 
 
+def test_a_name_selects_one_server_or_lists_the_others(redis_set: ProcessTarget) -> None:
+    assert [each.name for each in resolve(redis_set, "redis/=redis-master-0")] == ["redis-master-0"]
+    with pytest.raises(SelectorError, match="redis/=redis-9 names no server; there are redis/=redis-master-0, "):
+        resolve(redis_set, "redis/=redis-master-0 and redis/=redis-9")
+
+
 def test_the_bound_comes_from_the_live_settings(redis_set: ProcessTarget) -> None:
     bound = of(redis_set, "redis").bound()
     assert bound.inputs["down_after_ms"] == 60_000

@@ -116,6 +116,8 @@ def test_every_kind_of_tolerance_is_accepted(tolerance: Any, tmp_path: Path) -> 
         ({"method": [_kill("vault/leeder")]}, "no role 'leeder'; there are leader, standby"),
         ({"method": [_kill("postgres/primary")]}, "no component 'postgres'"),
         ({"method": [_kill("vault-0")]}, "'vault-0' is not a selector"),
+        ({"method": [_kill("vault/=")]}, "'vault/=' is not a selector"),
+        ({"method": [_kill("vault/=vault-0 and valut/=vault-1")]}, "no component 'valut'"),
         ({"method": [_kill("${who}")]}, "--var who="),
         ({"title": None}, "'title' is missing"),
         ({"method": []}, "no action whose fault"),
@@ -135,6 +137,11 @@ def test_it_is_refused_with_one_line(content: dict[str, Any], why: str, tmp_path
     with pytest.raises(PlatformError, match=why) as refusal:
         _found(tmp_path, **content)
     assert "\n" not in str(refusal.value)
+
+
+@pytest.mark.parametrize("victim", ["vault/=vault-0", "vault/=vault-0 and redis/=cache.example.org"])
+def test_it_may_name_its_servers(victim: str, tmp_path: Path) -> None:
+    assert _found(tmp_path, method=[_kill(victim)], tags=[]).component == "vault"
 
 
 def test_a_url_must_be_downloaded_first() -> None:
