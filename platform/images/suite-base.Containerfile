@@ -2,9 +2,9 @@
 ARG PYTHON
 FROM ${PYTHON}
 USER root
-# the agent needs nft for partitions, and strace for a slow disk
+# the agent needs nft for partitions, tc for a slow link, and strace for a slow disk
 RUN apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends nftables strace \
+ && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends iproute2 nftables strace \
  && apt-get clean && rm -rf /var/lib/apt/lists/*
 WORKDIR /suite
 COPY requirements.txt /tmp/
