@@ -15,7 +15,7 @@ from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, way_of
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
-from chaosblink.report import _stated_load
+from chaosblink.report._overview import stated_load
 from chaosblink.report.canvas import is_number
 from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
 from chaosblink.report.figures import RoundFigures
@@ -80,7 +80,7 @@ def applications(judged: Sequence[Judged], rounds: Measured) -> list[Application
         answer = _but(answer, worse, _verdict_of(judged, NORMAL))
         if any(path in one.served.aided for one in rounds):
             answer = _but(answer, [f"it {ONLY_AFTER_UNDO}"], FAIL)
-        if rate := _stated_load.rate(path, [one.recorded for one in rounds]):
+        if rate := stated_load.rate(path, [one.recorded for one in rounds]):
             answer = replace(answer, details=[f"at {rate} requests a second"])
         about_loss = [pair for pair in judged if pair[1].arguments.get("stores") == store]
         found.append(Application(store.removeprefix(OWN_PATH), answer, _lost_by(store, about_loss, rounds)))

@@ -19,7 +19,8 @@ from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import judge
-from chaosblink.report import _stated_load, circumstances, comparison_view
+from chaosblink.report import circumstances, comparison_view
+from chaosblink.report._overview import stated_load
 from chaosblink.report.circumstances import NOT_WORSE, Failure
 from chaosblink.report.conditions import load, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
@@ -58,7 +59,7 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         logins_through=summary.logins_through,
         rates=load(run),
         subject=summary.subject,
-        offered=_stated_load.lowest(parts),
+        offered=stated_load.lowest(parts),
         capacity=_median(part["rates"].get("capacity") for part in parts if isinstance(part.get("rates"), dict)),
     )
 

@@ -19,8 +19,8 @@ from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import LOAD, Round, store_of
 from chaosblink.judgement.machine import Machine, measured
 from chaosblink.judgement.recorded_run import Run, RunExperiment, StoredRounds, outline, read_object
-from chaosblink.report._maintenance import Watched, watched
-from chaosblink.report._stated_load import sent
+from chaosblink.report._overview.maintenance import Watched, watched
+from chaosblink.report._overview.stated_load import sent
 from chaosblink.report.evidence import Evidence, evidence
 from chaosblink.report.offered import people
 from chaosblink.report.recovery import Blame, Course, blame, course, has_leader

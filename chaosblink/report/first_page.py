@@ -7,9 +7,9 @@ import textwrap
 from collections import Counter
 from itertools import accumulate
 
-from chaosblink.report._broken import _first_reasons
-from chaosblink.report._fault_row import _lost_data, _questions, _undiagnosed, _warnings
-from chaosblink.report._plain_words import reworded
+from chaosblink.report._findings.broken import _first_reasons
+from chaosblink.report._findings.plain_words import reworded
+from chaosblink.report._overview.fault_row import _lost_data, _questions, _undiagnosed, _warnings
 from chaosblink.report.answers import _as_felt
 from chaosblink.report.summary import Broken, Fault, Summary, reasons
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, Row

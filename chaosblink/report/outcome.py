@@ -1,6 +1,6 @@
 """A run's outcome, from its folder alone. The exit code and every report show what `decide` returns.
 
-`_outcome_facts` reads the run, `judgement._outcome_rules` decides, and this module words the decision.
+`_deciding.outcome_facts` reads the run, `judgement._outcome_rules` decides, and this module words the decision.
 """
 
 from __future__ import annotations
@@ -15,9 +15,10 @@ from chaosblink.judgement._outcome_rules import FAILING, Decision, Rule
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.unbegun import EVERY_ROUND
-from chaosblink.report import _outcome_facts, _suggestions
-from chaosblink.report._outcome_facts import AMISS, Facts, listing
-from chaosblink.report._outcome_facts import key as key
+from chaosblink.report._deciding import outcome_facts, suggestions
+from chaosblink.report._deciding.outcome_facts import AMISS, Facts, listing
+from chaosblink.report._deciding.outcome_facts import key as key
+from chaosblink.report._deciding.suggestions import Suggestion
 from chaosblink.report.circumstances import Failure
 from chaosblink.report.known import Known, _counts_clients, _harm
 from chaosblink.report.verdict_view import (
@@ -69,13 +70,13 @@ class Outcome:
     """What the run's own promises found, if it is judged by others. A signature needs waivers for these too."""
     entries: list[str] = field(default_factory=list)
     """Lines for the list of known failures that would cover the broken promises."""
-    suggestions: list[_suggestions.Suggestion] = field(default_factory=list)
+    suggestions: list[Suggestion] = field(default_factory=list)
     """What the reports offer: `may_lose` where it applies, and otherwise those lines."""
 
 
 def decide(folder: Path, verdicts: list[Row] | None = None) -> Outcome:
     """Return the outcome of a run. Pass its `verdicts` if they have been read already."""
-    facts = _outcome_facts.read(folder, verdicts)
+    facts = outcome_facts.read(folder, verdicts)
     decision = _outcome_rules.decide(
         facts.cases(),
         facts.run_failures(),
@@ -151,8 +152,8 @@ def _worded(facts: Facts, decision: Decision) -> Outcome:
         warnings=warnings,
         beyond=facts.beyond,
         overruled=facts.overruled,
-        entries=[*_suggestions.entries(facts, failing).values()],
-        suggestions=_suggestions.suggestions(facts, failing),
+        entries=[*suggestions.entries(facts, failing).values()],
+        suggestions=suggestions.suggestions(facts, failing),
     )
 
 

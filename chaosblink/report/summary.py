@@ -15,9 +15,11 @@ import msgspec
 from chaosblink import text_files, version
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import _scope, _stated_load, conditions
-from chaosblink.report._broken import Broken, _broken, _is_skipped_test, alike, reasons
-from chaosblink.report._fault_row import Fault, _fault, _lost_data
+from chaosblink.report import conditions
+from chaosblink.report._findings.broken import Broken, _broken, _is_skipped_test, alike, reasons
+from chaosblink.report._overview import scope, stated_load
+from chaosblink.report._overview.fault_row import Fault, _fault, _lost_data
+from chaosblink.report._overview.scope import Scope
 from chaosblink.report.downtime import Judged
 from chaosblink.report.figures import ExperimentFigures
 from chaosblink.report.outcome import decide
@@ -100,7 +102,7 @@ class Summary:
     """The names of the tests that were skipped or did not count, by reason."""
     subject: str = ""
     """The commit or version that was tested; `commit` is that of BlinkChaos."""
-    scope: _scope.Scope = field(default_factory=_scope.Scope)
+    scope: Scope = field(default_factory=Scope)
 
 
 def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
@@ -129,7 +131,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         rates=conditions.rates(run),
-        load=_stated_load.of_run([(one.recorded, one.people) for one in every], [one.sent for one in every]),
+        load=stated_load.of_run([(one.recorded, one.people) for one in every], [one.sent for one in every]),
         logins_through=conditions.logins_through(run),
         left_behind=conditions.left_behind(run),
         about_stand_ins=conditions.words(run).get("stand_ins") or {},
@@ -137,7 +139,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         exit_code=judged.code,
         notes=judged.notes,
         skipped_tests=_skipped_tests(verdicts),
-        scope=_scope.of(run, [one.recorded for one in every]),
+        scope=scope.of(run, [one.recorded for one in every]),
         single_points=single_points(promised, experiments),
     )
 

@@ -17,12 +17,12 @@ from rich.text import Text
 
 from chaosblink.environment import MAILBOX
 from chaosblink.judgement.verdicts import Verdict
-from chaosblink.report import _table
-from chaosblink.report._broken import _urgency, reasons
-from chaosblink.report._diagnosis import Diagnosis
-from chaosblink.report._fault_row import _questions, _undiagnosed, _warnings
-from chaosblink.report._plain_words import reworded
-from chaosblink.report._progress_bar import RunBar
+from chaosblink.report import _console
+from chaosblink.report._console import RunBar
+from chaosblink.report._findings.broken import _urgency, reasons
+from chaosblink.report._findings.diagnosis import Diagnosis
+from chaosblink.report._findings.plain_words import reworded
+from chaosblink.report._overview.fault_row import _questions, _undiagnosed, _warnings
 from chaosblink.report.answers import Answer, _as_felt, seconds
 from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
@@ -44,7 +44,7 @@ _SKIPPED = "Tests that were skipped or did not count"
 _WITHOUT_EVIDENCE = "Next: Missing evidence fails a run. Fix what is named above, and run again."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
-COLOURS = _table.COLOURS
+COLOURS = _console.COLOURS
 PASSING = re.compile(r"^\s|: (round|server) \d+ (of \d+|again)$")
 """Lines that the next one replaces on a terminal: a round, and its steps (indented)."""
 
@@ -150,7 +150,7 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
             _print_reason(broken, more, broken.why, console)
             _print_repeat(broken, console)
     elif summary.faults:
-        console.print("", *_table.table(summary.faults, console.width))
+        console.print("", *_console.table(summary.faults, console.width))
     for fault in [] if is_verbose() else summary.faults:
         if notes := _urgent_notes(fault):
             console.print(Text(f"\n{fault.title}:", "bold"))
@@ -264,7 +264,7 @@ def _detailed(fault: Fault, asked: Sequence[str], heading: bool) -> Table:
 def _cell(answer: Answer) -> Text:
     below = "".join(f"\n{line}" for line in answer.details)
     return Text.assemble(
-        _table.styled(answer.measured, answer.verdict), below, (f"\npromised: {answer.promised}", "dim")
+        _console.styled(answer.measured, answer.verdict), below, (f"\npromised: {answer.promised}", "dim")
     )
 
 

@@ -11,7 +11,8 @@ from chaosblink.judgement import own_tests
 from chaosblink.judgement.checkers.finding import Judgement
 from chaosblink.judgement.recorded_run import is_strict
 from chaosblink.platforms.redaction import without_secrets
-from chaosblink.report import _joining, outcome
+from chaosblink.report import outcome
+from chaosblink.report._result import joining
 from chaosblink.report.publish import print_table, publish
 from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, sentence
 
@@ -21,7 +22,7 @@ _LONGEST = 600
 
 def conclude(runs: list[Path], tests: list[dict[str, Any]], folder: Path) -> dict[str, Any]:
     """Write the report. Return its exit code, its text, and the failures that pytest does not know of."""
-    _joining.join(runs, folder)
+    joining.join(runs, folder)
     record(folder, tests)
     page = publish(folder)
     with redirect_stdout(io.StringIO()) as text:

@@ -18,7 +18,8 @@ from chaosblink.judgement import own_tests, promises, reruns, verdicts
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.slowness import TOO_SMALL
 from chaosblink.platforms import PlatformError, Target
-from chaosblink.report import _scope, circumstances, highest_load, known, summary
+from chaosblink.report import circumstances, highest_load, known, summary
+from chaosblink.report._overview import scope
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.outcome import BROKEN, INTERRUPTED, decide, not_confirmed
 from chaosblink.report.publish import render
@@ -216,7 +217,7 @@ class Session:
         facts["experiments"] = [each.name for each in possible]
         self._rates = _rates(target, folder, progress, options.load) if possible else rates.Rates()
         load = self._rates.facts() if possible else {}
-        offered = {_scope.OFFERED: resolver._count_offered(target, chosen)}
+        offered = {scope.OFFERED: resolver._count_offered(target, chosen)}
         self.folder = run_folder.create(target, facts, folder=folder, facts=load | offered)
         plan.write(self._plan, options.seed, self.folder, self._not_run)
         promises.store(self.folder, resolved.promises)

@@ -10,7 +10,7 @@ from chaosblink.judgement import verdicts
 from chaosblink.judgement.checkers import _unseen, checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.maintenance import _sight, definition
-from chaosblink.report._maintenance import watched
+from chaosblink.report._overview.maintenance import watched
 
 TENTH = 100_000_000
 PATH = "postgresql/persistent"

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from chaosblink.report import _clues
+from chaosblink.report._findings import clues
 from chaosblink.report.explanation import Spent
 from chaosblink.report.figures import figures
 from tests.support.synthetic_history import T0, a_round, around
@@ -20,7 +20,7 @@ def recorded(tmp_path):
 
 def told(recorded, *lines, stage=STAGE):
     (recorded.folder / "logs" / "a.log").write_text("\n".join(lines))
-    return " ".join(_clues.of_outage(figures(recorded), [stage]))
+    return " ".join(clues.of_outage(figures(recorded), [stage]))
 
 
 @pytest.mark.parametrize(("before", "after"), [("23:59", "00:00"), ("05:29", "05:30"), ("15:59", "16:00")])
@@ -69,7 +69,7 @@ def test_a_missing_victim_is_quoted_before_noisier_servers(recorded):
     for name in "abcde":
         (recorded.folder / "logs" / f"{name}.log").write_text(f"00:00:30 ERROR {name} is noisy")
     (recorded.folder / "logs" / "postgresql-0.log").write_text("00:00:49 FATAL: no password")
-    [said] = _clues.of_missing_server(recorded)
+    [said] = clues.of_missing_server(recorded)
     assert 'lacked a server: postgresql-0: "no password"; a: ' in said
 
 

@@ -10,7 +10,7 @@ from chaosblink.components.advice import Failure
 from chaosblink.history import STATES, Event, FinalRead, Operation, WallClock, write_lines
 from chaosblink.judgement.checkers.durability import Tally
 from chaosblink.products.redis.description import ADVICE
-from chaosblink.report._untried import about_disk, about_lag
+from chaosblink.report._overview.fault_row import about_disk, about_lag
 from chaosblink.report.figures import figures
 from chaosblink.report.likely_settings import advice_for, evidence_of
 from chaosblink.runs import evidence

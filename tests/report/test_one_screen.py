@@ -8,7 +8,8 @@ from click.testing import CliRunner
 
 from chaosblink.cli import main
 from chaosblink.judgement import own_tests
-from chaosblink.report import _stated_load, summary
+from chaosblink.report import summary
+from chaosblink.report._overview import stated_load
 from chaosblink.report.answers import logins
 from chaosblink.report.publish import mirror, publish, render
 from chaosblink.report.terminal import print_summary
@@ -74,7 +75,7 @@ def test_a_load_is_stated_for_the_faults_and_the_paths_that_had_it():
     paths = {"http-orders/write": {"interval_ms": 100}}
     busy = replace(a_round([], []), experiment="a", settings={"load": "20 requests a second", "paths": paths})
     calm = replace(busy, experiment="b", settings={"load": "1 user"})
-    assert _stated_load.of_run([(busy, Counter({"in": 9})), (calm, Counter())]) == (
+    assert stated_load.of_run([(busy, Counter({"in": 9})), (calm, Counter())]) == (
         "The load was 20 requests a second in a. Of 9 arriving people, 0 never got in. "
         "Each second, orders got 10 requests. The load was 1 user in b."
     )

@@ -8,9 +8,9 @@ import pytest
 from rich.console import Console
 
 from chaosblink.report import answers
-from chaosblink.report._diagnosis import diagnose
-from chaosblink.report._plain_words import clauses, reworded
-from chaosblink.report._progress_bar import RunBar
+from chaosblink.report._console import RunBar
+from chaosblink.report._findings.diagnosis import diagnose
+from chaosblink.report._findings.plain_words import clauses, reworded
 from chaosblink.report.answers import Answer
 from chaosblink.report.figures import figures
 from chaosblink.report.summary import Broken, Fault, Summary

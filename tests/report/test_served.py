@@ -10,7 +10,7 @@ import pytest
 from chaosblink.history import Event, FinalRead, Operation
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report import answers, served
-from chaosblink.report._fault_row import _overlaps
+from chaosblink.report._overview.fault_row import _overlaps
 from chaosblink.report.figures import figures
 
 SECOND, MS = 10**9, 10**6

@@ -10,7 +10,7 @@ import pytest
 
 from chaosblink.judgement import own_tests
 from chaosblink.judgement.recorded_run import read_run
-from chaosblink.report._joining import platform_id
+from chaosblink.report._result.joining import platform_id
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import kept
 from chaosblink.testing import command, conclusion

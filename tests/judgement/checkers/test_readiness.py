@@ -16,7 +16,8 @@ from chaosblink.judgement.checkers._readiness import Readiness, Reading, rules_s
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import Run, RunExperiment
 from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult
-from chaosblink.report import _scope
+from chaosblink.report._overview.scope import OFFERED
+from chaosblink.report._overview.scope import of as scope_of
 from chaosblink.runs import _readiness
 
 
@@ -80,18 +81,18 @@ def test_a_round_reads_again_only_while_a_rule_may_recover(tmp_path, monkeypatch
 )
 def test_data_has_vanished_if_most_of_what_should_last_is_gone(before, after, gone):
     one = a_round(reading(PASS, redis=before), reading(PASS, redis=after))
-    assert bool(_scope.of(Run(Path()), [one]).vanished) == gone
+    assert bool(scope_of(Run(Path()), [one]).vanished) == gone
 
 
 def test_a_combined_run_tells_the_largest_size_of_its_platforms():
     rounds = [a_round(*(reading(PASS, postgresql=Size(mb * 10**6)) for mb in pair)) for pair in ((50, 90), (20, 30))]
-    assert "PostgreSQL had up to 90.0 MB." in _scope.of(Run(Path(), {"shards": {"1": {}}}), rounds).limits
+    assert "PostgreSQL had up to 90.0 MB." in scope_of(Run(Path(), {"shards": {"1": {}}}), rounds).limits
 
 
 def test_the_report_says_what_it_looked_at():
-    run = Run(Path(), {"target": "processes/shop", _scope.OFFERED: 20}, experiments=[RunExperiment("kill")])
+    run = Run(Path(), {"target": "processes/shop", OFFERED: 20}, experiments=[RunExperiment("kill")])
     before, after = (reading(FAIL, postgresql=Size(size), vault=None) for size in (550_000_000, 1_200_000_000))
-    scope = _scope.of(run, [a_round(before, after)])
+    scope = scope_of(run, [a_round(before, after)])
     assert scope.warnings == ["Warning: redis: saving fails; free the disk (rule redis-saves)."]
     assert scope.limits == [
         "This run left out 19 of 20 experiments.",
@@ -100,16 +101,16 @@ def test_the_report_says_what_it_looked_at():
         "The size of Vault is not known.",
         "The time to rejoin holds only for that much data.",
     ]
-    assert "`paths`" not in str(_scope.of(run, [a_round(before, after, "http-orders/read")]))
+    assert "`paths`" not in str(scope_of(run, [a_round(before, after, "http-orders/read")]))
 
 
 def test_a_failure_that_could_not_be_checked_before_is_a_warning():
-    assert _scope.of(Run(Path()), [a_round(reading(NOT_CHECKED), reading(FAIL))]).warnings
+    assert scope_of(Run(Path()), [a_round(reading(NOT_CHECKED), reading(FAIL))]).warnings
 
 
 def test_a_rule_that_the_first_round_broke_is_no_warning_in_the_second():
     both = [a_round(reading(PASS), reading(FAIL)), a_round(reading(FAIL), reading(FAIL))]
-    assert _scope.of(Run(Path()), both).warnings == []
+    assert scope_of(Run(Path()), both).warnings == []
 
 
 @pytest.mark.parametrize(("after", "age_s", "used"), [(PASS, 4, PASS), (PASS, 60, OFF), (FAIL, 1, OFF)])

@@ -25,7 +25,7 @@ from chaosblink.judgement.checkers.logins import logins
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import PLAN, read_run
 from chaosblink.judgement.verdicts import Verdict, paragraph, read_verdicts
-from chaosblink.report._joining import platform_id
+from chaosblink.report._result.joining import platform_id
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import explained
 from chaosblink.report.figures import figures

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
+from chaosblink.components.waits import LEADER
+from chaosblink.instances import ENDPOINT
+from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.recorded_run import Run
-from chaosblink.report import _clues, _stated_load, _untried, served, staged
-from chaosblink.report._broken import Broken, _broken, _with_one_cause
-from chaosblink.report._diagnosis import Diagnosis, diagnose
+from chaosblink.report import served, staged
+from chaosblink.report._findings import clues
+from chaosblink.report._findings.broken import Broken, _broken, _with_one_cause
+from chaosblink.report._findings.diagnosis import Diagnosis, diagnose
+from chaosblink.report._overview import stated_load
 from chaosblink.report.answers import (
     NOT_MEASURED,
     Answer,
@@ -31,6 +37,7 @@ from chaosblink.report.verdict_view import (
     PASS,
     UNKNOWN,
     Row,
+    class_of,
     word_of,
 )
 
@@ -83,7 +90,7 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
     downtime = downtimes(promised, experiment.rounds)[0]
     explanation, spent = explained(downtime)
     about_data = [promise.id for _, promise in promised if _counts_losses(promise.checker)]
-    clues = _clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
+    quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
     return Fault(
         experiment=experiment.name,
         title=experiment.title,
@@ -105,17 +112,17 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         evidence=evidence_of(promised, hit),
         likely_settings=[
             *advice_for(run.facts.get("settings"), promised, hit),
-            *_untried.about_lag(
+            *about_lag(
                 run.facts.get("settings"),
                 hit,
                 {str(row.get("experiment")) for row in verdicts if word_of(row) != NOT_RUN},
             ),
-            *_untried.about_blip(hit),
-            *_untried.about_disk(hit),
+            *about_blip(hit),
+            *about_disk(hit),
         ],
         applications=applications(promised, experiment.rounds),
-        clues=clues + _about_missing_server(promised, hit),
-        load=_stated_load.of_store([one.recorded for one in hit]),
+        clues=quoted + _about_missing_server(promised, hit),
+        load=stated_load.of_store([one.recorded for one in hit]),
         diagnoses=diagnose(run.facts.get("settings"), promised, hit),
     )
 
@@ -150,7 +157,7 @@ def _questions(faults: Sequence[Fault]) -> list[str]:
 def _about_missing_server(promised: list[Judged], rounds: Sequence[RoundFigures]) -> list[str]:
     """Quote the logs of the first round whose servers were not all back in time."""
     late = [row for row, promise in promised if promise.checker == "redundancy" and word_of(row) in (FAIL, UNKNOWN)]
-    return _clues.of_missing_server(_named(late[0], rounds)[0].recorded) if late and rounds else []
+    return clues.of_missing_server(_named(late[0], rounds)[0].recorded) if late and rounds else []
 
 
 def _overlaps(rounds: Sequence[RoundFigures], what: str, only_claimed: bool) -> str:
@@ -173,3 +180,50 @@ def _restarts(rounds: Sequence[RoundFigures], downtime: Downtime) -> str:
     if not all(times):
         return said
     return f"{said} A restart took up to {seconds(max(times[0]))}, the other rounds up to {seconds(max(times[1]))}."
+
+
+def about_lag(settings: Any, rounds: Sequence[RoundFigures], experiments: Collection[str]) -> Iterator[str]:
+    """Yield a warning if an asynchronous store lost its leader but no write, unless the run also tried lag."""
+    if not rounds or any(store.lost for one in rounds for store in one.stores):
+        return
+    recorded, course = rounds[0].recorded, rounds[0].course
+    own = settings.get(recorded.led) if isinstance(settings, dict) else None
+    plain = [one.kinds_of_writes["plain"] for one in rounds if "plain" in one.kinds_of_writes]
+    if plain and all(each.lost == 0 for each in plain):
+        warning = 'For plain writes, "none lost" holds only without lag'
+    elif isinstance(own, dict) and own.get("replication") == "asynchronous" and not rounds[0].only_confirmed:
+        warning = 'Replication is asynchronous, so "none lost" holds only without lag'
+    else:
+        return
+    name = f"{recorded.led}-{class_of(recorded.led).leading}-lag-kill"
+    if ENDPOINT in recorded.proof:
+        yield f"{warning}, which cannot be tried through an endpoint."
+    elif course.leader_was_hit and course.sudden and name not in experiments and not _is_blip(rounds[0]):
+        yield f"{warning}. To see what a crash can lose, run {name}."
+
+
+def about_blip(rounds: Sequence[RoundFigures]) -> Iterator[str]:
+    """Yield how long the leader stalled, and what that says about the timeouts of its failover."""
+    stalls = [(one, ended) for one in rounds if _is_blip(one) and (ended := one.recorded.reverted)]
+    if not stalls:
+        return
+    longest = seconds(max(milliseconds(ended - one.recorded.hit_at) for one, ended in stalls))
+    names = dict.fromkeys(name for wait in rounds[0].course.waits if wait.stage == LEADER for name in wait.settings)
+    timeout = f"timeout ({', '.join(names)})" if names else "timeout"
+    if any(one.course.leader and not one.course.restarted for one in rounds):
+        lesson = f" and was replaced. A longer {timeout} avoids that, but prolongs a real outage."
+    else:
+        lesson = f". A {timeout} below that would turn such a stall into a failover."
+    yield f"The leader stood still for up to {longest}{lesson}"
+
+
+def about_disk(rounds: Sequence[RoundFigures]) -> Iterator[str]:
+    """Yield what an undo did to a server, and how a real full disk differs from ours."""
+    said = [note for one in rounds for event in one.recorded.faults("reverted") for note in event.data.get("notes", ())]
+    hit = [victim for one in rounds for victim in one.recorded.proof.get("victims", ()) if "differs" in victim]
+    differences = (f"The full disk was simulated. {victim['differs']}" for victim in hit)
+    yield from dict.fromkeys([*(f"{note}." for note in said), *differences])
+
+
+def _is_blip(one: RoundFigures) -> bool:
+    return one.recorded.experiment.endswith("-blip") and one.course.fault == "pause" and one.course.leader_was_hit

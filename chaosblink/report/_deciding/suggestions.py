@@ -13,7 +13,7 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.promises import Promise
 from chaosblink.report import known
-from chaosblink.report._outcome_facts import Facts, key, may_be_known
+from chaosblink.report._deciding.outcome_facts import Facts, key, may_be_known
 from chaosblink.report.verdict_view import FAIL, Row, class_of, word_of
 
 _LONGEST_S = 999

@@ -16,8 +16,8 @@ from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
-from chaosblink.report import _clues, _harms
-from chaosblink.report._plain_words import clauses, reworded
+from chaosblink.report._findings import clues, harms
+from chaosblink.report._findings.plain_words import clauses, reworded
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import PRICE, Spent, explained
 from chaosblink.report.figures import RoundFigures
@@ -74,11 +74,11 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
         if not broken or not rounds:
             continue
         one, covered = _worst_round(broken[0], rounds), list(broken)
-        if checkers is _harms.DATA and any(not each.only_claimed for each in one.overlaps):  # one cause for both
-            covered += [pair for pair in left if pair[1].checker in _harms.LEADERS]
+        if checkers is harms.DATA and any(not each.only_claimed for each in one.overlaps):  # one cause for both
+            covered += [pair for pair in left if pair[1].checker in harms.LEADERS]
         left = [pair for pair in left if pair not in covered]
         told = explain(broken[0], one, downtimes(judged, [one])[0])
-        headline, *also = dict.fromkeys(_harms.harm(each, rounds) for each in broken)
+        headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
         advice = [re.split(r"(?<=\.) ", each, maxsplit=1) for each in advice_for(settings, broken, rounds)]
         which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
         found.append(
@@ -114,7 +114,7 @@ def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
         step = (
             "Run `chaosblink report --verbose` on this run to see the operations, and find them in the servers' logs."
         )
-    if not happened and broken[1].checker not in _harms.READS:
+    if not happened and broken[1].checker not in harms.READS:
         happened = _reason(broken, one)
     return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=_file(one, LOST_WRITES, WALL_EVENTS))
 
@@ -137,7 +137,7 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     return Diagnosis(
         happened=happened,
         causes=[*causes, *map(_sentence, obstacles)],
-        logged="" if accounted else _clues.most_severe(one.recorded, end_ms, only_crashes=bool(in_time)),
+        logged="" if accounted else clues.most_severe(one.recorded, end_ms, only_crashes=bool(in_time)),
         fixes=[*one.evidence.remedies, *_shorter_waits(stages)],
         next_step=_where_to_look(one, stages, is_single_point),
         alternative=_higher_limit(broken),
@@ -149,7 +149,7 @@ def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> D
     return Diagnosis(
         happened=_reason(broken, one),
         causes=[*map(_sentence, one.evidence.obstacles)],
-        logged=_clues.of_victim(one.recorded),
+        logged=clues.of_victim(one.recorded),
         next_step="Check that every server has rejoined by now. Its log should show what held it up.",
         alternative=_higher_limit(broken),
         evidence=_logs(one),
@@ -159,17 +159,17 @@ def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> D
 def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
-        logged=_clues.most_severe(one.recorded),
+        logged=clues.most_severe(one.recorded),
         next_step="Find each change in the logs: a short timeout, or an old leader that returns, can cause one.",
         evidence=_file(one, WALL_EVENTS),
     )
 
 
 _TOPICS = (
-    (_harms.DATA, _data),
-    (_harms.SERVICE, _service),
-    (_harms.LEADERS, _leader_changes),
-    (_harms.SERVERS, _missing_server),
+    (harms.DATA, _data),
+    (harms.SERVICE, _service),
+    (harms.LEADERS, _leader_changes),
+    (harms.SERVERS, _missing_server),
 )
 
 
@@ -216,7 +216,7 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
         longest = max(stages, key=lambda each: each.ms)
         span = f"from {longest.start_ms / 1000:.0f} to {longest.end_ms / 1000:.0f} s after the fault"
         step = f"No setting that we know explains the time {span}. Read the servers' logs of that time."
-        return step if _clues.server_logs(one.recorded) else f"{step} `log:` in your --platform file records them."
+        return step if clues.server_logs(one.recorded) else f"{step} `log:` in your --platform file records them."
     return (
         "Check the timeouts, retries and connection pools of the applications and proxies between users and the data."
     )
@@ -226,13 +226,13 @@ def _higher_limit(broken: Judged) -> str:
     """Name the key that holds the limit, unless no limit would help."""
     row, promise = broken
     key = _LIMIT_KEY.match(promise.reason)
-    if not key or ONLY_AFTER_UNDO in row["why"] or not _harms.exceeded(row):
+    if not key or ONLY_AFTER_UNDO in row["why"] or not harms.exceeded(row):
         return ""
     return f"If that time is acceptable, raise `{key[0]}` in your --platform file."
 
 
 def _logs(one: RoundFigures) -> str:
-    return _file(one, "logs" if _clues.server_logs(one.recorded) else WALL_EVENTS)
+    return _file(one, "logs" if clues.server_logs(one.recorded) else WALL_EVENTS)
 
 
 def _file(one: RoundFigures, *wanted: str) -> str:
