@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from chaosblink.history import Operation
+from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import service
-from chaosblink.judgement.checkers._sent_load import states_its_rate
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.finding import Finding, Kind, names, unknown
 from chaosblink.judgement.checkers.rounds import Round
@@ -31,7 +31,7 @@ def reconsidered(recorded: Round, kind: Kind, found: Finding, check: Callable[[R
         return found
     if not unwell:
         return found
-    stored_by_earlier_release = not states_its_rate(recorded)
+    stored_by_earlier_release = not applies(STRICTER_EVIDENCE, recorded.settings)
     may_be_late = kind is not Kind.LATENCY and slow_stretches(recorded)  # the rules for late times have judged it
     excused = frozenset(op.id for client, _ in unwell for op in _not_from_fault(client, begun))
     if stored_by_earlier_release or may_be_late or check(replace(recorded, excused=excused)).verdict != "pass":

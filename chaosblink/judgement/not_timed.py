@@ -11,8 +11,8 @@ from chaosblink.judgement._allowance import TIMEOUTS_NS as TIMEOUTS_NS
 from chaosblink.judgement._allowance import Check as Check
 from chaosblink.judgement._allowance import only_late as only_late
 from chaosblink.judgement._late_rules import Rule, Timing
+from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers._sent_load import states_its_rate
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
@@ -72,7 +72,7 @@ def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tu
 
 def _never_returned(recorded: Round, kind: Kind, found: Finding) -> bool:
     """Return whether a finding is about service that still mostly failed when the round gave up waiting."""
-    if not states_its_rate(recorded) or recorded.settings.get("normal_again", True):
+    if not applies(STRICTER_EVIDENCE, recorded.settings) or recorded.settings.get("normal_again", True):
         return False
     if found.measured is not None and kind not in (Kind.FAILURES, Kind.LATENCY, Kind.SERVICE):
         return False

@@ -9,6 +9,7 @@ from statistics import fmean, median
 from typing import Final
 
 from chaosblink.history import MACHINE, STOLEN, Event
+from chaosblink.judgement._releases import SLOW_STRETCHES, applies
 from chaosblink.judgement.checkers.coverage import about_others, stalls
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
@@ -92,7 +93,7 @@ def _within(samples: list[tuple[int, float]], start: int, end: int) -> list[floa
 
 def slow_stretches(recorded: Round) -> list[Span]:
     """Return when a round's machine was slow."""
-    if not recorded.settings.get(WATCHED):
+    if not applies(SLOW_STRETCHES, recorded.settings):
         return []
     found = Slowness(recorded.events).stretches()
     if found and found[0][0] - recorded.events[0].at < SMOOTHED_NS:  # logins go on before the first sample

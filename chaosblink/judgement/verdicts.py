@@ -11,10 +11,11 @@ from statistics import median
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making, own_tests, slowness, unbegun
+from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making, own_tests, unbegun
 from chaosblink.judgement import promises as promise_file
+from chaosblink.judgement._releases import SLOW_STRETCHES, STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers._sent_load import shortfall, states_its_rate
+from chaosblink.judgement.checkers._sent_load import shortfall
 from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.failover import unreplaced_ms
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, unknown
@@ -185,11 +186,11 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
         finding = replace(finding, only_late=not_timed.only_late(recorded, promise, check))
         if wait := _fixed_wait(recorded, promise, finding, allowed):
             return replace(finding, why=f"{finding.why}; {wait}")
-        if not recorded.settings.get(slowness.WATCHED):
+        if not applies(SLOW_STRETCHES, recorded.settings):
             from chaosblink._retired import early_rounds
 
             return early_rounds.reconsidered(recorded, promise, finding, check)
-    if not recorded.settings.get(slowness.WATCHED):
+    if not applies(SLOW_STRETCHES, recorded.settings):
         return finding
     finding = not_timed.reconsidered(recorded, promise, finding, check)
     return _unwell.reconsidered(recorded, judge.kind, finding, check)
@@ -314,7 +315,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
 
 def _hits_its_set(recorded: Round, promise: Promise) -> bool:
     """Return false if the fault was confined to another set than the one that the promise is about."""
-    confined = "@" in recorded.settings.get("selector", "") and states_its_rate(recorded)
+    confined = "@" in recorded.settings.get("selector", "") and applies(STRICTER_EVIDENCE, recorded.settings)
     return not (promise.needs_set and confined) or recorded.set_number == str(promise.needs_set)
 
 

@@ -41,6 +41,7 @@ from chaosblink.history import (
 from chaosblink.injection.journal import GO, TO_USER, awaited
 from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
+from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._unseen import without_bypasses
 from chaosblink.judgement.checkers.durability import durability
@@ -161,6 +162,7 @@ class RoundUnderWay:
             pace=streams.rates.pace,
             one_set=all(name.partition("-")[2] in ("", "1") for name in stores.written_to(spec)),
             machine_watched=True,
+            rules=RULES,
         )
 
     def run(self, weakened: bool) -> None:

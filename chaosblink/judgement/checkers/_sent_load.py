@@ -17,11 +17,6 @@ VISIT_NS = 3_000_000_000
 """How long a visit lasts. The load needs as long to reach its rate, at its start and after an outage."""
 
 
-def states_its_rate(recorded: Round) -> bool:
-    """Return false for a round from before release 0.5.0, which is not judged by the later rules about load."""
-    return LOCUST_RATE in recorded.settings
-
-
 def shortfall(recorded: Round) -> str:
     """Say how much of its load Locust sent if that was too little; otherwise return nothing."""
     if not (rate := recorded.settings.get(LOCUST_RATE)) or LOCUST not in recorded.clients:

@@ -9,8 +9,8 @@ from itertools import pairwise
 from typing import Final, Literal
 
 from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
+from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers._readiness import vanished
-from chaosblink.judgement.checkers._sent_load import states_its_rate
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 from chaosblink.judgement.checkers.stock_writes import is_stock
@@ -234,7 +234,7 @@ def bounded_loss(
         kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
         figure = None if strange or wrong_side else far  # the distance says nothing about these
         return Finding("fail", figure, f"{summary}, up to {far:g} ms {side} the fault (allowed: {bound:g} ms){kind}")
-    judges_total_loss = states_its_rate(recorded)  # rounds of earlier releases keep their verdicts
+    judges_total_loss = applies(STRICTER_EVIDENCE, recorded.settings)
     if judges_total_loss and any(copy.lost and _is_total(recorded, copy) for copy in found):
         return Finding("fail", None, f"{summary}; even our first write is gone, so older data may be gone too")
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
