@@ -1,0 +1,33 @@
+"""What `conformance` predicts is what a real kill does. `-s` prints the table."""
+
+import pytest
+
+from tests.accuracy import harness
+from tests.accuracy.harness import Outcome
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("product", sorted({case.product for case in harness.cases()}))
+def test_there_is_no_false_ready_and_no_false_alarm(product):
+    assert harness.measure([case for case in harness.cases() if case.product == product]) == {}
+
+
+@pytest.mark.parametrize(
+    ("verdict", "forecast", "outcome", "sound", "score"),
+    [
+        ("READY", "works", Outcome("db2"), True, harness.RIGHT),
+        ("READY", "works", Outcome(), False, harness.FALSE_READY),
+        ("READY", "works", Outcome("db2", "db1 did not rejoin"), False, harness.FALSE_READY),
+        ("READY", "works", Outcome("db3"), True, harness.WRONG_ANSWER),
+        ("READY", "works", Outcome("db2", lost_writes=True), True, harness.WRONG_ANSWER),
+        ("NOT READY", "works", Outcome(), False, harness.WRONG_ANSWER),
+        ("NOT READY", "works", Outcome("db2"), False, harness.WARNED),
+        ("NOT READY", "works", Outcome("db2"), True, harness.FALSE_ALARM),
+        ("NOT READY", "fails", Outcome("db2"), False, harness.FALSE_ALARM),
+        ("NOT READY", "fails", Outcome(), False, harness.RIGHT),
+        ("INCONCLUSIVE", "unknown", Outcome(), False, harness.NOT_KNOWN),
+    ],
+)
+def test_a_prediction_is_scored_by_what_happened(verdict, forecast, outcome, sound, score):
+    failover = {"outcome": forecast, "successors": [{"names": ["db2"], "lossless": True}]}
+    assert harness.score({"verdict": verdict, "failovers": [failover], "rules": []}, outcome, sound) == score
