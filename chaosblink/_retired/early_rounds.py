@@ -9,6 +9,7 @@ from chaosblink.history import Operation
 from chaosblink.judgement import machine
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, milliseconds
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import Span, covered, joined
@@ -31,9 +32,11 @@ def reconsidered(recorded: Round, promise: Promise, late: Finding, check: Check)
         return late
     most = bound * factor + stalled if bound else 0
     if check(recorded if bound else without_slow(recorded, factor), most).verdict != "pass":
-        return replace(late, why=f"{late.why}; {reasons}, which does not explain it")
+        return late.plus(Fact(What.NO_EXCUSE, detail=reasons))
     explained = f"up to {most:.0f} {promise.unit}" if bound else "one moment of missed deadlines"
-    return Finding("not timed", late.measured, f"{late.why}; {reasons}, which explains {explained}")
+    return Finding("not timed", late.measured, late.why, facts=late.facts).plus(
+        f"{reasons}, which explains {explained}"
+    )
 
 
 def allowance(recorded: Round) -> tuple[float, str]:

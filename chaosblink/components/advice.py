@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from chaosblink.instances import Instance
+from chaosblink.judgement._releases import LOST as LOST
+from chaosblink.judgement._releases import says_lost
 
 WRONG_ACCOUNT = "correct the account in {accounts}"
-LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
-"""How the checkers of durability say that writes are missing, and not that there are too many."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,11 +25,13 @@ class Failure:
     experiment: str = ""
     restarted: bool | None = None
     """Whether the old leader led again before any other did; None if the round shows no new leader."""
+    lost: int | None = None
+    """The most acknowledged writes that a server lacks; None if the checker returned only a sentence."""
 
     @property
     def lost_writes(self) -> bool:
         """Whether acknowledged writes are missing."""
-        return bool(LOST.search(self.why))
+        return says_lost(self.why) if self.lost is None else self.lost > 0
 
 
 @dataclass(frozen=True)

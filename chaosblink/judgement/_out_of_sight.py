@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from chaosblink.history import store_of
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.durability import WEAKER
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, unknown
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
@@ -34,7 +34,7 @@ def reconsidered(recorded: Round, promise: Promise, found: Finding) -> Finding |
     why = unseen[promise.component]["why"]
     if judge.kind is Kind.LOSS and promise.component not in locked:
         found = judge.check(recorded, promise.bound, **{**promise.arguments, "copies": {}})
-        return replace(found, why=f"{found.why}; {f'{WEAKER}, because ' if found.verdict == 'pass' else ''}{why}")
+        return found.plus(Fact(What.WEAKER_EVIDENCE, detail=f", because {why}") if found.verdict == "pass" else why)
     return unknown(why) if promise.component in locked or judge.needs_servers else None
 
 

@@ -1,7 +1,11 @@
-"""Says which release's rules apply to a round, so that a stored run keeps its verdicts and its signature."""
+"""Knows what earlier releases stored: whose rules apply to a round, and the facts that they kept only in sentences.
+
+A stored run thus keeps its verdicts and its signature. The patterns match released wording, and must never change.
+"""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -12,6 +16,7 @@ SLOW_STRETCHES = (0, 2)
 STRICTER_EVIDENCE = (0, 5)
 """A total loss, service that stays down, trouble before the fault, and a fault in another set affect the verdict."""
 
+LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
 _FIRST_STORED_BY = {"locust_rate": (0, 5), "machine_watched": (0, 2)}
 """The keys of round.json that give away a release from before `rules`, the latest first."""
 
@@ -22,3 +27,30 @@ def applies(since: tuple[int, int], settings: Mapping[str, Any]) -> bool:
         case [int(major), int(minor)]:
             return (major, minor) >= since
     return next((release for key, release in _FIRST_STORED_BY.items() if key in settings), (0, 1)) >= since
+
+
+def facts_in(why: str) -> list[dict[str, Any]]:
+    """Return the facts of a verdict that has only a reason."""
+    if re.match(r"needs a \w+ platform|.* is not deployed$|.* tls.everywhere is off$|the standbys of HashiCorp", why):
+        return [{"what": "does_not_apply", "text": why}]
+    return [
+        {"round": int(number), "what": "note", "text": text, "needed_undo": "returned only after we undid" in text}
+        for number, text in re.findall(r"(?:^|; )round (\d+): (.*?)(?=; round \d+: |$)", why)
+    ]
+
+
+def says_lost(why: str) -> bool:
+    """Return whether a reason without facts says that writes are missing, and not that there are too many."""
+    return bool(LOST.search(why))
+
+
+def says_weaker(why: str) -> bool:
+    """Return whether a reason without facts asks to be shown although its promise was kept."""
+    return "weaker evidence" in why
+
+
+def rate_in(load: str, capacity: float | None = None) -> float:
+    """Return the lowest requests a second in the words for a load, or 0. A share counts only with its `capacity`."""
+    said = re.findall(r"([0-9.]+) (requests|probes|%)", load)
+    rates = (round(float(number) * (capacity or 0) / 100, 1) if unit == "%" else float(number) for number, unit in said)
+    return min(filter(None, rates), default=0)

@@ -35,7 +35,7 @@ def reconsidered(recorded: Round, kind: Kind, found: Finding, check: Callable[[R
     may_be_late = kind is not Kind.LATENCY and slow_stretches(recorded)  # the rules for late times have judged it
     excused = frozenset(op.id for client, _ in unwell for op in _not_from_fault(client, begun))
     if stored_by_earlier_release or may_be_late or check(replace(recorded, excused=excused)).verdict != "pass":
-        return replace(found, why=f"{found.why}; {UNWELL}")
+        return found.plus(UNWELL)
     where = "the servers' logs" if recorded.number <= 1 else "the servers' logs and the previous round"
     troubles = names([why for _, why in unwell])
     return unknown(
@@ -44,7 +44,7 @@ def reconsidered(recorded: Round, kind: Kind, found: Finding, check: Callable[[R
 
 
 def _trouble(client: Client, begun: int) -> str:
-    return service._down_before(client, begun) or service.unwell(service.until(client, begun))
+    return str(service._down_before(client, begun) or service.unwell(service.until(client, begun)))
 
 
 def _not_from_fault(client: Client, begun: int) -> Iterator[Operation]:

@@ -15,6 +15,7 @@ from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import covered, last_window
@@ -24,11 +25,11 @@ from chaosblink.judgement.slowness import TOO_SMALL, Slowness, starved
 _AS_QUICK, _ENDING_NS = 1.25, 30_000_000_000
 """A machine is as quick as before the fault if work takes at most a quarter longer in the round's last 30 s."""
 _WHY = {
-    Rule.WITHIN_ALLOWANCE: "{found}; {machine}",
-    Rule.STAYED_DOWN: "{found}; service did not return, although the machine was as quick as before the fault",
-    Rule.ALLOWANCE_UNPROVEN: "{found}; {machine}, and {again}",
-    Rule.MACHINE_TOO_SMALL: "{found}; " + TOO_SMALL,
-    Rule.BEYOND_ALLOWANCE: "{found}; {machine}, which does not explain it",
+    Rule.WITHIN_ALLOWANCE: "{machine}",
+    Rule.STAYED_DOWN: "service did not return, although the machine was as quick as before the fault",
+    Rule.ALLOWANCE_UNPROVEN: "{machine}, and {again}",
+    Rule.MACHINE_TOO_SMALL: TOO_SMALL,
+    Rule.BEYOND_ALLOWANCE: "{machine}",
 }
 """The other rules leave a finding as it is."""
 
@@ -44,10 +45,11 @@ def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check
     rule, verdict = _late_rules.decide(timing)
     if rule not in _WHY:
         return found
-    why = _WHY[rule].format(found=found.why, machine=_evidence(recorded), again=again.why)
+    what = What.NO_EXCUSE if rule is Rule.BEYOND_ALLOWANCE else What.NOTE
+    found = found.plus(Fact(what, detail=_WHY[rule].format(machine=_evidence(recorded), again=again.why)))
     if verdict == found.verdict:
-        return replace(found, why=why)
-    return Finding(verdict, found.measured, why, too_small=rule is Rule.MACHINE_TOO_SMALL)
+        return found
+    return replace(found, verdict=verdict, only_late=True, too_small=rule is Rule.MACHINE_TOO_SMALL)
 
 
 def _read(recorded: Round, promise: Promise, found: Finding, check: Check) -> tuple[Timing, Finding]:

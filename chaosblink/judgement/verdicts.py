@@ -3,32 +3,29 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from math import inf
 from pathlib import Path
 from statistics import median
 from typing import Any
 
 from chaosblink import text_files
-from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making, own_tests, unbegun
+from chaosblink.judgement import _harm, not_timed, own_tests, unbegun
 from chaosblink.judgement import promises as promise_file
-from chaosblink.judgement._releases import SLOW_STRETCHES, STRICTER_EVIDENCE, applies
+from chaosblink.judgement._one_round import Allowed as Allowed
+from chaosblink.judgement._one_round import Checked, check_round, missing_load
+from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers._sent_load import shortfall
 from chaosblink.judgement.checkers.coverage import disturbance
-from chaosblink.judgement.checkers.failover import unreplaced_ms
-from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, unknown
+from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import ADDED, JOURNAL, Round
 from chaosblink.judgement.promises import Promise
-from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, outline, read_run
+from chaosblink.judgement.recorded_run import PLAN, Run, RunExperiment, read_run
 
 Word = Judgement
 TIMING_REPEATS = 2
 """How often a round is retried at most if our clients fell behind."""
-Allowed = Mapping[str, float]
-"""The longest outage (ms) that each component's live settings may allow. Slowness never excuses slower settings."""
 STOPPED, MACHINE_CARRIES = "stopped", "machine-carries-the-platform"
 """The key of plan.json that says why a slow machine stopped the run early, and the id of the matching verdict."""
 CONFORMANCE = "conformance.json"
@@ -64,18 +61,8 @@ class Verdict:
     not_counted: dict[str, str] = field(default_factory=dict)
     seconds: float | None = None
     """How long a conformance test took; None for an experiment's promise, because each round serves all promises."""
-
-
-@dataclass(frozen=True, slots=True)
-class _Checked:
-    """The findings of one round. Its recordings are dropped to save memory."""
-
-    outline: Round
-    findings: dict[str, Finding]
-    blind_spots: dict[str, str]
-    """For each promise that could have been broken unseen, how our clients stood still or sent too little."""
-    harms: dict[str, _harm.Harm | None]
-    """The harm of each promise that was not kept."""
+    facts: list[dict[str, Any]] = field(default_factory=list)
+    """What `why` says, as `Fact.stored` returns it, each with its `round`."""
 
 
 def judge(run: Path, promises: Sequence[Promise] | None = None, recorded: Run | None = None) -> list[Verdict]:
@@ -131,7 +118,7 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
     mine, allowed = _about(run, experiment, promises), _allowed(run, promises)
     if not mine:
         return [_nothing(experiment.name, "none", f"promises.yaml holds no promise for {experiment.name}")]
-    checked = [_checked(each, mine, allowed) for each in experiment.rounds]
+    checked = [check_round(each, mine, allowed) for each in experiment.rounds]
     left_out = unbegun.why_not_begun([each.outline for each in checked])
     begun = [each for each in checked if str(each.outline.number) not in left_out]
     judged = [_verdict(run, experiment, promise, begun) for promise in mine]
@@ -139,61 +126,6 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
         why = f"only {len(begun)} of {len(checked)} rounds were run: {next(iter(left_out.values()))}"
         judged.append(replace(_nothing(experiment.name, unbegun.EVERY_ROUND, why), sentence=unbegun.SENTENCE))
     return judged
-
-
-def _checked(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> _Checked:
-    findings, blind_spots, too_light = {}, {}, _too_light(recorded)
-    for promise in promises:
-        bounded = replace(promise, bound=_bound(recorded, promise))
-        findings[promise.id] = _finding(recorded, bounded, allowed)
-        if why := not_timed.blind_spot(recorded, bounded, findings[promise.id]):
-            blind_spots[promise.id] = why
-        elif too_light and _rests_on_load(promise, findings[promise.id], too_light):
-            blind_spots[promise.id] = too_light
-    amiss = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
-    harms = {each.id: _harm.measure(recorded, each, findings[each.id]) for each in amiss}
-    return _Checked(outline(recorded), findings, blind_spots, harms)
-
-
-def _too_light(recorded: Round) -> str:
-    try:
-        return shortfall(recorded)
-    except (AttributeError, KeyError, TypeError, ValueError):  # the checkers report a file in an unexpected format
-        return ""
-
-
-def _rests_on_load(promise: Promise, found: Finding, too_light: str) -> bool:
-    """Return whether a finding is a good time under too little load, or the objection to that load."""
-    return checker(promise.checker).TIMING if found.verdict == "pass" else found.why == too_light
-
-
-def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
-    def check(other: Round, bound: float | None = promise.bound) -> Finding:
-        try:
-            return checker(promise.checker).check(other, bound, **promise.arguments)
-        except (AttributeError, KeyError, TypeError, ValueError) as error:
-            # One file in an unexpected format must not stop the judgement of the others.
-            return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
-
-    if early := recorded.settings.get("ended_early"):
-        return unknown(f"ended early: {early}")
-    finding, judge = check(recorded), checker(promise.checker)
-    if unseen := _out_of_sight.reconsidered(recorded, promise, finding):
-        return unseen
-    if refused := own_making.refusal(recorded, finding, check):
-        return refused
-    if finding.verdict == "fail" and judge.TIMING and judge.kind is not Kind.COMPARISON:
-        finding = replace(finding, only_late=not_timed.only_late(recorded, promise, check))
-        if wait := _fixed_wait(recorded, promise, finding, allowed):
-            return replace(finding, why=f"{finding.why}; {wait}")
-        if not applies(SLOW_STRETCHES, recorded.settings):
-            from chaosblink._retired import early_rounds
-
-            return early_rounds.reconsidered(recorded, promise, finding, check)
-    if not applies(SLOW_STRETCHES, recorded.settings):
-        return finding
-    finding = not_timed.reconsidered(recorded, promise, finding, check)
-    return _unwell.reconsidered(recorded, judge.kind, finding, check)
 
 
 def _about(run: Run, experiment: RunExperiment, promises: Sequence[Promise]) -> list[Promise]:
@@ -277,7 +209,7 @@ def paragraph(verdict: Verdict) -> str:
     return " ".join(sentences)
 
 
-def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[_Checked]) -> Verdict:
+def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Sequence[Checked]) -> Verdict:
     """Combine the findings of all rounds, including retries. The worst finding decides."""
     judged, not_counted = _counted(checked, promise)
     word: Word = min((finding.verdict for _, finding in judged), key=WORST_FIRST.index, default="unknown")
@@ -286,15 +218,12 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
         why = f"it is about set {promise.needs_set}, which no round hit: run more rounds, or leave out --seed"
         word, deciding = "not run", [(judged[0][0], Finding("not run", None, why))]
     worst = sorted(deciding, key=lambda each: each[1].measured or 0, reverse=True)[:1]
-    reasons = [
-        f"round {recorded.number}: {finding.why}" for recorded, finding in (worst if word == "pass" else deciding)
-    ]
+    told = worst if word == "pass" else deciding
+    reasons = [f"round {recorded.number}: {finding.why}" for recorded, finding in told]
     not_run = experiment.not_run or (worst[0][1].why if word == "not run" else "")
     configured = _configured([recorded for recorded, _ in judged], promise)
     component = next((recorded.component for recorded, _ in judged if recorded.component), "unknown")
-    evidence = [
-        recorded.folder / name for recorded, _ in judged for name in ("round.json", *checker(promise.checker).NEEDS)
-    ]
+    evidence = [one.folder / name for one, _ in judged for name in ("round.json", *checker(promise.checker).NEEDS)]
     harm = _harm.worst([each.harms[promise.id] for each in checked if promise.id in each.harms])
     return Verdict(
         experiment=experiment.name,
@@ -310,6 +239,7 @@ def _verdict(run: Run, experiment: RunExperiment, promise: Promise, checked: Seq
         evidence=[str(file.relative_to(run.folder)) for file in evidence if file.exists()],
         reproduce=run.command(worst[0][0]) if worst else "",
         not_counted=not_counted,
+        facts=[{"round": one.number} | fact.stored() for one, found in told if not not_run for fact in found.stated],
     )
 
 
@@ -319,7 +249,7 @@ def _hits_its_set(recorded: Round, promise: Promise) -> bool:
     return not (promise.needs_set and confined) or recorded.set_number == str(promise.needs_set)
 
 
-def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
+def _counted(checked: Sequence[Checked], promise: Promise) -> tuple[list[tuple[Round, Finding]], dict[str, str]]:
     """Return the findings that count, and the reason for each round that does not count, by its number.
 
     If our clients stood still or sent too little, and could have missed a breach, the retry counts instead. If no
@@ -341,33 +271,13 @@ def _counted(checked: Sequence[_Checked], promise: Promise) -> tuple[list[tuple[
     return judged, not_counted
 
 
-def _bound(recorded: Round, promise: Promise) -> float | None:
-    return configured_ms(recorded) if promise.bound is None and checker(promise.checker).TIMING else promise.bound
-
-
-def _fixed_wait(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> str:
-    """Return why a time would be late on any machine; empty if a faster machine might have kept the bound."""
-    configured, bound = configured_ms(recorded), promise.bound
-    if (configured or 0) > allowed.get(recorded.component, inf):
-        return f"its live settings alone allow {configured:g} ms"
-    if not bound or late.measured is None or checker(promise.checker).kind is not Kind.OUTAGE:
-        return ""
-    if bound <= (detects := recorded.settings.get("detects_in_ms", 0)):
-        return f"its failure detector alone waits {detects:g} ms"
-    for wait in recorded.settings.get("waits", ()) if recorded.undone_at else ():  # waits after a leader is lost
-        if bound <= wait["least_ms"] <= late.measured:
-            return f"its failover alone waits {wait['least_ms']:g} ms"
-    if bound <= unreplaced_ms(recorded) <= late.measured:
-        return "no other server led before the experiment ended the fault"
-    return ""
-
-
 def still_disturbed(run: Run) -> list[int]:
     """Return the planned rounds in whose last try our clients could have missed a breach. `run` has one experiment."""
     [experiment] = run.experiments
     timed = [each for each in _about(run, experiment, promise_file.of_run(run.folder)) if checker(each.checker).TIMING]
     last_try = {
-        each.repeats or each.number: _too_light(each) or (disturbance(each) and _checked(each, timed, {}).blind_spots)
+        each.repeats or each.number: missing_load(each)
+        or (disturbance(each) and check_round(each, timed, {}).blind_spots)
         for each in experiment.rounds
     }
     return [number for number, blind in last_try.items() if blind]

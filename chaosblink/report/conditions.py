@@ -68,15 +68,16 @@ def rates(run: Run) -> str:
 
 
 def advice(run: Run, verdicts: list[dict[str, Any]]) -> str:
-    """Return in one sentence what to do about the promises that were not timed."""
-    if stopped := run.plan.get(STOPPED):
-        return f"Next, {str(stopped).rpartition('; ')[2]}."
+    """Return what to do about the promises that were not timed."""
+    if run.plan.get(STOPPED):
+        return "Next, leave out parts of the platform, end other programs, or use a faster machine."
     again = list(dict.fromkeys(str(each.get("experiment")) for each in verdicts if each.get("verdict") == "not timed"))
     step = f"To time the rest, run {names(again)} again on a quieter or faster machine"
+    step += "; a slow one can hide a real delay."
     late = {each.get("promise") for each in verdicts if each.get("verdict") == "not timed"}
     if any(each.id in late and each.checker == "redundancy" for each in promises.of_run(run.folder)):
-        return f"{step}; but a server may also rejoin late because it has a lot of data to load."
-    return f"{step}; a slow one can hide a real delay."
+        return f"{step} A server may also rejoin late because it has a lot of data to load."
+    return step
 
 
 def load(run: Run) -> dict[str, str]:

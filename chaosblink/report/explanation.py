@@ -51,7 +51,7 @@ def explained(downtime: Downtime) -> tuple[str, list[Spent]]:
     if downtime.checker == EACH or course.faults > 1:
         return f"{_total(away)}, from several faults in a row; they are not divided into stages.", []
     stages = [_with_cause(each, course) for each in _stages(away)]
-    said = [f"{_total(away)}: {', then '.join(_parts(stages, away.ms))}."]
+    said = [_divided(away, stages)]
     said += [f"{part}." for each in stages for part in (each.cause + _names(each.settings), each.limit) if part]
     if any(each.settings for each in stages):
         said.append(PRICE)
@@ -71,16 +71,16 @@ def _names(settings: list[str]) -> str:
     return f" ({', '.join(f'`{name}`' for name in settings)})" if settings else ""
 
 
-def _parts(stages: list[Spent], total_ms: float) -> list[str]:
+def _divided(away: Away, stages: list[Spent], mark: str = " (unexplained)") -> str:
     """Word each stage. Their sums are rounded, so that the parts add up to the total."""
     parts, so_far, shown = [], 0.0, 0.0
     for each in stages:
         so_far += each.ms
-        upto = total_ms if each is stages[-1] else 100 * math.ceil(so_far / 100 - 1e-6)
+        upto = away.ms if each is stages[-1] else 100 * math.ceil(so_far / 100 - 1e-6)
         length = seconds(max(upto - shown, 100) if shown else upto)
-        parts.append(f"{length} {each.words}{' (unexplained)' if each.unexplained else ''}")
+        parts.append(f"{length} {each.words}{mark if each.unexplained else ''}")
         shown = upto
-    return parts
+    return f"{_total(away)}: {', then '.join(parts)}."
 
 
 def _stages(away: Away) -> list[Spent]:
@@ -132,13 +132,13 @@ def _moments(away: Away, back_ms: float) -> list[tuple[str, float | None, str]]:
     working = class_of(course.component).working
     follower = f"a {working[-1]}" if len(working) == 2 else "another server"
     led = "until the old leader led again" if course.restarted else f"until {follower} led"
-    proxy = next((wait.proxy for wait in _waits(course, PROXY) if wait.proxy), "the service")
+    proxy = next((wait.proxy for wait in _waits(course, PROXY) if wait.proxy), "")
     clients = "the application" if is_own else "the clients' pools"
     return [
         held,
         (LEADER, led_ms, f"until {follower} had taken over" if course.planned else led),
         (WRITES, course.accepted_ms, "until it acknowledged a write"),
-        (PROXY, course.followed_ms, f"until {proxy} followed"),
+        (PROXY, course.followed_ms, f"until {proxy} followed" if proxy else "until new connections reached it"),
         (CLIENTS, None if course.followed_ms is None else away.outage.ms, f"until {clients} followed"),
     ]
 

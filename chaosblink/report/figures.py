@@ -10,7 +10,7 @@ from typing import Any
 
 from chaosblink.history import LOCUST, Operation
 from chaosblink.judgement.checkers.clients import gathered
-from chaosblink.judgement.checkers.coverage import disturbance
+from chaosblink.judgement.checkers.coverage import _lateness
 from chaosblink.judgement.checkers.durability import DIRECTLY, LEADERS, Tally, durability
 from chaosblink.judgement.checkers.failover import only_restarted
 from chaosblink.judgement.checkers.leaders import TwoLeaders, two_leaders
@@ -204,7 +204,7 @@ def figures(recorded: Round) -> RoundFigures:
         None if t0 is None else logins(recorded),
         float(redundant) if isinstance(redundant, int | float) else None,
         [(*kind, count) for kind, count in errors.most_common()],
-        disturbance(recorded).removeprefix("disturbed: "),
+        _lateness(recorded),
         [str(one) for one in recorded.settings.get("residue") or []],
         measured(recorded),
         t0 is not None and has_leader(recorded) and only_restarted(recorded),

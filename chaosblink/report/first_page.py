@@ -8,7 +8,6 @@ from collections import Counter
 from itertools import accumulate
 
 from chaosblink.report._findings.broken import _first_reasons
-from chaosblink.report._findings.plain_words import reworded
 from chaosblink.report._overview.fault_row import _lost_data, _questions, _undiagnosed, _warnings
 from chaosblink.report.answers import _as_felt
 from chaosblink.report.summary import Broken, Fault, Summary, reasons
@@ -68,7 +67,6 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         "undiagnosed": _undiagnosed,
         "warnings": _warnings,
         "as_felt": _as_felt,
-        "reworded": reworded,
         "questions": _questions(faults),
         "worse": worse,
         "waivers": waivers,

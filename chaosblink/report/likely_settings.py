@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
 from chaosblink.components.advice import Failure
 from chaosblink.judgement.checkers._readiness import vanished
+from chaosblink.judgement.checkers.facts import What
 from chaosblink.report.downtime import Judged
 from chaosblink.report.figures import RoundFigures
-from chaosblink.report.verdict_view import FAIL, NOT_TIMED, ORDER, UNKNOWN, Row, class_of, word_of
+from chaosblink.report.verdict_view import FAIL, NOT_TIMED, ORDER, UNKNOWN, Row, _facts, class_of, word_of
 
 
 def evidence_of(judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> str:
@@ -30,7 +30,7 @@ def advice_for(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFi
         for one in _named(row, rounds):
             failure = replace(
                 _failure(row),
-                why="; ".join([row["why"], *one.evidence.obstacles]),
+                why="; ".join([row["why"], *_quoted(row), *one.evidence.obstacles]),
                 restarted=one.course.restarted if one.course.leader and one.course.leader_was_hit else None,
             )
             kinds = one.evidence.components
@@ -51,13 +51,21 @@ def sentences(settings: Any, verdicts: list[dict[str, Any]]) -> list[str]:
 
 
 def _named(row: Row, rounds: Sequence[RoundFigures]) -> Sequence[RoundFigures]:
-    """Return the rounds that a verdict's reason names, or else all."""
-    numbers = re.findall(r"\bround (\d+):", str(row.get("why")))
-    return [one for one in rounds if str(one.recorded.number) in numbers] or rounds
+    """Return the rounds that decided a verdict, or else all."""
+    numbers = {fact.get("round") for fact in _facts(row)}
+    return [one for one in rounds if one.recorded.number in numbers] or rounds
 
 
 def _failure(row: Row) -> Failure:
-    return Failure(row["promise"], row["why"], row["measured"], row.get("bound"), row["experiment"])
+    usual = None if _facts(row) == _facts(row, What.NOTE) else 0
+    lost = max((fact["count"] for fact in _facts(row, What.LOST)), default=usual)
+    return Failure(row["promise"], row["why"], row["measured"], row.get("bound"), row["experiment"], lost=lost)
+
+
+def _quoted(row: Row) -> list[str]:
+    """Return what the servers said, in which a product looks for its own errors."""
+    said = [error.get("said") or error["reason"] for fact in _facts(row) for error in fact.get("errors", ())]
+    return said + [fact.get("detail", "") for fact in _facts(row, What.NOT_REDUNDANT)]
 
 
 def _of_product(settings: Any, kind: str, failure: Failure) -> Iterator[str]:

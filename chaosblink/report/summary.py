@@ -199,11 +199,11 @@ def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[s
 
 
 def _timed_again(verdicts: list[Row], titles: Mapping[str, str]) -> list[str]:
-    """List each round whose good time did not count, with its first reason; the promise's row has all the reasons."""
+    """List each round whose good time did not count, with the reason."""
     found: dict[tuple[str, str], str] = {}
     for verdict in verdicts:
         for number, why in (verdict.get("not_counted") or {}).items():
-            found.setdefault((str(verdict.get("experiment")), number), str(why).partition("; ")[0])
+            found.setdefault((str(verdict.get("experiment")), number), str(why))
     return [f"{titles.get(name, name)}, round {number}: {why}" for (name, number), why in found.items()]
 
 

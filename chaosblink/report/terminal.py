@@ -21,7 +21,6 @@ from chaosblink.report import _console
 from chaosblink.report._console import RunBar
 from chaosblink.report._findings.broken import _urgency, reasons
 from chaosblink.report._findings.diagnosis import Diagnosis
-from chaosblink.report._findings.plain_words import reworded
 from chaosblink.report._overview.fault_row import _questions, _undiagnosed, _warnings
 from chaosblink.report.answers import Answer, _as_felt, seconds
 from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
@@ -193,9 +192,9 @@ def _print_failures(summary: Summary, console: Console) -> None:
         if diagnosis := told.get((broken.experiment, broken.promise)):
             _print_diagnosis(broken.experiment, diagnosis, console)
         else:
-            why = f"{broken.experiment}, {reworded(broken.why)}" if broken.why.startswith("round ") else broken.why
+            why = f"{broken.experiment}, {broken.told}" if broken.told else broken.why
             _print_reason(broken, more, shorten(why, LONGEST), console)
-            if summary.verdict == "UNKNOWN" and broken.reproduce and broken is listed[0][0] and "run again" not in why:
+            if summary.verdict == "UNKNOWN" and broken.reproduce and broken is listed[0][0]:
                 console.print(indented(Text(_WITHOUT_EVIDENCE), 2))
         if broken is last[broken.reproduce]:
             _print_repeat(broken, console)
@@ -277,7 +276,7 @@ def _print_notes(fault: Fault, notes: Sequence[str], console: Console) -> None:
 def _urgent_notes(fault: Fault) -> list[str]:
     """Return all notes on a fault that failed without a diagnosis, and otherwise only the warnings."""
     if fault.diagnoses:
-        told = any("two leaders" in line for each in fault.diagnoses for line in each.happened)
+        told = any(each.names_two_leaders for each in fault.diagnoses)
         return list(filter(None, ["" if told else fault.two_leaders, *fault.stages, fault.caveat, *_warnings(fault)]))
     if fault.verdict in (FAIL, UNKNOWN):
         return _notes(fault)

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from chaosblink.history import MAINTENANCE, Event, FinalRead, Operation
-from chaosblink.judgement import verdicts
+from chaosblink.judgement._one_round import _finding
 from chaosblink.judgement.checkers import _unseen, checker
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.maintenance import _sight, definition
@@ -100,9 +100,7 @@ LOCKED = {"postgresql": {"why": "it refuses our password", "errors": ["28P01"]}}
 def judged(recorded, unseen, name, bound, **arguments):
     promise = replace(definition._promise("id", "", name, bound, "ms", **arguments), component="postgresql")
     excused = _unseen.locked_out(recorded.operations, unseen)
-    return verdicts._finding(
-        replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {}
-    )
+    return _finding(replace(recorded, settings=recorded.settings | {"unseen": unseen}, excused=excused), promise, {})
 
 
 @pytest.mark.parametrize(("lost", "verdict"), [((), "pass"), ((199,), "fail"), (range(200), "unknown")])

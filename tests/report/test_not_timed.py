@@ -14,7 +14,9 @@ import pytest
 from chaosblink.history import MACHINE, Event, read_events, write_lines
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.machine import REFERENCE_US
-from chaosblink.report import junit, verdict_view
+from chaosblink.judgement.promises import of_run
+from chaosblink.judgement.recorded_run import read_run
+from chaosblink.report import conditions, junit, verdict_view
 from chaosblink.report.comparison_view import lines
 from chaosblink.report.earlier import snapshot_of
 from chaosblink.report.publish import kept, print_table, publish
@@ -99,8 +101,17 @@ def test_signing_it_takes_a_waiver(late: Path) -> None:
     _check_waivers(replace(decision, waivers=waivers), rows)
 
 
-def test_the_first_page_has_the_time_of_a_repeated_round_and_its_promise_has_the_reason() -> None:
+def test_the_first_page_and_the_promise_say_why_a_round_was_repeated() -> None:
     verdict = {"experiment": "redis-master-kill", "verdict": "pass", "not_counted": {"2": "6079 ms; tasks waited"}}
     titles = {"redis-master-kill": "The Valkey primary is killed"}  # a described platform has its own
-    assert _timed_again([verdict], titles) == ["The Valkey primary is killed, round 2: 6079 ms"]
+    assert _timed_again([verdict], titles) == ["The Valkey primary is killed, round 2: 6079 ms; tasks waited"]
     assert verdict_view._row(verdict, {})["why"] == "round 2 did not count: 6079 ms; tasks waited"
+
+
+@pytest.mark.parametrize("checker", ["outage", "redundancy"])
+def test_the_advice_always_warns_that_a_delay_may_be_real(late: Path, checker: str) -> None:
+    promise = next(each.id for each in of_run(late) if each.checker == checker)
+    said = conditions.advice(read_run(late), [{"experiment": "kill", "promise": promise, "verdict": "not timed"}])
+    assert "run kill again on a quieter or faster machine; a slow one can hide a real delay." in said
+    assert ("a lot of data to load" in said) == (checker == "redundancy")
+    assert "a slow one can hide a real delay" in (late / "index.html").read_text()

@@ -7,10 +7,10 @@ from types import SimpleNamespace
 import pytest
 from rich.console import Console
 
+from chaosblink.judgement.checkers.facts import Errors, Fact, What
 from chaosblink.report import answers
 from chaosblink.report._console import RunBar
 from chaosblink.report._findings.diagnosis import diagnose
-from chaosblink.report._findings.plain_words import clauses, reworded
 from chaosblink.report.answers import Answer
 from chaosblink.report.figures import figures
 from chaosblink.report.summary import Broken, Fault, Summary
@@ -68,21 +68,32 @@ def test_a_higher_limit_is_offered_only_where_it_would_help(why, figure, headlin
 
 
 @pytest.mark.parametrize(
-    ("why", "said"),
+    ("fact", "exact", "plain"),
     [
-        ("4 x password:deadline, 1 x token:503", "4 timed out at the password step, 1 got HTTP 503 at the token step"),
-        ("vault/fresh took 30338.4 ms (allowed: 1.2e+06 ms)", "vault (new connections) took 30.4 s (allowed: 1200 s)"),
-        ("a: 375 lost (312 on the clients' way, 63 by our direct writer)", "a: 375 lost"),
-        (f"9 stored twice ({AN_ID}, {AN_ID} and 7 more)", "9 stored twice"),
-        ('2 x "no answer in 500 ms"', '2 failed with "no answer in 500 ms"'),
+        (
+            Fact(What.FAILED_TO_THE_END, ["login"], errors=[Errors(4, "password:deadline"), Errors(1, "token:503")]),
+            "login failed to the end: 4 x password:deadline, 1 x token:503",
+            "login failed to the end: 4 timed out at the password step, 1 got HTTP 503 at the token step",
+        ),
+        (
+            Fact(What.UNAVAILABLE, ["vault/fresh"], ms=30338.4, limit_ms=8000),
+            "vault/fresh was unavailable for 30338.4 ms (allowed: 8000 ms)",
+            "vault (new connections) was unavailable for 30.4 s (allowed: 8 s)",
+        ),
+        (
+            Fact(What.WRONG_ITEMS, server="a", count=1, ids=[AN_ID], detail="stored twice"),
+            f"a: 1 stored twice ({AN_ID})",
+            "a: 1 stored twice",
+        ),
+        (
+            Fact(What.FAILED_TO_THE_END, ["http-shop/read"], errors=[Errors(2, "timeout", "{ms} timeout: 500 ms")]),
+            'http-shop/read failed to the end: 2 x "{ms} timeout: 500 ms"',
+            'shop failed to the end: 2 failed with "{ms} timeout: 500 ms"',
+        ),
     ],
 )
-def test_a_reason_is_reworded(why, said):
-    assert reworded(why) == said
-
-
-def test_a_reason_is_divided_by_round():
-    assert clauses('round 1: a; round 2: b "c; d"; e', 2) == ['b "c; d"', "e"]
+def test_a_fact_is_worded_exactly_for_scripts_and_plainly_for_readers(fact, exact, plain):
+    assert (str(fact), fact.stored()["text"]) == (exact, plain)
 
 
 def test_a_default_fault_fits_into_one_line():

@@ -8,6 +8,7 @@ from typing import Any
 from chaosblink.history import APPLICATIONS, MAINTENANCE, PATIENT, store_of
 from chaosblink.judgement.checkers import outage
 from chaosblink.judgement.checkers.clients import Client
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
@@ -91,9 +92,10 @@ def total_outage(recorded: Round, bound: float) -> Finding:
     clients = measuring(recorded)
     spans = interruptions(clients, recorded.hit_at)
     total = milliseconds(sum(end - start for start, end in spans))
-    told = f"service was interrupted {'once' if len(spans) == 1 else f'{len(spans)} times'}, for {total:g} ms in all"
+    times, limit = "once" if len(spans) == 1 else f"{len(spans)} times", bound if total > bound else None
+    told = Fact(What.INTERRUPTIONS, count=len(spans), ms=total, limit_ms=limit, detail=times)
     if total > bound:
         blind_ms = len(spans) * max(client.blind_ms for client in clients)
-        return Finding("fail" if total - blind_ms > bound else "not timed", total, f"{told} (allowed: {bound:g} ms)")
+        return Finding.of("fail" if total - blind_ms > bound else "not timed", total, told)
     each = outage.each_outage(recorded, bound, [client.path for client in clients])
-    return Finding("pass", total, told) if each.verdict == "pass" else each
+    return Finding.of("pass", total, told) if each.verdict == "pass" else each

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Literal
 
 from chaosblink.history import APPLICATIONS
 from chaosblink.judgement.checkers.clients import Client, unused
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.outage import judged, outage_of, worst
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round, store_of
@@ -26,10 +26,10 @@ def check(recorded: Round, bound: float, stores: Literal["under-fault", "bystand
     if not chosen:
         return unknown(f"no stock client wrote to {recorded.store}")
     found = worst([judged(recorded, recorded.clients[path], bound) for path in chosen])
-    shown = [_shown(each, recorded.hit_at) for each in unused(recorded.applications) if each.path in every]
-    return replace(found, why="; not judged: ".join([found.why, *shown]))
+    return found.plus(*(_shown(each, recorded.hit_at) for each in unused(recorded.applications) if each.path in every))
 
 
-def _shown(client: Client, t0: int) -> str:
-    ms = outage_of(client, t0).whole_ms
-    return f"{client.title} {'was not seen to recover' if ms is None else f'was unavailable for {ms:g} ms'}"
+def _shown(client: Client, t0: int) -> Fact | str:
+    if (ms := outage_of(client, t0).whole_ms) is None:
+        return f"not judged: {client.title} was not seen to recover"
+    return Fact(What.UNUSED_LIBRARY, [client.title], ms=ms)

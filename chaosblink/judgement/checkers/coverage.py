@@ -132,14 +132,18 @@ def disturbance(recorded: Round) -> str:
 
     `disturbed_threshold` (ms) in round.json overrides LATE_TICK_MS.
     """
+    return (late := _lateness(recorded)) and f"disturbed: {late}"
+
+
+def _lateness(recorded: Round) -> str:
     threshold = float(recorded.settings.get("disturbed_threshold") or LATE_TICK_MS)
     ticks = [(event.at, event.data.get("late", 0)) for event in recorded.events if event.kind == "tick"]
     latest = max((late for at, late in ticks if at - late <= _watched_until(recorded)), default=0)
     if milliseconds(latest) > threshold:
-        return f"disturbed: a watchdog tick came {milliseconds(latest):g} ms late (allowed: {threshold:g} ms)"
+        return f"a watchdog tick came {milliseconds(latest):g} ms late (allowed: {threshold:g} ms)"
     share = late_starts(recorded)
     if share > LATE_STARTS_SHARE:
-        return f"disturbed: {share:.1%} of the probes started over {LATE_START_MS:g} ms late"
+        return f"{share:.1%} of the probes started over {LATE_START_MS:g} ms late"
     return ""
 
 

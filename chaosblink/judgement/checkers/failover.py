@@ -9,6 +9,7 @@ from typing import Literal
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers.durability import is_plain, says_it_leads
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers, roles_by_store
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
@@ -158,15 +159,16 @@ def leader_stays(recorded: Round, bound: float, returns: bool = False) -> Findin
             continue
         terms = _succession(group, old, recorded.hit_at)
         led = [old.server, *(term.server for term in terms if not (returns and _is_stale_claim(group, old, term)))]
-        changes += [f"{before} to {after}" for before, after in pairwise(led) if after != before]
+        changes += [(before, after) for before, after in pairwise(led) if after != before]
         gaps += filter(None, [_open_end(recorded, group)])
+    moves = names([" to ".join(each) for each in changes])
     if len(changes) > bound:
-        was_hit = changes[0].partition(" to ")[0] in recorded.settings.get("victims", [])
+        was_hit = changes[0][0] in recorded.settings.get("victims", [])
         what = "the leader changed" if was_hit else "the leader changed, but the fault hit another server"
-        return Finding("fail", len(changes), f"{what}: {names(changes)}")
+        return Finding("fail", len(changes), f"{what}: {moves}")
     if gaps or not stores:
         return unknown("; ".join(gaps) or f"no role of {recorded.led} was recorded")
-    said = f"the leader changed: {names(changes)}" if changes else f"no leader changed ({len(stores)} checked)"
+    said = f"the leader changed: {moves}" if changes else f"no leader changed ({len(stores)} checked)"
     return Finding("pass", len(changes), said)
 
 
@@ -206,13 +208,13 @@ def steps_down(recorded: Round, bound: float) -> Finding:
     deadline = replaced + round(min(bound * 1e6, sys.maxsize))  # the bound may be infinite
     if late := last.after(deadline).writes:  # without a figure, slowness cannot excuse it
         until = milliseconds(late[-1].start - replaced)
-        return Finding("fail", None, f"{old.server} acknowledged writes until {until:g} ms after {since}")
+        return Finding.of("fail", None, Fact(What.KEPT_WRITING, server=old.server, ms=until, detail=since))
     proof = next(
         (event for event in group.answers[old.server] if event.at > last.last and _is_not_leading(event)), None
     )
     took = milliseconds(proof.at - replaced) if proof else led_ms
     if led_ms > bound or (proof and group.says_it_leads(old.server, proof.at - 1) and took > bound):
-        return Finding("fail", took, f"the old leader claimed to lead until {took:g} ms after {since}")
+        return Finding.of("fail", took, Fact(What.KEPT_CLAIMING, server=old.server, ms=took, detail=since))
     if not proof or took > bound:
         return unknown(f"{old.server} gave no answer in time, so it may still have led {bound:g} ms after {since}")
     if last.last <= replaced:

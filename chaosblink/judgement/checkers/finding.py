@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Literal
+
+from chaosblink.judgement.checkers.facts import NAMED as NAMED
+from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.facts import names as names
 
 if TYPE_CHECKING:
     from chaosblink.judgement.checkers.rounds import Round
@@ -14,8 +18,6 @@ if TYPE_CHECKING:
 Judgement = Literal["pass", "fail", "unknown", "not run", "not timed"]
 """`not timed` means that a time was late, but the machine was too busy or too slow to blame the platform."""
 WORST_FIRST: tuple[Judgement, ...] = ("fail", "unknown", "not timed", "not run", "pass")
-NAMED = 5
-"""How many offenders a sentence names; further ones are only counted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,17 +31,28 @@ class Finding:
     """False if a promise about time was broken by something else, such as a prompt error."""
     too_small: bool = False
     """Whether it is not timed because a slow machine had no idle CPU."""
+    facts: Sequence[Fact] = field(default=(), compare=False)
+    """What `why` says, as fields. The report reads only these."""
+
+    @classmethod
+    def of(cls, verdict: Judgement, measured: float | None, *facts: Fact | str) -> Finding:
+        """Return a finding whose reason is worded from these facts; a sentence becomes a note."""
+        return cls(verdict, measured).plus(*facts)
+
+    def plus(self, *more: Fact | str) -> Finding:
+        """Return the finding with further facts."""
+        facts = [*self.stated, *(Fact(What.NOTE, detail=each) if isinstance(each, str) else each for each in more)]
+        return replace(self, why="; ".join(filter(None, [self.why, *map(str, more)])), facts=tuple(facts))
+
+    @property
+    def stated(self) -> Sequence[Fact]:
+        """Its facts, or a note if the checker returned only a sentence."""
+        return [Fact(What.NOTE, detail=self.why)] if self.why and not self.facts else self.facts
 
 
 def unknown(why: str) -> Finding:
     """Return the finding for data that allows no answer."""
     return Finding("unknown", None, why)
-
-
-def names(offenders: Sequence[str]) -> str:
-    """Return `a, b, c, d, e and 7 more`."""
-    shown = ", ".join(offenders[:NAMED])
-    return f"{shown} and {len(offenders) - NAMED} more" if len(offenders) > NAMED else shown
 
 
 def commonest(reasons: Iterable[str], most: int = NAMED) -> str:

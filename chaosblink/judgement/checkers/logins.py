@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from chaosblink.history import LOCUST, Operation
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, Kind, checks, commonest, unknown
+from chaosblink.judgement.checkers.facts import NAMED, Errors, Fact, What
+from chaosblink.judgement.checkers.finding import Finding, Kind, checks, unknown
 from chaosblink.judgement.checkers.outage import outage_of, worst
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
 
@@ -40,9 +42,9 @@ def check(recorded: Round, bound: float) -> Finding:
 def _served(recorded: Round, client: Client, bound: float) -> Finding:
     found, what = logins(recorded, client.path), "requests of Locust" if client.path == LOCUST else "logins"
     if len(found.failed) > bound:
-        reasons = commonest(op.reason or op.outcome for op in found.failed)
-        why = f"{len(found.failed)} of {found.attempted} {what} failed, not counting those in flight: {reasons}"
-        return Finding("fail", len(found.failed), why)
+        count, errors = len(found.failed), _codes(found.failed)
+        fact = Fact(What.LOGINS_FAILED, [client.title], count=count, of=found.attempted, errors=errors, detail=what)
+        return Finding.of("fail", count, fact)
     if thin := too_thin(recorded, client.path, recorded.hit_at):
         return unknown(thin)
     why = f"{found.attempted} {what}, {len(found.in_flight)} failed in flight, availability {found.availability:.3%}"
@@ -96,8 +98,8 @@ def _steady(recorded: Round, paths: Sequence[str], bound: float) -> Finding:
     if failed > bound:
         counts = ", ".join(f"{each.failed} of {each.operations} on {each.path}" for each in found if each.failed)
         operations = (op for path in paths for op in recorded.users_of(path)[0].operations if op.start > t0)
-        reasons = commonest(op.reason for op in operations if op.outcome != "ok")
-        return Finding("fail", failed, f"operations failed: {counts}: {reasons}")
+        fact = Fact(What.OPERATIONS_FAILED, count=failed, errors=_codes(operations), detail=counts)
+        return Finding.of("fail", failed, fact)
     thin = [reason for path in paths if (reason := too_thin(recorded, path, t0))]
     if thin:
         return unknown("; ".join(thin))
@@ -113,3 +115,8 @@ def bystanders(recorded: Round, bound: float) -> Finding:
     if not paths:
         return unknown("round.json names no path on another store")
     return _steady(recorded, paths, bound)
+
+
+def _codes(operations: Iterable[Operation]) -> list[Errors]:
+    codes = Counter(op.reason or op.outcome for op in operations if op.outcome != "ok")
+    return [Errors(count, code) for code, count in codes.most_common(NAMED)]

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import pairwise
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
-from chaosblink.judgement.checkers.finding import Finding, Judgement, Kind, checks, commonest, milliseconds, unknown
+from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, Fact, What, errors_of
+from chaosblink.judgement.checkers.finding import Finding, Judgement, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, fills_a_window, joined
@@ -72,7 +74,8 @@ def worst(findings: Sequence[Finding]) -> Finding:
     measured = [finding.measured for finding in findings]
     known = [value for value in measured if value is not None]
     why = "; ".join(finding.why for finding in findings if finding.verdict == verdict and finding.why)
-    return Finding(verdict, max(known) if known and len(known) == len(measured) else None, why)
+    facts = [fact for finding in findings if finding.verdict == verdict for fact in finding.stated]
+    return Finding(verdict, max(known) if known and len(known) == len(measured) else None, why, facts=facts)
 
 
 def outage(operations: Iterable[Operation], t0: int, path: str = "") -> Outage:
@@ -165,43 +168,35 @@ def judged(recorded: Round, client: Client, bound: float, healed: int | None = N
     """Compare a client's total time without service with the bound, counting from `healed` (ns) if given, else t0."""
     since = recorded.hit_at if healed is None else healed
     found = outage_of(client, since)
-    whole, errors = found.whole_ms, commonest_errors(op for op in client.operations if op.end > since)
-    if healed is None and whole is not None and (aided := waited_for_undo(recorded, client)):
-        away = f"unavailable for {whole:g} ms (allowed: {bound:g} ms)"
-        return Finding("fail", whole, f"service for {client.title} {aided}: {away}{errors}")
+    whole, errors = found.whole_ms, errors_of(op for op in client.operations if op.end > since)
+    fact = partial(Fact, clients=[client.title], ms=found.whole_at_least_ms, limit_ms=bound, errors=errors)
     if whole is None:
-        why = f"{found.why} (unavailable for at least {found.whole_at_least_ms:g} ms){errors}"
-        return Finding("fail" if found.whole_at_least_ms > bound else "unknown", None, why)
-    if whole <= bound and (thin := too_thin(recorded, client.path, found.recovered_at)):
+        late = found.whole_at_least_ms > bound
+        return Finding.of("fail" if late else "unknown", None, fact(What.NOT_BACK, detail=found.why))
+    if healed is None and (aided := waited_for_undo(recorded, client)):
+        return Finding.of("fail", whole, fact(What.DOWN_AT_UNDO, needed_undo=aided == ONLY_AFTER_UNDO))
+    back = What.BACK if healed is None else What.BACK_AFTER_END
+    if whole > bound:
+        what = What.UNAVAILABLE if healed is None and whole == found.ms else back
+        return within(client, whole, bound, fact(what, was_ms=found.ms))
+    if thin := too_thin(recorded, client.path, found.recovered_at):
         return unknown(thin)
-    outcome = f"was back after {found.ms:g} ms" if healed is None else f"was back {found.ms:g} ms after the fault ended"
-    if whole != found.ms:
-        outcome += f" but failed again: unavailable for {whole:g} ms in total"
-    elif whole > bound and healed is None:
-        outcome = f"was unavailable for {whole:g} ms"
-    allowed = f" (allowed: {bound:g} ms){errors}" if whole > bound else ""
-    return within(client, whole, bound, f"{client.title} {outcome}{allowed}")
+    return within(client, whole, bound, Fact(back, [client.title], ms=whole, was_ms=found.ms))
 
 
-def within(client: Client, ms: float, bound: float, told: str) -> Finding:
+def within(client: Client, ms: float, bound: float, told: Fact | str) -> Finding:
     """Compare a time without service with its bound; not timed if the prober's interval could hide the difference."""
     if ms - client.blind_ms > bound:
-        return Finding("fail", ms, told)
+        return Finding.of("fail", ms, told)
     if max(ms, client.blind_ms) > bound:
-        return Finding("not timed", ms, f"{told}; its operations were {client.blind_ms:g} ms apart")
-    return Finding("pass", ms, told)
+        return Finding.of("not timed", ms, told, f"its operations were {client.blind_ms:g} ms apart")
+    return Finding.of("pass", ms, told)
 
 
 def commonest_errors(operations: Iterable[Operation]) -> str:
     """Return the commonest reasons of bad operations, as the end of a sentence."""
-    reasons = commonest((_reason(op) for op in operations if op.outcome != "ok" and op.reason), most=3)
+    reasons = ", ".join(each.worded(plain=False) for each in errors_of(operations))
     return reasons and f": {reasons}"
-
-
-def _reason(op: Operation) -> str:
-    if op.said:
-        return f'"{op.said}"' if op.reason in op.said else f'"{op.said}" ({op.reason})'
-    return op.reason if op.reason.startswith(op.request) else f"{op.reason} ({op.request})"
 
 
 def _recovery(after: list[Operation], path: str) -> tuple[int | None, str]:
@@ -249,8 +244,7 @@ def _each(recorded: Round, client: Client, bound: float) -> Finding:
     found, path = outage_of(client, recorded.hit_at), client.title
     longest = found.longest_downtime_ms
     if longest > bound:
-        why = f"{path} was unavailable for {longest:g} ms at a time (allowed: {bound:g} ms)"
-        return within(client, longest, bound, why)
+        return within(client, longest, bound, Fact(What.INTERRUPTED, [path], ms=longest, limit_ms=bound))
     if found.ms is None:
         return unknown(found.why)
     if found.down_at_end:

@@ -9,6 +9,7 @@ from pathlib import Path
 from statistics import median
 
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, load
@@ -38,11 +39,12 @@ def cheaper_than(recorded: Round, bound: float, paths: Sequence[str], crash: str
         return Finding("pass", share, summary)
     summary += f" (allowed: {bound:g} % or {CHEAP_MS / 1000:g} s)"
     allowed = max(crashed * bound / 100, CHEAP_MS)
+    fact = Fact(What.SHARE_OF_CRASH, ms=planned, was_ms=crashed, limit_ms=allowed, detail=summary)
     if planned <= extended(allowed, median(each.untimed_ms for each in mine)):
-        return Finding("not timed", share, f"{summary}; the machine was slow meanwhile")
+        return Finding.of("not timed", share, fact, "the machine was slow meanwhile")
     if all(each.starved for each in mine if each.ms >= planned):
-        return Finding("not timed", share, f"{summary}; {TOO_SMALL}", too_small=True)
-    return Finding("fail", share, summary)
+        return Finding("not timed", share, too_small=True).plus(fact, TOO_SMALL)
+    return Finding.of("fail", share, fact)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from chaosblink.history import Event
+from chaosblink.judgement.checkers._sent_load import shortfall
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
 from chaosblink.judgement.checkers.durability import LEADERS
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
@@ -99,7 +101,7 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
     answers = _answers(recorded)
     last = answers[-1].data if answers else {}
     if measured is None and last.get("redundant") is False and _watched_ms(recorded) - held > bound:
-        return Finding("fail", None, f"no full redundancy within {bound:g} ms{_because(last)}")
+        return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=last.get("why") or ""))
     if measured is None:
         return unknown(f"full redundancy was not recorded again{_because(last)}")
     if last.get("redundant") is False:
@@ -109,7 +111,7 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
     measured = round(max(0.0, max(measured, _regained_ms(answers, recorded.hit_at)) - held), 1)
     origin = f" from the end of the fault, which had lasted {held:g} ms" if held else ""
     if measured > bound:
-        return Finding("fail", measured, f"full redundancy took {measured:g} ms{origin} (allowed: {bound:g} ms)")
+        return Finding.of("fail", measured, Fact(What.REDUNDANT_LATE, ms=measured, limit_ms=bound, detail=origin))
     return Finding("pass", measured, f"full redundancy after {measured:g} ms{origin}")
 
 
@@ -160,11 +162,11 @@ def recording(recorded: Round, bound: float) -> Finding:
     if not paths:
         return unknown("round.json names no path of the component under fault")
     recovered = {path: outage_of(recorded.clients[path], recorded.hit_at).recovered_at for path in paths}
-    thin = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
+    thin: list[Fact | str] = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
     if unloaded := without_load(recorded):
-        thin.append(unloaded)
+        thin.append(Fact(What.TOO_LITTLE_LOAD, detail=unloaded) if unloaded == shortfall(recorded) else unloaded)
     shares = [coverage(recorded, path, recovered[path]).issued_share for path in paths]
     missing = round(100 * (1 - min(shares)), 1)
     if thin or missing > bound:
-        return Finding("unknown", missing, "; ".join(thin) or f"{missing:g} % of due operations were not issued")
+        return Finding.of("unknown", missing, *thin or [f"{missing:g} % of due operations were not issued"])
     return Finding("pass", missing, f"{len(paths)} paths checked, at most {missing:g} % of due operations not issued")

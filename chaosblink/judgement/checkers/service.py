@@ -11,8 +11,9 @@ from chaosblink.history import APPLICATIONS, Operation
 from chaosblink.judgement.checkers import relapses
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
+from chaosblink.judgement.checkers.facts import Fact, What, errors_of
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
-from chaosblink.judgement.checkers.outage import commonest_errors, described, outage_of
+from chaosblink.judgement.checkers.outage import described, outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, fills_a_window, last_window
 
@@ -46,10 +47,10 @@ def normal_service(recorded: Round, bound: float, margin: float = 1.0) -> Findin
     clients, begun = list(recorded.clients.values()), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.hit_at, recorded.reverted or 0))
     rare = still_failing(recorded)
-    found = (_down_before(one, begun) or abnormal(one, begun, calm, margin) or rare.get(one.path) for one in clients)
-    worse = list(filter(None, found))
+    found = (_down_before(one, begun) or _abnormal(one, begun, calm, margin) or rare.get(one.path) for one in clients)
+    worse = [each for each in found if each]
     if len(worse) > bound:
-        return Finding("fail", len(worse), names(worse))
+        return replace(Finding.of("fail", len(worse), *worse), why=names([*map(str, worse)]))
     unwell_before = [why for each in clients if (why := unwell(until(each, begun)))]
     if unwell_before:
         return unknown(f"before the fault, {names(unwell_before)}")
@@ -92,23 +93,25 @@ def _too_short(recorded: Round, client: Client, begun: int) -> str:
     return ""
 
 
-def _down_before(client: Client, begun: int) -> str:
+def _down_before(client: Client, begun: int) -> Fact | None:
     before = until(client, begun)
-    if not before.operations:
-        return ""
+    if sum(op.outcome != "ok" for op in before.operations) <= STRAYS:
+        return None
     ms = outage_of(before, before.operations[0].end).downtime_ms
-    if ms <= milliseconds(SHORTEST_NS) or sum(op.outcome != "ok" for op in before.operations) <= STRAYS:
-        return ""
-    return f"{client.title} was unavailable for {ms:g} ms before the fault{commonest_errors(before.operations)}"
+    fact = Fact(What.DOWN_BEFORE, [client.title], ms=ms, errors=errors_of(before.operations))
+    return fact if ms > milliseconds(SHORTEST_NS) else None
 
 
 def unwell(client: Client, strays: int = STRAYS) -> str:
     """Return what is wrong in a client's last window; empty if at most `strays` operations were bad."""
+    return str(_unwell(client, strays) or "")
+
+
+def _unwell(client: Client, strays: int = STRAYS) -> Fact | None:
     window = last_window(client.operations)
-    bad = [op for op in window if op.outcome != "ok"]
-    if len(bad) <= strays:
-        return ""
-    return f"{len(bad)} of the last {len(window)} operations of {client.title} were bad{commonest_errors(bad)}"
+    if (bad := sum(op.outcome != "ok" for op in window)) <= strays:
+        return None
+    return Fact(What.FAILING, [client.title], count=bad, of=len(window), errors=errors_of(window))
 
 
 def abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> str:
@@ -116,17 +119,21 @@ def abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> str:
 
     Operations before `calm` belong to the outage. With a `margin` below 1, only that share of each tolerance applies.
     """
-    if why := unwell(client):
-        return why
+    return str(_abnormal(client, begun, calm, margin) or "")
+
+
+def _abnormal(client: Client, begun: int, calm: int, margin: float = 1.0) -> Fact | None:
+    if found := _unwell(client):
+        return found
     before, window = until(client, begun), last_window(client.operations)
     earlier = before.by_request() if client.pause_ms else {"": last_window(before.operations)}
     for request, operations in client.by_request().items():
         later = _latest(operations, window[0].start, calm)
         if len(later) > STRAYS and all(op.outcome != "ok" for op in later):
-            return f"{described(client, request)} failed to the end{commonest_errors(later)}"
-        if why := _slower(earlier.get(request, ()), later, margin):
-            return f"{described(client, request)} stayed slow: {why}"
-    return ""
+            return Fact(What.FAILED_TO_THE_END, [described(client, request)], errors=errors_of(later))
+        if found := _slower(described(client, request), earlier.get(request, ()), later, margin):
+            return found
+    return None
 
 
 def _latest(operations: Sequence[Operation], since: int, calm: int) -> list[Operation]:
@@ -135,14 +142,14 @@ def _latest(operations: Sequence[Operation], since: int, calm: int) -> list[Oper
     return later if len(later) >= RECENT else [op for op in operations[-RECENT:] if op.start > calm]
 
 
-def _slower(earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> str:
+def _slower(name: str, earlier: Sequence[Operation], later: Sequence[Operation], margin: float) -> Fact | None:
     before, after = _latencies(earlier), _latencies(later)
     for tolerance in (each for each in TOLERANCES if before and len(after) >= each.fewest):
         was, now = _quantile(before, tolerance.quantile), _quantile(after, tolerance.quantile)
         allowed = was + margin * ((tolerance.factor - 1) * was + tolerance.plus_ms)
         if now > allowed:
-            return f"its {tolerance.name} rose from {was:g} to {now:g} ms (allowed: {allowed:.0f} ms)"
-    return ""
+            return Fact(What.STAYED_SLOW, [name], ms=now, was_ms=was, limit_ms=round(allowed), detail=tolerance.name)
+    return None
 
 
 def _latencies(operations: Iterable[Operation]) -> list[float]:

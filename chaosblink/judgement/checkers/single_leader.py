@@ -8,6 +8,7 @@ from itertools import combinations, groupby
 
 from chaosblink.history import PATIENT, PATIENT_KINDS, Operation, kind_of
 from chaosblink.judgement.checkers.durability import idle_patient_paths, is_plain
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import NAMED, Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.leaders import Peers, Term, asked, peers
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round, store_of
@@ -24,12 +25,15 @@ class Overlap:
     interleaved: bool
     """True if `new` acknowledged again afterwards, so the lead did not simply return to `old`."""
 
-    def __str__(self) -> str:
+    @property
+    def _fact(self) -> Fact:
         after = milliseconds(self.late[-1].start - self.first.end)
+        return Fact(What.TWO_LEADERS, server=self.old, other=self.new, count=len(self.late), ms=after)
+
+    def __str__(self) -> str:
         again = "again later (two leaders at once, or repeated elections)"
         kind = f"and {self.new} acknowledged {again if self.interleaved else 'no more'}"
-        summary = f"{self.old} acknowledged {len(self.late)} writes up to {after:g} ms after {self.new}'s first, {kind}"
-        return f"{summary}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
+        return f"{self._fact}, {kind}: {names([op.id for op in self.late])} (first of {self.new}: {self.first.id})"
 
 
 @checks(HISTORY, PATIENT, TIMELINE, wrong_data="two leaders", needs_servers=True)
@@ -54,7 +58,7 @@ def one_at_a_time(recorded: Round, group: Peers, bound: float, may_return: bool)
     found = _overlaps(group.terms, may_return)
     late = len({op for overlap in found for op in overlap.late})
     if late > bound:
-        return Finding("fail", late, "; ".join(map(str, found[:NAMED])))
+        return Finding("fail", late, "; ".join(map(str, found[:NAMED])), facts=[each._fact for each in found[:NAMED]])
     if gap := next(_gaps(recorded, group), ""):
         return unknown(gap)
     leaders = [server for server, _ in groupby(term.server for term in group.terms if term.confirmed)]
@@ -117,8 +121,8 @@ def no_majority(recorded: Round, bound: float) -> Finding:
     acknowledged = [op.id for op in meanwhile if op.outcome == "ok"]
     window = milliseconds(back - gone)
     if len(acknowledged) > bound:
-        why = f"acknowledged without a majority, within {window:g} ms: {names(acknowledged)}"
-        return Finding("fail", len(acknowledged), why)
+        fact = Fact(What.NO_MAJORITY, count=len(acknowledged), ms=window, ids=acknowledged)
+        return Finding.of("fail", len(acknowledged), fact)
     tried = sum(gone < op.start < back for op in writes if kind_of(op.path) not in PATIENT_KINDS)
     if tried < ASKED:
         return unknown(f"only {tried} writes were tried in the {window:g} ms without a majority ({ASKED} needed)")

@@ -6,6 +6,8 @@ import math
 from collections.abc import Callable
 from dataclasses import replace
 
+from msgspec import structs
+
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.outage import worst
@@ -83,7 +85,8 @@ def _each_wave(recorded: Round, judge: Callable[[Round, int], Finding]) -> Findi
             found = unknown(f"only {len(undone)} of {start.data['faults']} faults were proven and undone")
         else:
             found = judge(wave, wave.reverted)
-        findings.append(replace(found, why=f"wave {start.data['wave']}: {found.why}"))
+        facts = [structs.replace(fact, wave=start.data["wave"]) for fact in found.stated]
+        findings.append(replace(found, why=f"wave {start.data['wave']}: {found.why}", facts=facts))
     if not planned or len(starts) != planned:
         findings.append(unknown(f"{len(starts)} of {planned} planned waves were recorded"))
     return worst(findings)

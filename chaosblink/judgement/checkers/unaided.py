@@ -6,12 +6,13 @@ from collections.abc import Sequence
 
 from chaosblink.history import HOLD, Operation
 from chaosblink.judgement.checkers.clients import Client
+from chaosblink.judgement.checkers.facts import NEVER as NEVER
+from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO as ONLY_AFTER_UNDO
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import LONGEST_NS
 
-ONLY_AFTER_UNDO = "returned only after we undid the fault"
-NEVER = "did not return, even after we undid the fault"
 INTERVALS = 3
 """A sparse prober is without service if this many operations in a row were bad."""
 
@@ -25,8 +26,8 @@ def recovers_unaided(recorded: Round, bound: float) -> Finding:
     waiting = {client.title: what for client in clients if (what := waited_for_undo(recorded, client))}
     if len(waiting) > bound:
         alike = {what: [title for title in waiting if waiting[title] == what] for what in waiting.values()}
-        summary = "; ".join(f"service for {names(titles)} {what}" for what, titles in alike.items())
-        return Finding("fail", len(waiting), f"{summary}, which had lasted {held:g} ms")
+        facts = (Fact(What.NO_FAILOVER, alike[how], ms=held, needed_undo=how == ONLY_AFTER_UNDO) for how in alike)
+        return Finding.of("fail", len(waiting), *facts)
     if silent := [each.title for each in clients if not _served(each.operations, _since(recorded, each), undone)]:
         return unknown(f"no operation of {names(silent)} succeeded shortly before we undid the fault")
     return Finding("pass", len(waiting), f"{len(clients)} clients were served while the fault lasted ({held:g} ms)")

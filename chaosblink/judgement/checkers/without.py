@@ -9,6 +9,7 @@ from chaosblink.history import APPLICATIONS, HOLD, STILL_AWAY
 from chaosblink.judgement.checkers import proof, service, unaided
 from chaosblink.judgement.checkers.clients import Client
 from chaosblink.judgement.checkers.coverage import too_thin
+from chaosblink.judgement.checkers.facts import Fact
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, names, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.windows import FEWEST
@@ -27,7 +28,7 @@ def served_without(recorded: Round, bound: float, accepted: bool = False) -> Fin
     found = unaided.recovers_unaided(recorded, 0)
     clients = [service.until(each, recorded.undone_at) for each in recorded.clients.values()]
     if found.verdict != "fail" and (failing := list(filter(None, map(_failing, clients)))):
-        found = Finding("fail", len(failing), f"at the end of the fault, {names(failing)}")
+        found = Finding("fail", len(failing), f"at the end of the fault, {names([*map(str, failing)])}", facts=failing)
     if found.measured:
         return replace(found, verdict="pass") if accepted or found.measured <= bound else found
     if doubts := [why for each in clients if (why := _doubt(recorded, each))]:
@@ -53,9 +54,9 @@ def _gaps(recorded: Round) -> Iterator[str]:
             yield f"before the fault, {why}"
 
 
-def _failing(client: Client) -> str:
+def _failing(client: Client) -> Fact | None:
     """Return why a client still fails now and then, as it does if a load balancer keeps trying a dead server."""
-    return service.unwell(client) if any(op.outcome != "ok" for op in client.operations[-FEWEST:]) else ""
+    return service._unwell(client) if any(op.outcome != "ok" for op in client.operations[-FEWEST:]) else None
 
 
 def _doubt(recorded: Round, client: Client) -> str:

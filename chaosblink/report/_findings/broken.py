@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
+from itertools import groupby
 
-from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
+from chaosblink.judgement.checkers.facts import names
 from chaosblink.judgement.own_tests import TESTS
-from chaosblink.report.answers import (
-    seconds,
-)
+from chaosblink.report.answers import seconds
 from chaosblink.report.downtime import Judged
 from chaosblink.report.single_points import CHECKER
 from chaosblink.report.verdict_view import (
@@ -19,7 +18,9 @@ from chaosblink.report.verdict_view import (
     ORDER,
     UNKNOWN,
     Row,
+    _facts,
     _follows_promises,
+    _needed_undo,
     amount,
     sentence,
     word_of,
@@ -42,6 +43,8 @@ class Broken:
     """The reason of another promise, if this one broke only as a consequence."""
     lost_data: bool = False
     """Whether it is a broken promise about data. Those are listed first, and never left out."""
+    told: str = ""
+    """The reason in plain words; empty unless it is about rounds."""
 
 
 def reasons(broken: Iterable[Broken]) -> list[tuple[Broken, int]]:
@@ -77,6 +80,7 @@ def _broken(verdicts: Iterable[Row], about_data: Collection[str] = ()) -> list[B
             reproduce=str(verdict.get("reproduce") or ""),
             measured=_measured(verdict),
             lost_data=word_of(verdict) == FAIL and verdict.get("promise") in about_data,
+            told=_told(verdict),
         )
         for verdict in verdicts
         if word_of(verdict) in (FAIL, UNKNOWN, NOT_TIMED)
@@ -91,8 +95,17 @@ def _with_one_cause(broken: list[Broken], promised: list[Judged]) -> list[Broken
     cause = next((one for one in broken if checkers.get(one.promise) == CHECKER and one.verdict == FAIL), None)
     if cause is None:
         return broken
+    aided = {promise.id for row, promise in promised if _needed_undo(row)}
     others = (one for one in broken if one is not cause)
-    return [cause, *(replace(one, follows_from=cause.why) if ONLY_AFTER_UNDO in one.why else one for one in others)]
+    return [cause, *(replace(one, follows_from=cause.why) if one.promise in aided else one for one in others)]
+
+
+def _told(verdict: Row) -> str:
+    """Word the facts of each round. What several rounds have in common is said once."""
+    rounds: dict[str, list[str]] = {}
+    for number, facts in groupby((fact for fact in _facts(verdict) if "round" in fact), key=lambda fact: fact["round"]):
+        rounds.setdefault("; ".join(fact["text"] for fact in facts), []).append(str(number))
+    return "; ".join(f"{'rounds' if each[1:] else 'round'} {names(each)}: {text}" for text, each in rounds.items())
 
 
 def _measured(verdict: Row) -> str:

@@ -14,23 +14,22 @@ from typing import Any
 
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.report._findings import clues, harms
-from chaosblink.report._findings.plain_words import clauses, reworded
 from chaosblink.report.downtime import Downtime, Judged, downtimes
-from chaosblink.report.explanation import PRICE, Spent, explained
+from chaosblink.report.explanation import PRICE, Spent, _divided, explained
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for
 from chaosblink.report.recovery import victims_of
 from chaosblink.report.single_points import CHECKER
-from chaosblink.report.verdict_view import FAIL, PASS, word_of
+from chaosblink.report.verdict_view import FAIL, PASS, _facts, _needed_undo, word_of
 
-_IN_HEADLINE = re.compile(
-    r"unavailable for|^service for|which does not explain it$|^full redundancy took|\): \d+ lost \([^()]*\)$"
+_IN_HEADLINE = (
+    *(What.UNAVAILABLE, What.INTERRUPTED, What.NOT_BACK, What.DOWN_AT_UNDO, What.NO_FAILOVER, What.BACK_AFTER_END),
+    *(What.BACK, What.UNUSED_LIBRARY, What.NO_EXCUSE, What.REDUNDANT_LATE, What.LOST),
 )
-"""Matches the clauses of a reason that add nothing to the headline."""
-_FOLLOWED = "the service followed", "new connections reached it"
+"""The facts that add nothing to the headline."""
 _LIMIT_KEY = re.compile(r"[\w.-]*(?:back|redundant)_within")
 
 
@@ -51,6 +50,7 @@ class Diagnosis:
     evidence: str = ""
     """A path in the run's folder."""
     promises: list[str] = field(default_factory=list)
+    names_two_leaders: bool = False
 
     def lines(self) -> list[tuple[str, str]]:
         """Return the labels and texts below the headline."""
@@ -116,7 +116,8 @@ def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
         )
     if not happened and broken[1].checker not in harms.READS:
         happened = _reason(broken, one)
-    return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=_file(one, LOST_WRITES, WALL_EVENTS))
+    evidence = _file(one, LOST_WRITES, WALL_EVENTS)
+    return Diagnosis(happened=happened, fixes=fixes, next_step=step, evidence=evidence, names_two_leaders=bool(both))
 
 
 def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis:
@@ -126,10 +127,10 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     if downtime.verdict == PASS and not is_single_point:
         explanation, stages, in_time = "", [], ["Writes were back within their limit."]
     happened = [*_reason(broken, one), *_failed_requests(broken, one, stages), *in_time]
-    if ONLY_AFTER_UNDO in broken[0]["why"]:
+    if _needed_undo(broken[0]):
         happened.insert(0, "Service returned only when the test ended the fault.")
-    explanation = explanation.replace(" (unexplained)", "").replace(*_FOLLOWED)
-    happened = [*filter(None, re.split(r"(?<=\.) ", explanation)[:1]), *happened]
+    if explanation and downtime.worst:
+        happened.insert(0, _divided(downtime.worst, stages, mark="") if stages else explanation)
     causes = [f"{each.cause}." for each in stages if each.cause]
     obstacles = one.evidence.obstacles
     end_ms = max((end for _, end in downtime.worst.outage.spans), default=None) if stages and downtime.worst else None
@@ -174,9 +175,9 @@ _TOPICS = (
 
 
 def _reason(broken: Judged, one: RoundFigures) -> list[str]:
-    news = [each for each in clauses(broken[0]["why"], one.recorded.number) if not _IN_HEADLINE.search(each)]
-    news = [re.sub(r"^no full redundancy within \S+ ms: ", "", each) for each in news]
-    return [f"Observed: {reworded('; '.join(news))}."] if news else []
+    facts = [fact for fact in _facts(broken[0]) if fact.get("round") == one.recorded.number]
+    news = [fact["text"] for fact in facts if not is_about(fact, *_IN_HEADLINE)]
+    return [f"Observed: {'; '.join(news[:NAMED])}."] if news else []
 
 
 def _failed_requests(broken: Judged, one: RoundFigures, stages: Sequence[Spent]) -> Iterator[str]:
@@ -190,9 +191,10 @@ def _failed_requests(broken: Judged, one: RoundFigures, stages: Sequence[Spent])
     quotes = {text for _, text in one.evidence.errors}
     for path, _, reason, count in one.errors:
         if reason and (LOGIN if path == LOCUST else path) in paths:
-            said[f'"{reason}"' if reason in quotes else reason] += count
+            said[reason] += count
     for reason, count in said.most_common(1):
-        yield reworded(f"Of {said.total():,} failed requests, {count:,} x {reason}.")
+        errors = Errors(count, reason, reason if reason in quotes else "")
+        yield f"Of {said.total():,} failed requests, {errors.worded(plain=True)}."
 
 
 def _shorter_waits(stages: Sequence[Spent]) -> Iterator[str]:
@@ -226,7 +228,7 @@ def _higher_limit(broken: Judged) -> str:
     """Name the key that holds the limit, unless no limit would help."""
     row, promise = broken
     key = _LIMIT_KEY.match(promise.reason)
-    if not key or ONLY_AFTER_UNDO in row["why"] or not harms.exceeded(row):
+    if not key or _needed_undo(row) or not harms.exceeded(row):
         return ""
     return f"If that time is acceptable, raise `{key[0]}` in your --platform file."
 

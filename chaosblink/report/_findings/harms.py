@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
-from chaosblink.history import OWN_PATH, store_of
+from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import What, is_about
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.report.answers import AFTER, _allowed, seconds
 from chaosblink.report.downtime import Judged, downtimes
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.recovery import victims_of
-from chaosblink.report.verdict_view import PASS, Row, counted
+from chaosblink.report.verdict_view import PASS, Row, _facts, counted
 
 READS = {"reads_in_order": "reads were stale", "transfers": "transactions were not serializable"}
 DATA = {
@@ -42,8 +42,8 @@ def harm(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
     limit, worst = seconds(row.get("bound")), row["measured"].get("max")
     took = f"{seconds(worst)}{AFTER.get(promise.checker, '')} (limit {limit})"
     ended = worst is not None and None not in row["measured"].get("rounds", ())
-    late = re.sub(r"not judged: [^;]*", "", row["why"])
-    libraries = list(dict.fromkeys(re.findall(r"[\w-]+/([\w+-]+) (?:was|did|returned)", late)))
+    late = [fact for fact in _facts(row) if not is_about(fact, What.UNUSED_LIBRARY)]
+    libraries = list(dict.fromkeys(kind_of(client) for fact in late for client in fact.get("clients", ())))
     return (DATA | SERVICE | LEADERS | SERVERS)[promise.checker].format(
         loss=_loss(broken, rounds) if promise.checker in DATA else "",
         victims=names(sorted({name for one in rounds for name in victims_of(one.recorded)})),

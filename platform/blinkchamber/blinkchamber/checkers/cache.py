@@ -5,11 +5,17 @@ from __future__ import annotations
 from itertools import pairwise
 
 from chaosblink.history import CACHE_USE, Event, HistoryError, read_events
+from chaosblink.judgement.checkers.facts import Fact, Wording
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 PAUSE_NS = 2_000_000_000
 """How long a node that uses the cache may go unseen after a login is due: Redis counts idle time in whole seconds."""
+
+
+class _What(Wording):
+    CACHE_UNUSED = "{clients} did not use Redis again until the round ended, {ms} after the fault"
+    CACHE_BACK = "every node used Redis before the fault, and again {ms} after it"
 
 
 @checks(CACHE_USE, TIMELINE, T0, timing=True)
@@ -27,12 +33,11 @@ def cache_in_use(recorded: Round, bound: float) -> Finding:
         return Finding("fail", None, f"{names(idle)} did not use Redis before the fault, so its loss proves nothing")
     if gone := [node for node, times in used.items() if times[-1] < looks[-1].at - pause]:
         waited = milliseconds(looks[-1].at - t0)
-        told = f"{names(gone)} did not use Redis again until the round ended, {waited:g} ms after the fault"
-        return Finding("fail", None, told) if waited > bound else unknown(told)
+        return Finding.of("fail" if waited > bound else "unknown", None, Fact(_What.CACHE_UNUSED, gone, ms=waited))
     ends = [after for times in used.values() for before, after in pairwise(times) if after - before > pause]
     back = milliseconds(max([t0, *ends]) - t0)
-    since = f"again {back:g} ms after it" if back else f"never paused for more than {pause / 1e9:g} s after it"
-    return Finding("pass" if back <= bound else "fail", back, f"every node used Redis before the fault, and {since}")
+    steady = f"every node used Redis before the fault, and never paused for more than {pause / 1e9:g} s after it"
+    return Finding.of("pass" if back <= bound else "fail", back, Fact(_What.CACHE_BACK, ms=back) if back else steady)
 
 
 def _times(looks: list[Event], node: str) -> list[int]:

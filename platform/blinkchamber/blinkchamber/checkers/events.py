@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from chaosblink.history import Operation
 from chaosblink.judgement.checkers.coverage import too_thin
+from chaosblink.judgement.checkers.facts import Fact, What, Wording
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import EVENT_READS, HISTORY, T0, TIMELINE, Round
@@ -53,8 +54,10 @@ def events_delivered(recorded: Round, bound: float) -> Finding:
     wrong = [(side.queue, kind, ids) for side in sides for kind, ids in _wrong(side).items() if ids]
     count = sum(len(ids) for _, _, ids in wrong)
     if count > bound:
-        told = [f"{queue}: {len(ids)} {kind} ({names(ids)})" for queue, kind, ids in wrong]
-        return Finding("fail", count, "; ".join(told))
+        told = [
+            Fact(What.WRONG_ITEMS, server=queue, count=len(ids), ids=ids, detail=kind) for queue, kind, ids in wrong
+        ]
+        return Finding.of("fail", count, *told)
     written = ", ".join(f"{len(side.written)} {side.queue}" for side in sides)
     return Finding("pass", count, f"every event was delivered: {written}")
 
@@ -119,6 +122,10 @@ LATE = "delivery:"
 """Reasons of operations whose event was written and not seen delivered within the deadline."""
 
 
+class _What(Wording):
+    EVENTS_LATE = "{count} events {detail} {ms}: {ids}", "{count} events {detail} {ms}"
+
+
 @checks(HISTORY, TIMELINE, T0, kind=Kind.OUTAGE, has_formula=True)
 def events_arrive(recorded: Round, bound: float | None) -> Finding:
     """Every event of the round arrived within `bound` ms; without a bound, within what the live settings allow.
@@ -133,13 +140,14 @@ def events_arrive(recorded: Round, bound: float | None) -> Finding:
     late = [op for op in operations if op.outcome != "ok" and op.reason.startswith(LATE)]
     if late:
         longest = max(_took(op, recorded.hit_at) for op in late)
-        told = f"{len(late)} events had not arrived after {longest:g} ms: {_named(late)}"
-        return Finding("fail" if longest > allowed else "unknown", longest, told)
+        return Finding.of(
+            "fail" if longest > allowed else "unknown", longest, _late(late, "had not arrived after", longest)
+        )
     arrived = [op for op in operations if op.outcome == "ok"]
     longest = max((_took(op, recorded.hit_at) for op in arrived), default=0.0)
     if longest > allowed:
         slow = [op for op in arrived if _took(op, recorded.hit_at) > allowed]
-        return Finding("fail", longest, f"{len(slow)} events took more than {allowed:g} ms: {_named(slow)}")
+        return Finding.of("fail", longest, _late(slow, "took more than", allowed))
     missing = [op for op in operations if op.outcome != "ok"]
     if missing:
         return unknown(f"{len(missing)} events may not have been triggered: {names([op.reason for op in missing])}")
@@ -160,5 +168,5 @@ def _took(op: Operation, t0: int) -> float:
     return milliseconds(op.end - (max(op.start, t0) if op.end > t0 else op.start))
 
 
-def _named(operations: list[Operation]) -> str:
-    return names([op.id for op in operations])
+def _late(events: list[Operation], how: str, ms: float) -> Fact:
+    return Fact(_What.EVENTS_LATE, count=len(events), ms=ms, ids=[op.id for op in events], detail=how)

@@ -7,11 +7,16 @@ from collections.abc import Mapping
 from itertools import pairwise
 
 from chaosblink.history import METRICS, Event
+from chaosblink.judgement.checkers.facts import Fact, Wording
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import T0, TIMELINE, Round
 
 LONGEST_GAP_MS = 20_000
 """A metric is sampled every 5 s. A few samples may be missing while its server restarts."""
+
+
+class _What(Wording):
+    ALERT_LATE = "{detail} arrived after {ms}{allowed}"
 
 
 @checks(METRICS, TIMELINE, T0)
@@ -33,14 +38,14 @@ def alert(recorded: Round, bound: float, expected: Mapping[str, str]) -> Finding
         return Finding("fail", None, f"the alert {wanted} did not reach the receiver")
     took = milliseconds(firing[0].at - hit_at)
     others = [f"{event.data['alert']} {event.data['status']}" for event in came if event not in alerts]
-    faults = {
+    faults: dict[Fact | str, object] = {
         f"{wanted} arrived {len(firing)} times": len(firing) > 1,
         f"other alerts arrived: {names(others)}": others,
         f"{wanted} was never resolved": alerts[-1].data["status"] != "resolved",
-        f"{wanted} arrived after {took:g} ms (allowed: {bound:g} ms)": took > bound,
+        Fact(_What.ALERT_LATE, ms=took, limit_ms=bound, detail=wanted): took > bound,
     }
     if wrong := [fault for fault, there in faults.items() if there]:
-        return Finding("fail", took, "; ".join(wrong))
+        return Finding.of("fail", took, *wrong)
     return Finding("pass", took, f"{wanted} reached the receiver after {took:g} ms and was resolved")
 
 

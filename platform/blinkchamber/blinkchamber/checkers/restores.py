@@ -6,8 +6,14 @@ from collections import Counter
 from collections.abc import Iterator
 
 from chaosblink.history import FinalRead, store_of
+from chaosblink.judgement.checkers.facts import Fact, What, Wording
 from chaosblink.judgement.checkers.finding import Finding, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
+
+
+class _What(Wording):
+    RESTORED = "{of} writes restored; {count} later ones lost, the oldest {ms} before the fault"
+    RESTORE_TOOK = "{server} {ms}"
 
 
 @checks(HISTORY, TIMELINE, T0, wrong_data="a wrong restore")
@@ -26,7 +32,7 @@ def restored(recorded: Round, bound: float) -> Finding:
         return unknown(f"{names(missing)} was not read after the restore{f': {why}' if why else ''}")
     faults = [fault for each in read.values() for fault in _wrong(recorded, each, backups[each.store.split("-")[0]])]
     if faults:
-        return Finding("fail", None, "; ".join(faults))
+        return Finding.of("fail", None, *faults)
     back = {identity for each in read.values() for identity in each.ids}
     written = [op for op in recorded.probed if op.outcome == "ok" and op.end <= recorded.hit_at]
     proven = [op for op in written if op.id in back]
@@ -36,11 +42,11 @@ def restored(recorded: Round, bound: float) -> Finding:
         return unknown("no store was restored, so nothing is proven")
     lost = [op.end for op in written if op.id not in back and store_of(op.path) in read]
     cost = milliseconds(recorded.hit_at - min(lost, default=recorded.hit_at))
-    told = f"{len(proven)} writes restored; {len(lost)} later ones lost, the oldest {cost:g} ms before the fault"
-    return Finding("pass" if cost <= bound else "fail", cost, told)
+    told = Fact(_What.RESTORED, count=len(lost), of=len(proven), ms=cost)
+    return Finding.of("pass" if cost <= bound else "fail", cost, told)
 
 
-def _wrong(recorded: Round, read: FinalRead, backed_up: int) -> Iterator[str]:
+def _wrong(recorded: Round, read: FinalRead, backed_up: int) -> Iterator[Fact]:
     """Say what a restored store lacks, and what it should not have."""
     mine = [op for op in recorded.probed if store_of(op.path) == read.store]
     held = Counter(read.ids)
@@ -50,7 +56,8 @@ def _wrong(recorded: Round, read: FinalRead, backed_up: int) -> Iterator[str]:
         "not written by any client": sorted(held.keys() - {op.id for op in mine}),
         "stored twice": [op.id for op in mine if held[op.id] > 1],
     }
-    yield from (f"{read.store}: {len(ids)} {kind} ({names(ids)})" for kind, ids in kinds.items() if ids)
+    for kind in filter(kinds.get, kinds):
+        yield Fact(What.WRONG_ITEMS, server=read.store, count=len(kinds[kind]), ids=kinds[kind], detail=kind)
 
 
 @checks(TIMELINE)
@@ -63,5 +70,5 @@ def restored_within(recorded: Round, bound: float) -> Finding:
     if missing := sorted(wanted - set(took)):
         return unknown(f"{names(missing)} was not restored")
     longest = max(took.values())
-    told = ", ".join(f"{store} {ms:g} ms" for store, ms in took.items())
-    return Finding("pass" if longest <= bound else "fail", longest, told)
+    facts = [Fact(_What.RESTORE_TOOK, server=store, ms=ms) for store, ms in took.items()]
+    return Finding("pass" if longest <= bound else "fail", longest, ", ".join(map(str, facts)), facts=facts)

@@ -1,0 +1,111 @@
+"""Applies the checkers to one round, and then the rules that may keep the fault from being blamed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from math import inf
+
+from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making
+from chaosblink.judgement._releases import SLOW_STRETCHES, applies
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers._sent_load import shortfall
+from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.failover import unreplaced_ms
+from chaosblink.judgement.checkers.finding import Finding, Kind, unknown
+from chaosblink.judgement.checkers.outage import configured_ms
+from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.promises import Promise
+from chaosblink.judgement.recorded_run import outline
+
+Allowed = Mapping[str, float]
+"""The longest outage (ms) that each component's live settings may allow. Slowness never excuses slower settings."""
+
+
+@dataclass(frozen=True, slots=True)
+class Checked:
+    """The findings of one round. Its recordings are dropped to save memory."""
+
+    outline: Round
+    findings: dict[str, Finding]
+    blind_spots: dict[str, str]
+    """For each promise that could have been broken unseen, how our clients stood still or sent too little."""
+    harms: dict[str, _harm.Harm | None]
+    """The harm of each promise that was not kept."""
+
+
+def check_round(recorded: Round, promises: Sequence[Promise], allowed: Allowed) -> Checked:
+    findings, blind_spots, too_light = {}, {}, missing_load(recorded)
+    for promise in promises:
+        bounded = replace(promise, bound=_bound(recorded, promise))
+        findings[promise.id] = _finding(recorded, bounded, allowed)
+        if why := not_timed.blind_spot(recorded, bounded, findings[promise.id]):
+            blind_spots[promise.id] = why
+        elif too_light and _rests_on_load(promise, findings[promise.id]):
+            blind_spots[promise.id] = too_light
+    amiss = [each for each in promises if findings[each.id].verdict not in ("pass", "not run")]
+    harms = {each.id: _harm.measure(recorded, each, findings[each.id]) for each in amiss}
+    return Checked(outline(recorded), findings, blind_spots, harms)
+
+
+def missing_load(recorded: Round) -> str:
+    try:
+        return shortfall(recorded)
+    except (AttributeError, KeyError, TypeError, ValueError):  # the checkers report a file in an unexpected format
+        return ""
+
+
+def _rests_on_load(promise: Promise, found: Finding) -> bool:
+    """Return whether a finding is a good time under too little load, or the objection to that load."""
+    objects = [each.what for each in found.facts] == [What.TOO_LITTLE_LOAD]
+    return checker(promise.checker).TIMING if found.verdict == "pass" else objects
+
+
+def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
+    def check(other: Round, bound: float | None = promise.bound) -> Finding:
+        try:
+            return checker(promise.checker).check(other, bound, **promise.arguments)
+        except (AttributeError, KeyError, TypeError, ValueError) as error:
+            # One file in an unexpected format must not stop the judgement of the others.
+            return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
+
+    if early := recorded.settings.get("ended_early"):
+        return unknown(f"ended early: {early}")
+    finding, judge = check(recorded), checker(promise.checker)
+    if unseen := _out_of_sight.reconsidered(recorded, promise, finding):
+        return unseen
+    if refused := own_making.refusal(recorded, finding, check):
+        return refused
+    if finding.verdict == "fail" and judge.TIMING and judge.kind is not Kind.COMPARISON:
+        finding = replace(finding, only_late=not_timed.only_late(recorded, promise, check))
+        if wait := _fixed_wait(recorded, promise, finding, allowed):
+            return finding.plus(wait)
+        if not applies(SLOW_STRETCHES, recorded.settings):
+            from chaosblink._retired import early_rounds
+
+            return early_rounds.reconsidered(recorded, promise, finding, check)
+    if not applies(SLOW_STRETCHES, recorded.settings):
+        return finding
+    finding = not_timed.reconsidered(recorded, promise, finding, check)
+    return _unwell.reconsidered(recorded, judge.kind, finding, check)
+
+
+def _bound(recorded: Round, promise: Promise) -> float | None:
+    return configured_ms(recorded) if promise.bound is None and checker(promise.checker).TIMING else promise.bound
+
+
+def _fixed_wait(recorded: Round, promise: Promise, late: Finding, allowed: Allowed) -> Fact | str:
+    """Return why a time would be late on any machine; empty if a faster machine might have kept the bound."""
+    configured, bound = configured_ms(recorded), promise.bound
+    if (configured or 0) > allowed.get(recorded.component, inf):
+        return Fact(What.SETTINGS_ALLOW, ms=configured)
+    if not bound or late.measured is None or checker(promise.checker).kind is not Kind.OUTAGE:
+        return ""
+    if bound <= (detects := recorded.settings.get("detects_in_ms", 0)):
+        return Fact(What.FIXED_WAIT, ms=detects, detail="failure detector")
+    for wait in recorded.settings.get("waits", ()) if recorded.undone_at else ():  # waits after a leader is lost
+        if bound <= wait["least_ms"] <= late.measured:
+            return Fact(What.FIXED_WAIT, ms=wait["least_ms"], detail="failover")
+    if bound <= unreplaced_ms(recorded) <= late.measured:
+        return "no other server led before the experiment ended the fault"
+    return ""

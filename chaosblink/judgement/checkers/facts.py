@@ -1,0 +1,183 @@
+"""What a checker found, as fields. A fact is worded last: exactly for `why`, and plainly for the report."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from enum import Enum
+from typing import Any, Self
+
+import msgspec
+
+from chaosblink.history import OWN_PATH, Operation
+
+NAMED = 5
+"""How many offenders a sentence names; further ones are only counted."""
+ONLY_AFTER_UNDO = "returned only after we undid the fault"
+NEVER = "did not return, even after we undid the fault"
+WEAKER = "weaker evidence"
+_CONNECTIONS = {"persistent": "open connections", "fresh": "new connections"}
+_CODES = {
+    **dict.fromkeys(("deadline", "timeout"), "timed out"),
+    **dict.fromkeys(("refused", "connect"), "could not connect"),
+    "deadline-before-sending": "timed out waiting for a connection",
+    "too slow": "took too long",
+}
+
+
+class Wording(Enum):
+    """Kinds of facts. Each has a sentence with a `Fact`'s fields in braces, and may have a plainer one for readers."""
+
+    exact: str
+    plain: str
+
+    def __new__(cls, exact: str, plain: str = "") -> Self:
+        """Number the kinds, so that two may share a sentence."""
+        kind = object.__new__(cls)
+        kind._value_, kind.exact, kind.plain = len(cls.__members__), exact, plain or exact
+        return kind
+
+
+class What(Wording):
+    """The engine's kinds. verdicts.json has their names, so only the sentences may change."""
+
+    NOTE = "{detail}"
+    DOES_NOT_APPLY = "{detail}"
+    WEAKER_EVIDENCE = WEAKER + "{detail}"
+    # Service
+    BACK = "{clients} was back after {was_ms}{again}{allowed}{errors}"
+    BACK_AFTER_END = "{clients} was back {was_ms} after the fault ended{again}{allowed}{errors}"
+    UNAVAILABLE = "{clients} was unavailable for {ms}{allowed}{errors}"
+    INTERRUPTED = "{clients} was unavailable for {ms} at a time{allowed}"
+    INTERRUPTIONS = "service was interrupted {detail}, for {ms} in all{allowed}"
+    NOT_BACK = "{detail} (unavailable for at least {ms}){errors}"
+    DOWN_AT_UNDO = "service for {clients} {returned}: unavailable for {ms}{allowed}{errors}"
+    NO_FAILOVER = "service for {clients} {returned}, which had lasted {ms}"
+    UNUSED_LIBRARY = "not judged: {clients} was unavailable for {ms}"
+    LOGINS_FAILED = "{count} of {of} {detail} failed, not counting those in flight{errors}"
+    OPERATIONS_FAILED = "operations failed: {detail}{errors}"
+    DOWN_BEFORE = "{clients} was unavailable for {ms} before the fault{errors}"
+    FAILING = "{count} of the last {of} operations of {clients} were bad{errors}"
+    FAILED_TO_THE_END = "{clients} failed to the end{errors}"
+    STAYED_SLOW = (
+        "{clients} stayed slow: its {detail} rose from {fact.was_ms:g} to {ms}{allowed}",
+        "{clients} stayed slow: its {detail} rose from {was_ms} to {ms}{allowed}",
+    )
+    SHARE_OF_CRASH = (
+        "{detail}",
+        "counted from the first failed write, the median outage took {ms}{allowed}, and that of a crash {was_ms}",
+    )
+    # Data and leaders
+    LOST = "{server} lacks {count} of {of} acknowledged writes"
+    WRONG_ITEMS = "{server}: {count} {detail} ({ids})", "{server}: {count} {detail}"
+    TWO_LEADERS = "{server} acknowledged {count} writes up to {ms} after {other}'s first"
+    NO_MAJORITY = "acknowledged without a majority, within {ms}: {ids}", "{count} writes succeeded without a majority"
+    KEPT_WRITING = "{server} acknowledged writes until {ms} after {detail}"
+    KEPT_CLAIMING = "the old leader claimed to lead until {ms} after {detail}"
+    NOT_REDUNDANT = "no full redundancy within {limit_ms}{because}", "a server was still missing{because}"
+    REDUNDANT_LATE = "full redundancy took {ms}{detail}{allowed}"
+    # Causes
+    SETTINGS_ALLOW = "its live settings alone allow {ms}"
+    FIXED_WAIT = "its {detail} alone waits {ms}", "with the servers' timeouts, any failover takes at least {ms}"
+    NO_EXCUSE = "{detail}, which does not explain it"
+    TOO_LITTLE_LOAD = "{detail}"
+
+
+class Errors(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How many operations failed alike. `reason` is our client's code, and `said` is the server's answer."""
+
+    count: int
+    reason: str
+    said: str = ""
+    request: str = ""
+
+    def worded(self, plain: bool) -> str:
+        """Return `4 x password:deadline`, or plainly `4 timed out at the password step`."""
+        step, _, code = self.reason.rpartition(":")
+        cause = f'"{self.said}"' if self.said else self.reason
+        aside = self.reason if self.said and self.reason not in self.said else self.request
+        more = f" ({aside})" if aside else ""
+        if not plain:
+            return f"{self.count} x {cause}{more}"
+        known = f"got HTTP {code}" if step and len(code) == 3 and code.isdigit() else _CODES.get(code)
+        where = "" if step in ("", "status") else f" at the {step} step"
+        return f"{self.count:,} {known + where if known and not self.said else f'failed with {cause}'}{more}"
+
+
+def errors_of(operations: Iterable[Operation], most: int = 3) -> list[Errors]:
+    """Return the commonest errors of the bad operations."""
+    bad = (op for op in operations if op.outcome != "ok" and op.reason)
+    alike = Counter(
+        (op.reason, op.said, "" if op.said or op.reason.startswith(op.request) else op.request) for op in bad
+    )
+    return [Errors(count, *error) for error, count in alike.most_common(most)]
+
+
+class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One thing that a checker found. `was_ms` is the earlier time that `ms` follows or is compared with."""
+
+    what: Wording
+    clients: Sequence[str] = ()
+    server: str = ""
+    other: str = ""
+    count: int | None = None
+    of: int | None = None
+    ms: float | None = None
+    was_ms: float | None = None
+    limit_ms: float | None = None
+    needed_undo: bool = False
+    errors: Sequence[Errors] = ()
+    ids: Sequence[str] = ()
+    detail: str = ""
+    wave: int | None = None
+
+    def __str__(self) -> str:
+        return self._worded(plain=False)
+
+    def stored(self) -> dict[str, Any]:
+        """Return its entry in verdicts.json, with the plain sentence as `text`."""
+        fields = msgspec.to_builtins(msgspec.structs.replace(self, ids=self.ids[:NAMED]))
+        return {**fields, "what": self.what.name.lower(), "text": self._worded(plain=True)}
+
+    def _worded(self, plain: bool) -> str:
+        words = msgspec.structs.asdict(self) | {"fact": self}
+        words |= {
+            key: seconds(words[key]) if plain else f"{words[key] or 0:g} ms" for key in ("ms", "was_ms", "limit_ms")
+        }
+        words |= {
+            "clients": names([*map(_plain_client, self.clients)] if plain else self.clients),
+            "ids": names(self.ids),
+            "errors": f": {', '.join(each.worded(plain) for each in self.errors)}" if self.errors else "",
+            "allowed": "" if self.limit_ms is None else f" (allowed: {words['limit_ms']})",
+            "again": "" if self.ms == self.was_ms else f" but failed again: unavailable for {words['ms']} in total",
+            "returned": ONLY_AFTER_UNDO if self.needed_undo else NEVER,
+            "because": self.detail and f": {self.detail}",
+        }
+        sentence = (self.what.plain if plain else self.what.exact).format_map(words)
+        return sentence if self.wave is None else f"wave {self.wave}: {sentence}"
+
+
+def is_about(stored: Mapping[str, Any], *kinds: Wording) -> bool:
+    """Return whether a fact of verdicts.json has one of these kinds."""
+    return any(stored["what"] == kind.name.lower() for kind in kinds)
+
+
+def names(offenders: Sequence[str]) -> str:
+    """Return `a, b, c, d, e and 7 more`."""
+    shown = ", ".join(offenders[:NAMED])
+    return f"{shown} and {len(offenders) - NAMED} more" if len(offenders) > NAMED else shown
+
+
+def seconds(ms: Any) -> str:
+    """Write a time as `4.3 s` or `24 ms`, rounded up so that it never looks equal to a bound it exceeds."""
+    if not isinstance(ms, int | float) or not math.isfinite(ms):
+        return "no limit"
+    return f"{math.ceil(ms)} ms" if 0 < ms < 100 else f"{math.ceil(ms / 100 - 1e-6) / 10:g} s"
+
+
+def _plain_client(path: str) -> str:
+    store, _, kind = path.partition("/")
+    if store.startswith(OWN_PATH):
+        return store.removeprefix(OWN_PATH)
+    return f"{store} ({_CONNECTIONS[kind]})" if kind in _CONNECTIONS else path
