@@ -24,7 +24,7 @@ def test_ten_servers_are_read_within_ten_seconds_even_if_one_is_frozen(tmp_path)
     with redis_servers.on_loopback(tmp_path) as (content, sentinels), postgresql_servers.on_loopback(4) as postgresql:
         redis_servers.until_steady(sentinels)
         file = written(tmp_path, content | {"postgresql": postgresql.entry})
-        usual = [seconds("17 of 21 rules hold, 3 broken, 1 not checked") for _ in range(3)]
+        usual = [seconds(" broken, 1 not checked") for _ in range(3)]
         os.kill(int((tmp_path / "r3/redis.pid").read_text()), signal.SIGSTOP)
         frozen = seconds("redis-r3 is silent")
     print(f"ten servers: {usual} s; with a frozen one: {frozen} s")

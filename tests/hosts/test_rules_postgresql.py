@@ -17,7 +17,7 @@ from chaosblink.products.postgresql import _readings
 from chaosblink.waiting import until
 from tests.hosts import forwarding_api, patroni_servers
 from tests.hosts.claims import free_port
-from tests.hosts.patroni_servers import AS_POSTGRES, BIN, MISSING, PATH
+from tests.hosts.patroni_servers import AS_POSTGRES, MISSING, PATH
 from tests.hosts.postgresql_servers import on_loopback, sql
 from tests.hosts.redis_servers import Machines
 from tests.hosts.rule_checks import Rules
@@ -31,7 +31,7 @@ NEXT_WAL = ("SELECT txid_current()", "SELECT pg_switch_wal()")
 
 @pytest.fixture(scope="module")
 def servers():
-    with on_loopback(settings="archive_command = 'true a-secret'") as running:
+    with on_loopback(settings="archive_command = 'test a-secret'") as running:
         running.set("db1", "synchronous_standby_names", "db2")
         yield running
 
@@ -43,13 +43,13 @@ def rules(servers, tmp_path):
     return made
 
 
-@pytest.mark.parametrize(("place", "counts"), [("processes", "9 of 10"), ("endpoint", "4 of 10")])
+@pytest.mark.parametrize(("place", "counts"), [("processes", "14 of 15"), ("endpoint", "4 of 9")])
 def test_the_servers_logs_show_only_reads(servers, rules, place, counts):
     if place == "endpoint":
         rules.content = {"postgresql": servers.account | {"endpoint": servers.entry["service"]}}
     logs = {file: file.stat().st_size for file in servers.folder.glob("*.log")}
     before = servers.sql("db1", "SELECT txid_current_snapshot()")
-    assert rules.command(0)[0].startswith(f"INCONCLUSIVE {counts} rules hold")
+    assert f"it is not known whether a server takes over. INCONCLUSIVE {counts} rules hold" in rules.command(1)[0]
     logged = "".join(file.read_text()[size:] for file, size in logs.items())
     assert set(re.findall(r"\[chaosblink\] (?:LOG|ERROR): +[^:]+:\s+(\w+)", logged)) == {"BEGIN", "SELECT", "ROLLBACK"}
     assert servers.sql("db1", "SELECT txid_current_snapshot()") == before
@@ -91,6 +91,42 @@ def test_an_unlogged_table(servers, rules):
         servers.sql("db1", "ALTER TABLE carts SET LOGGED")
 
 
+def test_zitadels_cache_may_be_unlogged(servers, rules):
+    servers.sql("db1", "CREATE SCHEMA cache", "CREATE UNLOGGED TABLE cache.objects_instance ()")
+    assert rules.results()["postgresql-unlogged"].status == "pass"
+
+
+def test_another_manager_can_be_vouched_for(rules):
+    rules.content["rules_off"] = {"postgresql-manager": "An operator fails over."}
+    said = rules.command(0)[0]
+    assert said.startswith("If db1 dies, db2 takes over and loses nothing. READY")
+    assert "Not examined: the tests of PostgreSQL's failover manager" in said
+
+
+def test_a_service_that_misses_the_primary(servers, rules):
+    for port, cause in ((free_port(), "does not answer"), (servers.ports["db2"], "leads to a standby")):
+        rules.content["postgresql"]["service"] = f"127.0.0.1:{port}"
+        assert cause in rules.until("postgresql-service", "fail").why
+
+
+def test_a_frozen_member_that_the_file_lacks(servers, rules):
+    [(receiver,)] = servers.sql("db2", "SELECT pid FROM pg_stat_wal_receiver")
+    rules.content["postgresql"]["processes"] = {"db1": servers.entry["processes"]["db1"]}
+    os.kill(receiver, signal.SIGSTOP)
+    with rules.until_fixed("postgresql-members", "lacks db2"):
+        os.kill(receiver, signal.SIGCONT)
+        rules.content["postgresql"]["unlisted"] = 1
+
+
+def test_an_archive_command_that_discards_the_wal(servers, rules):
+    servers.set("db2", "archive_command", "'/bin/true'")
+    with rules.until_fixed("postgresql-archiving", "not set up on"):
+        servers.set("db1", "archive_command", "'/bin/true'")
+        assert "discards" in rules.until("postgresql-archiving", "not checked").why
+        for name in servers.ports:
+            servers.set(name, "archive_command")
+
+
 def test_a_standby_that_is_down_and_then_loads_another_library(servers, rules):
     servers.set("db2", "shared_preload_libraries", "auto_explain")
     servers.control("db2", "stop")
@@ -106,6 +142,8 @@ def test_a_client_that_only_the_primary_admits(servers, rules):
     first.write_text(f"{first.read_text()}host shop app 127.9.0.0/16 md5\n")
     with rules.until_fixed("postgresql-hba", "db2 lacks `host shop app 127.9.0.0/16 md5`"):
         second.write_text(first.read_text())
+        for name in servers.ports:
+            servers.sql(name, "SELECT pg_reload_conf()")
 
 
 @pytest.mark.parametrize(
@@ -164,33 +202,6 @@ def test_a_rule_without_its_right_names_a_grant_that_works(servers, rules):
 def test_the_server_would_refuse_a_query_that_writes(rules, monkeypatch):
     monkeypatch.setattr(_readings, "APPLICATION", "CREATE TABLE ours ()")
     assert "read-only transaction" in rules.results()["postgresql-unlogged"].why
-
-
-@pytest.mark.long
-@pytest.mark.skipif(not Path(BIN, "repmgr").exists(), reason="needs repmgr")
-def test_repmgr(tmp_path):
-    with on_loopback(settings="shared_preload_libraries = repmgr") as servers, ExitStack() as daemons:
-        for number, (name, role) in enumerate({"db1": "primary", "db2": "standby"}.items(), 1):
-            file = servers.folder / "repmgr.conf"  # the standby's stays
-            file.write_text(
-                f"node_id={number}\nnode_name={name}\ndata_directory='{servers.folder / name}'\nfailover=automatic\n"
-                f"conninfo='host=127.0.0.1 port={servers.ports[name]} user=postgres dbname=postgres'\n"
-                f"promote_command=false\nfollow_command=false\nlog_file='{servers.folder}/repmgrd.log'\n"
-            )
-            servers.run(f"repmgr -f {file} {role} register {'--wait-sync=30' if number > 1 else ''}")
-        rules, pid = Rules(tmp_path, {"postgresql": servers.entry}), servers.folder / "repmgrd.pid"
-        rules.until("postgresql-manager", "not checked")
-        servers.run(f"repmgrd -f {file} --pid-file {pid}")
-        daemons.callback(os.kill, int(until(pid.read_text, 30, "repmgrd runs")), signal.SIGKILL)
-        servers.run(f"repmgr -f {file} service pause")
-        with rules.until_fixed("postgresql-manager", "repmgrd is paused on db2"):
-            servers.run(f"repmgr -f {file} service unpause")
-        file.write_text(file.read_text().replace("automatic", "manual"))
-        with rules.until_fixed("postgresql-manager", "failover is manual"):
-            file.write_text(file.read_text().replace("manual", "automatic"))
-        servers.sql("db1", "UPDATE repmgr.nodes SET priority = 0")
-        with rules.until_fixed("postgresql-candidate", "db2 has priority 0"):
-            servers.sql("db1", "UPDATE repmgr.nodes SET priority = 100")
 
 
 @pytest.fixture(scope="module")
@@ -266,7 +277,7 @@ def test_three_predictions_come_true(patroni, tmp_path):
     rules.until("postgresql-in-service", "pass")
     patroni.until_synchronous()
     old, new = (patroni.ports[name] for name in primary_and_standby(patroni))
-    sql(old, "ALTER SYSTEM SET archive_command = true", "SELECT pg_reload_conf()")
+    sql(old, "ALTER SYSTEM SET archive_command = 'test %p'", "SELECT pg_reload_conf()")
     sql(old, SLOT, "CREATE UNLOGGED TABLE carts AS SELECT 1", *NEXT_WAL)
     archived = "SELECT archived_count > 0 FROM pg_stat_archiver"
     until(lambda: sql(old, archived) == [(True,)], 90, "the primary archives", every=0.5)

@@ -22,7 +22,9 @@ HAS_COMPOSE = any(map(shutil.which, ("docker-compose", "podman-compose")))
 
 def with_output(*outputs):
     """Return the page with each run's output from its verdict on."""
-    ends = (re.search(r"(?ms)^(NOT )?[A-Z]{4,}   .*", each)[0].replace(f"{ROOT}/", "") for each in outputs)
+    ends = (
+        re.search(r"(?ms)^(If \S+ dies|(NOT )?[A-Z]{4,}   ).*", each)[0].replace(f"{ROOT}/", "") for each in outputs
+    )
     return OUTPUT.sub(
         lambda _: "\n".join(["```", *map(str.rstrip, next(ends).splitlines()), "```", "<!-- /output -->"]), PAGE
     )
@@ -32,7 +34,7 @@ def assert_brief(red):
     lines = red.strip("`\n").splitlines()
     assert len(lines) <= 25
     assert " acknowledged writes were lost" in red
-    assert "  Fix: Run `patronictl edit-config --set synchronous_mode=true`." in lines[:12]
+    assert any(line.startswith("  Fix: Turn on Patroni's synchronous_mode") for line in lines[:12])
 
 
 def test_the_red_run_fits_on_a_screen_and_begins_with_its_remedy():

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 import psycopg
 from psycopg.rows import dict_row
 
-from chaosblink.components.rules import NotChecked
+from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import ENDPOINT, Instance, one_line
 from chaosblink.products.postgresql import libpq, waits
 from chaosblink.products.postgresql.description import PATRONI
-from chaosblink.products.postgresql.server import Postgresql
+from chaosblink.products.postgresql.server import ROLE, Postgresql
 
 Row = dict[str, Any]
 REPMGR = "repmgrd"
@@ -25,9 +24,14 @@ BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY; SET LOCAL statement_ti
 """The server itself then refuses any write, and no setting stays in a pooler's session."""
 STUCK_S = 30
 """Seconds for which a WAL file may wait without progress. A command that hangs or is not found counts no failure."""
+RELOAD = "`SELECT pg_reload_conf();`"
+HBA, HBA_IS_NEWER = "pg_hba_file_rules()", "pg_stat_file(text, boolean)"
+_OF_FAILOVER = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
+"""A managed service is not asked these, because it may refuse them."""
 QUERIES = {
     "pg_settings": "SELECT name, current_setting(name) AS value FROM pg_settings",
-    "pg_stat_activity": "SELECT DISTINCT application_name, datname FROM pg_stat_activity WHERE datname IS NOT NULL",
+    "pg_stat_activity": """SELECT application_name, datname, count(*) AS sessions FROM pg_stat_activity
+        WHERE datname IS NOT NULL GROUP BY 1, 2""",
     "pg_replication_slots": """SELECT * FROM pg_replication_slots
         WHERE slot_type = 'logical' AND NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY slot_name""",
     "pg_stat_archiver": """SELECT last_failed_wal FROM pg_stat_archiver
@@ -36,8 +40,16 @@ QUERIES = {
     "pg_ls_archive_statusdir()": f"""SELECT name FROM pg_ls_archive_statusdir(), pg_stat_archiver
         WHERE name ~ 'ready$' AND greatest(modification, last_archived_time) < now() - interval '{STUCK_S} s'
         LIMIT 1""",
-    "pg_hba_file_rules()": """SELECT type, database, user_name, address, netmask, auth_method
-        FROM pg_hba_file_rules() WHERE type <> 'local' AND database <> '{replication}'""",
+    HBA: """SELECT type, database, user_name, address, netmask, auth_method, line_number, error IS NOT NULL AS error
+        FROM pg_hba_file_rules() WHERE type IS DISTINCT FROM 'local'""",
+    HBA_IS_NEWER: """SELECT FROM pg_settings WHERE CASE WHEN name = 'hba_file'
+        THEN (pg_stat_file(setting, true)).modification > pg_conf_load_time() END""",
+    "pg_stat_replication": """SELECT application_name, usename, host(client_addr) AS address, state, sync_state,
+            CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - flush_lsn END AS lag,
+            replay_lsn IS NOT NULL AND pid IN (SELECT pid FROM pg_stat_activity WHERE datid IS NULL) AS is_standby
+        FROM pg_stat_replication ORDER BY 1""",
+    "pg_stat_wal_receiver": "SELECT sender_host FROM pg_stat_wal_receiver",
+    "pg_current_wal_flush_lsn()": "SELECT pg_current_wal_flush_lsn() - '0/0' AS at WHERE NOT pg_is_in_recovery()",
 }
 """By the view or function for which the account needs a right."""
 ALLOWED = "SELECT name FROM unnest(%s::text[]) name WHERE has_function_privilege(to_regprocedure(name), 'execute')"
@@ -46,19 +58,22 @@ READ_FILE = "pg_read_file(text, bigint, bigint, boolean)"
 APPLICATION = """
 SELECT current_setting('synchronous_commit') AS synchronous_commit,
     current_setting('synchronous_standby_names') AS synchronous_standby_names,
-    ARRAY(SELECT oid::regclass::text FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1) AS unlogged
+    quote_ident(current_user) AS role, quote_ident(current_database()) AS database,
+    (SELECT source FROM pg_settings WHERE name = 'synchronous_commit') AS source,
+    ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
+        WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1) AS unlogged
 """
-REPMGR_NODE = """
-SELECT repmgr.repmgrd_is_paused() AS paused,
-    (SELECT priority FROM repmgr.nodes WHERE node_id = repmgr.get_local_node_id()) AS priority
-"""
+_OWN = "SELECT quote_ident(current_user) AS name, pg_postmaster_start_time() AS started, now()"
+_FOR_THE_PRIMARY = b"/*NO LOAD BALANCE*/ "
+"""PgPool then sends a query where it sends writes."""
 
 
 @dataclass(frozen=True, repr=False)
 class State:
     """One server's answers to the `QUERIES` that the account may ask. Its settings may hold secrets."""
 
-    user: str
+    own: Row
+    """The account's `name`, when the server `started`, and its time `now`."""
     answers: dict[str, list[Row]]
     patroni_file: str
     """Patroni's copy of its dynamic configuration, if the account may read files."""
@@ -67,10 +82,16 @@ class State:
         """Return the rows of a query; NotChecked with the grant if it was not allowed."""
         if source not in self.answers:
             right = "EXECUTE ON FUNCTION" if source.endswith(")") else "SELECT ON"
-            raise NotChecked(f"the account may not read {source}", f"GRANT {right} {source} TO {self.user}")
+            raise NotChecked(f"the account may not read {source}", f"GRANT {right} {source} TO {self.own['name']}")
         return self.answers[source]
 
-    @property
+    def setting(self, name: str) -> str:
+        """Return a setting that not every account sees; NotChecked with the grant if this one does not."""
+        if name not in self.settings:
+            raise NotChecked(f"the account may not read {name}", f"GRANT pg_read_all_settings TO {self.own['name']}")
+        return self.settings[name]
+
+    @cached_property
     def settings(self) -> dict[str, str]:
         return {row["name"]: row["value"] for row in self.rows("pg_settings")}
 
@@ -109,11 +130,12 @@ def state(servers: Postgresql, server: Instance) -> State:
     with _reading(servers, server, account) as link:
         functions = [READ_FILE, *(source for source in QUERIES if source.endswith(")"))]
         denied = set(functions) - {row["name"] for row in _rows(link, ALLOWED, functions)}
+        denied |= set(_OF_FAILOVER if servers.service.has(ENDPOINT) else ())
         for source in (each for each in QUERIES if each not in denied):
             with suppress(NotChecked):
                 answers[source] = _rows(link, QUERIES[source])
-        [user] = _rows(link, "SELECT quote_ident(current_user) AS name")
-        return State(user["name"], answers, "" if READ_FILE in denied else waits._file(link, "patroni.dynamic.json"))
+        [own] = _rows(link, _OWN)
+        return State(own, answers, "" if READ_FILE in denied else waits._file(link, "patroni.dynamic.json"))
 
 
 def application(servers: Postgresql, server: Instance) -> Row:
@@ -122,38 +144,19 @@ def application(servers: Postgresql, server: Instance) -> Row:
         return _rows(link, APPLICATION)[0]
 
 
-def patroni_cluster(servers: Postgresql, server: Instance) -> Row:
-    """Return Patroni's view of all members."""
-    return _of_patroni(servers, server, "/cluster")
+def behind_service(servers: Postgresql, _leader: Instance) -> list[Row]:
+    """Return the server that each of two connections reaches, or the `error`. A proxy may take its servers in turn."""
+    place, reached = (servers.service.address, servers.service.port), []
+    options = libpq.parameters(*place, *servers._account()) | libpq.for_service(servers.service, *place)
+    try:
+        for _ in range(2):
+            with closing(libpq.connect(**options)) as link:
+                reached += link.cursor(row_factory=dict_row).execute(_FOR_THE_PRIMARY + ROLE.query).fetchall()
+    except psycopg.Error as error:
+        return [{"error": one_line(error)}]
+    return reached
 
 
-def patroni_config(servers: Postgresql, server: Instance) -> Row:
-    """Return Patroni's dynamic configuration."""
-    return _of_patroni(servers, server, "/config")
-
-
-def _of_patroni(servers: Postgresql, server: Instance, path: str) -> Row:
-    if servers.service.has(ENDPOINT):
-        raise NotChecked("Patroni's API is not behind the endpoint", ADMINISTRATOR)
-    with suppress(ValueError, TypeError):
-        return dict(json.loads(waits._from_patroni(servers._target, server, path)))
-    raise NotChecked("Patroni's API does not answer", f"allow plain HTTP to port {waits.PATRONI_PORT} of each server")
-
-
-@dataclass(frozen=True)
-class Repmgr:
-    """Reads a server's `paused`, `priority` and `manual` in repmgr's database."""
-
-    database: str
-
-    def __call__(self, servers: Postgresql, server: Instance) -> Row:
-        user, _, password = _strongest(servers)
-        try:
-            with _reading(servers, server, (user, self.database, password)) as link:
-                [node] = _rows(link, REPMGR_NODE)
-                written = waits._repmgr_conf(servers._target, server, link, bool(_rows(link, ALLOWED, [READ_FILE])))
-        except psycopg.OperationalError as error:
-            if re.search("permission denied|pg_hba.conf", str(error)):
-                raise NotChecked("the account may not connect to repmgr's database", ADMINISTRATOR) from None
-            raise
-        return node | {"manual": not any(waits.of_repmgr(written)) if written else None}
+def answering(servers: Servers) -> list[Instance]:
+    """Return the servers that have said their role, the primary first."""
+    return sorted((one for one, said in servers.answers.items() if said.role), key=lambda x: x not in servers.leaders)

@@ -164,13 +164,13 @@ def _transactions(link: Link) -> Iterator[Concern]:
     ):
         if (value := _names(link, f"SHOW {name}")) != needed:
             yield Obstacle(
-                f"{name} is {value}, so {effect}; use an account with ALTER ROLE ... SET {name} = '{needed}'"
+                f"{name} is {value}, so {effect}; use a separate account with ALTER ROLE ... SET {name} = '{needed}'"
             )
 
 
 def _timeouts(link: Link) -> Iterator[Concern]:
     for name, value in link.execute(TIMEOUTS, [SHORTEST_TIMEOUT_MS]):
-        remedy = f"use an account with ALTER ROLE ... SET {name} = '2s' or more"
+        remedy = f"use a separate account with ALTER ROLE ... SET {name} = '2s' or more"
         yield Obstacle(f"{name} is {value}, so writes could fail without a fault; {remedy}")
 
 
@@ -184,7 +184,8 @@ def _free_sessions(link: Link, budget: int) -> Iterator[Concern]:
     [(name, limit, free)] = link.execute(FREE_SESSIONS)
     summary = f"{name} is {limit}, which leaves {max(free, 0)} connections"
     if free < SESSIONS:
-        yield Obstacle(f"{summary}; the clients need {SESSIONS} and would lock your applications out, so raise it")
+        fix = "raise it, which needs a restart, of the standbys first" if name == "max_connections" else "raise it"
+        yield Obstacle(f"{summary}; the clients need {SESSIONS} and would lock your applications out, so {fix}")
     elif free < budget:
         yield Concern(f"{summary}; our clients may hold {budget} during an outage, so lower connection_budget")
 
@@ -246,6 +247,5 @@ def _refused_session(opened: int, error: Exception) -> str:
     if "statement pooling" in said:
         return f"the service answers: {said}; the stock clients need a pool_mode of transaction or session"
     need = f"the clients need {THROUGH_SERVICE} and would lock your applications out"
-    return (
-        f"the service takes only {opened} more connections ({said}); {need}, so raise the pooler's limit or pool size"
-    )
+    fix = "raise the pooler's limit or pool size within max_connections (PgBouncer needs a reload, PgPool a restart)"
+    return f"the service takes only {opened} more connections ({said}); {need}, so {fix}"

@@ -36,6 +36,14 @@ TABLES = "chaosblink_scratch_"
 ADMINISTRATOR = ("admin_username", "admin_password", "admin_dbname")
 """An optional account that may read the state of replication, such as a member of `pg_monitor`."""
 CLIENT_CERTIFICATE = ("sslcert", "sslkey")
+_FOR_APIS = (
+    *("patroni_username", "patroni_password", "patroni_ca.crt", "patroni_cert", "patroni_key"),
+    *("etcd_ca.crt", "etcd_cert", "etcd_key"),
+)
+_PORT = r"(?:[1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])"
+_HOST = r"(?:[\w.-]+|\[[\da-fA-F:]+\])"
+_URL = rf"(?:https?://{_HOST}(?::{_PORT})?(?:/|/patroni)?|{_HOST}:{_PORT})"
+_URLS = rf"{_URL}(?:, ?{_URL})*"
 SSLMODES = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 _SECONDS = Setting("whole seconds, as in 5", r"\d{1,5}")
 TIMEOUTS = {
@@ -83,6 +91,9 @@ class PostgresqlEntry(Entry):
         "dbname": Setting("a name", from_account=True),
         "schema": Setting("a name of letters, digits and _ $ . -", _SCHEMA),
         "standbys": Setting("streaming or synchronous", "streaming|synchronous"),
+        "patroni_api": Setting("a port, or URLs without a login, as in https://db1:8008", rf"{_PORT}|{_URLS}"),
+        "etcd": Setting("URLs without a login, as in https://etcd1:2379", _URLS),
+        "repmgr_conf": Setting("a path, as in /etc/repmgr.conf", r"/[^\x00-\x1f]+"),
         _BUDGET: _BUDGET_SETTING,
         TLS: TLS_SETTING,
         **LIBPQ_SETTINGS,
@@ -90,7 +101,7 @@ class PostgresqlEntry(Entry):
     _usual_budget, _counts_connections = 50, True
     needs_account = True
     account = ("username", "password", "dbname")
-    optional_account = (CA, *ADMINISTRATOR, *CLIENT_CERTIFICATE)
+    optional_account = (CA, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
     schemes: ClassVar = {"postgresql": 5432, "postgres": 5432}
     endpoint_may_be_a_list = True
 
@@ -238,15 +249,6 @@ PATRONI_SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE application_name
 """Patroni keeps a session on its server, and every account sees the names of sessions."""
 
 
-def _to_synchronous(setting: str, manager: str = "") -> str:
-    """Return the remedy for the setting that lets a commit end before a standby has it."""
-    if setting != STANDBYS:
-        return f"set `{setting} = on`"
-    if manager == PATRONI:
-        return "run `patronictl edit-config --set synchronous_mode=true`"
-    return "turn on synchronous replication in your chart or operator, or set it to `ANY 1 (*)`"
-
-
 class PostgresqlAdvice(Advice):
     """Also explains lost writes."""
 
@@ -255,14 +257,15 @@ class PostgresqlAdvice(Advice):
         if "server_login_retry" in failure.why:
             yield (
                 "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s. "
-                "Set `server_login_retry = 1` in pgbouncer.ini."
+                "Set `server_login_retry = 1` in pgbouncer.ini, and send PgBouncer a SIGHUP, which keeps its clients."
             )
         if not failure.lost_writes or failure.restarted or settings.get("replication") != "asynchronous":
             return
         name = STANDBYS if settings.get(STANDBYS) == "empty" else "synchronous_commit"
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
-        fix = _to_synchronous(name, settings.get(MANAGED_BY, ""))
-        yield f"{cause} {fix[0].upper()}{fix[1:]}."
+        is_patronis = name == STANDBYS and settings.get(MANAGED_BY) == PATRONI
+        what = "Patroni's synchronous_mode" if is_patronis else "synchronous commits"
+        yield f"{cause} Turn on {what}; `chaosblink conformance` prints the command if your standbys make that safe."
 
 
 ADVICE = PostgresqlAdvice(
@@ -270,7 +273,7 @@ ADVICE = PostgresqlAdvice(
         "password authentication failed|SASL authentication failed|role .* does not exist": WRONG_ACCOUNT,
         "database .* does not exist|no such database": "set dbname",
         "is delayed on purpose": "a round cannot wait for it, so leave it out of the entry and count it in `unlisted`",
-        "no pg_hba.conf entry": "admit {clients} in pg_hba.conf",
+        "no pg_hba.conf entry": "admit {clients} in pg_hba.conf, and reload PostgreSQL",
         "serializable mode in a hot standby": "use an account whose default_transaction_isolation is 'read committed'",
         "server does not support SSL": "the server speaks no TLS, so leave out ca.crt, tls and sslmode",
         "does not match host name": "name the host that is in the certificate, or set sslmode to verify-ca",

@@ -2,39 +2,41 @@
 
 from __future__ import annotations
 
-import json
 import re
-from ipaddress import ip_address
+from contextlib import suppress
 
 from chaosblink.components.rules import (
     LOSS,
     SILENT,
     SUCCESSOR,
-    TAKEOVER,
     Finding,
     Found,
     NotApplicable,
     NotChecked,
     Present,
     Servers,
+    Unexamined,
     differences,
     rule,
 )
-from chaosblink.instances import Instance
-from chaosblink.products.postgresql._readings import (
-    ADMINISTRATOR,
-    STUCK_S,
-    Repmgr,
-    Row,
-    application,
-    patroni_cluster,
-    patroni_config,
-    state,
-)
-from chaosblink.products.postgresql.description import PATRONI, STANDBYS, _to_synchronous
+from chaosblink.products.postgresql._failover import rules as _failover
+from chaosblink.products.postgresql._failover.manager import Manager, is_caught_up, network_of
+from chaosblink.products.postgresql._failover.standby_names import StandbyNames
+from chaosblink.products.postgresql._readings import HBA, HBA_IS_NEWER, RELOAD, STUCK_S, Row, application, state
+from chaosblink.products.postgresql.description import STANDBYS
 from chaosblink.products.postgresql.server import _why_asynchronous
 
-_KILL = "postgresql-primary-kill"
+manager, _quorum, _members = _failover.manager, _failover.quorum, _failover.members
+candidate, _promotion = _failover.candidate, _failover.promotion
+spare_standby, _writable, _followers = _failover.spare_standby, _failover.writable, _failover.followers
+_service, _rejoin = _failover.service, _failover.rejoin
+
+_KILL = _failover.KILL
+_IN_TURN = "one standby at a time, and the primary after a switchover"
+_DISPOSABLE = re.compile(r"cache\.(objects|string_keys)\w*|\w+\.river_(leader|client|client_queue)")
+"""The tables that ZITADEL and its job queue leave unlogged on purpose."""
+_DISCARDS = re.compile(r"\s*((/usr)?(/bin/)?true|:|exit 0|cd \.)\s*(#.*)?")
+"""The usual placeholders for an archive_command."""
 _ALIKE = (
     "server_version",
     "max_connections",
@@ -55,79 +57,64 @@ _ALIKE = (
 
 
 @rule(
-    "postgresql-manager",
-    TAKEOVER,
-    "Patroni or repmgrd is ready to promote a standby",
-    effect="automatic failover will not work",
-    fix="start it",
-    experiment=_KILL,
-)
-def manager(servers: Servers) -> Found:
-    if not (name := _manager(servers)):
-        if servers.had:  # it is then reported as gone
-            return
-        raise NotChecked("neither Patroni nor repmgrd has a session on the servers")
-    yield Present(name)
-    yield from (f"{name} has no session on {one}" for one, its in servers.each(state).items() if not its.manager)
-    if name == PATRONI and _patroni(servers).get("pause"):
-        yield Finding("Patroni is paused", "run `patronictl resume`")
-    for one, node in _repmgr(servers).items():
-        if node["paused"]:
-            yield Finding(f"repmgrd is paused on {one}", "run `repmgr service unpause`")
-    if (manual := {node["manual"] for node in _repmgr(servers).values()}) == {True}:
-        yield Finding("repmgr's failover is manual", "set failover=automatic in repmgr.conf")
-    elif None in manual:
-        raise NotChecked("repmgr.conf cannot be read", ADMINISTRATOR)
-
-
-@rule(
-    "postgresql-candidate",
-    TAKEOVER,
-    "A standby may be promoted",
-    effect="no standby can take over in time",
-    fix="keep one standby up to date, and allow its promotion",
-    experiment=_KILL,
-)
-def candidate(servers: Servers) -> Found:
-    unfit = {one.name: _why_unfit(servers, one) for one in servers.followers}
-    if all(unfit.values()):
-        servers.need_all_listed()
-        yield from [f"{one} {why}" for one, why in unfit.items()] or [f"{servers.leader.name} is the only server"]
-    elif _manager(servers) == PATRONI:
-        members = servers.read(patroni_cluster, servers.leader)["members"]
-        tags = [each.get("tags", {}) for each in members if "leader" not in each["role"]]
-        if tags and all(each.get("nofailover") or int(each.get("failover_priority", 1)) <= 0 for each in tags):
-            yield Finding("every standby has Patroni's tag nofailover", "remove that tag, or a failover_priority of 0")
-
-
-def _why_unfit(servers: Servers, standby: Instance) -> str:
-    if servers.answers[standby].trouble:
-        return "is not in service"
-    its = servers.read(state, standby)
-    if (delay := its.settings.get("recovery_min_apply_delay", "0")) != "0":
-        return f"has a recovery_min_apply_delay of {delay}"
-    if its.rows("pg_is_wal_replay_paused()"):
-        return "has paused its replay"
-    return "has priority 0 in repmgr" if _repmgr(servers).get(standby.name, {}).get("priority") == 0 else ""
-
-
-@rule(
     "postgresql-synchronous",
     LOSS,
     "A commit waits until a standby has it",
     effect="a failover will lose the last committed writes",
-    fix=_to_synchronous(STANDBYS),
+    fix="turn on synchronous replication once two standbys keep up; with fewer, commits may hang",
     experiment="postgresql-primary-isolate",
 )
 def synchronous(servers: Servers) -> Found:
     if "may_lose" in servers.entry:
         raise NotApplicable
-    settings = servers.read(application, servers.leader)
+    settings, found = servers.read(application, servers.leader), _failover.manager_of(servers)
     if name := _why_asynchronous(settings):
-        if name == STANDBYS and servers.is_endpoint:
+        if name == STANDBYS and servers.is_endpoint and not found.name:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
         why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
-        yield Finding(why, _to_synchronous(name, _manager(servers)))
+        yield Finding(why, _to_waiting_commits(found, settings))
+    elif not servers.is_endpoint:
+        others = [row["application_name"] for row in _confirming(found) if not row["is_standby"]]
+        if len(others) >= StandbyNames.of(settings[STANDBYS]).needed:
+            why = f"{', '.join(others)} confirms commits, but is no standby"
+            yield Finding(why, _to_waiting_commits(found, settings))
+
+
+def _confirming(found: Manager) -> list[Row]:
+    return [row for row in found.senders if row["sync_state"] in ("sync", "quorum")]
+
+
+def _to_waiting_commits(found: Manager, settings: Row) -> str:
+    """Return the fix for this state; empty, and so without a command, if the standbys cannot be examined."""
+    with suppress(NotChecked, ConnectionError):
+        if _why_asynchronous(settings) != "synchronous_commit":
+            return found.servers.if_healthy(found.to_synchronous())
+        if sum(map(is_caught_up, _confirming(found))) < StandbyNames.of(settings[STANDBYS]).needed:
+            return f"first see that the standbys in {STANDBYS} keep up, or commits that wait for them would hang"
+        account = f"{settings['role']} IN DATABASE {settings['database']}"
+        if settings["source"] == "client" or not _can_be_pasted(account):
+            return "remove synchronous_commit from the options of the connection or the role"
+        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;`, which applies to new sessions"
+        return found.servers.if_healthy(f"{fix}; their commits then hang while those standbys are down")
+    return ""
+
+
+def _can_be_pasted(name: str) -> bool:
+    return name.isprintable() and "`" not in name
+
+
+@rule(
+    "postgresql-fsync",
+    LOSS,
+    "Every server writes its commits to disk",
+    effect="a power cut can corrupt that server's data",
+    fix=f"run `ALTER SYSTEM SET fsync = on;` and {RELOAD} there, then sync its disks; commits will take longer",
+    experiment=_KILL,
+)
+def _fsync(servers: Servers) -> Found:
+    if servers.is_endpoint:  # a provider's own storage may not need it
+        raise NotApplicable
+    return [f"fsync is off on {one}" for one, its in servers.each(state).items() if its.settings["fsync"] == "off"]
 
 
 @rule(
@@ -135,35 +122,15 @@ def synchronous(servers: Servers) -> Found:
     LOSS,
     "Every table is replicated",
     effect="those rows will be gone after a failover or a crash",
-    fix="run `ALTER TABLE ... SET LOGGED`",
+    fix="make each table logged in a quiet hour, because that rewrites it under a lock that stops its reads and writes",
     experiment=_KILL,
 )
 def unlogged(servers: Servers) -> Found:
-    if tables := servers.read(application, servers.leader)["unlogged"]:
+    if tables := [x for x in servers.read(application, servers.leader)["unlogged"] if not _DISPOSABLE.fullmatch(x)]:
         more = f" and {len(tables) - 5} more" if tables[5:] else ""
-        yield f"{', '.join(tables[:5])}{more} {'are' if tables[1:] else 'is'} unlogged"
-
-
-@rule(
-    "postgresql-spare-standby",
-    SUCCESSOR,
-    "A new primary has enough standbys for its commits",
-    effect="commits will hang until the old primary is back",
-    fix="add a standby, or wait for fewer",
-    experiment=_KILL,
-)
-def spare_standby(servers: Servers) -> Found:
-    if not servers.followers:
-        raise NotApplicable
-    left = len(servers.followers) + servers.unlisted - 1
-    if _manager(servers) == PATRONI:  # it rewrites the setting at a promotion
-        if not left and _patroni(servers).get("synchronous_mode") and _patroni(servers).get("synchronous_mode_strict"):
-            yield "synchronous_mode_strict is on, but a new primary has no standby"
-        return
-    for one, its in servers.each(state, servers.followers).items():
-        number = re.match(r"(?i)\s*(?:any|first)?\s*(\d+)\s*\(", its.settings[STANDBYS])
-        if not _why_asynchronous(its.settings) and (needed := int(number[1]) if number else 1) > left:
-            yield f"{STANDBYS} of {one} waits for {needed}, but it would have {left}"
+        command = f"`BEGIN; SET LOCAL lock_timeout = '1s'; ALTER TABLE {tables[0]} SET LOGGED; COMMIT;`"
+        fix = servers.if_healthy(f"{unlogged.fix}: {command}") if _can_be_pasted(tables[0]) else ""
+        yield Finding(f"{', '.join(tables[:5])}{more} {'are' if tables[1:] else 'is'} unlogged", fix)
 
 
 @rule(
@@ -171,7 +138,8 @@ def spare_standby(servers: Servers) -> Found:
     SUCCESSOR,
     "All servers have the same version and settings",
     effect="applications will meet other limits or behaviour after a failover",
-    fix="give all servers the same value",
+    fix="give all servers the same value, and reload them; a version, wal_level or a limit needs a restart: "
+    f"{_IN_TURN}. Take the higher limit, because a standby stops if its own is below the primary's",
     experiment=_KILL,
 )
 def same_settings(servers: Servers) -> Found:
@@ -183,15 +151,13 @@ def same_settings(servers: Servers) -> Found:
     SUCCESSOR,
     "All servers load the same libraries",
     effect="an extension will stop working after a failover",
-    fix="install and preload the same libraries everywhere",
+    fix=f"install each library first, or the server will not start; then preload it, and restart {_IN_TURN}",
     experiment=_KILL,
 )
 def libraries(servers: Servers) -> Found:
     name, loaded = "shared_preload_libraries", {}
     for one, its in servers.compared(state).items():
-        if name not in its.settings:
-            raise NotChecked(f"the account may not read {name}", f"GRANT pg_read_all_settings TO {its.user}")
-        loaded[one] = {name: ",".join(sorted(re.findall(r'[^\s,"]+', its.settings[name])))}
+        loaded[one] = {name: ",".join(sorted(re.findall(r'[^\s,"]+', its.setting(name))))}
     return differences(loaded, [name])
 
 
@@ -200,14 +166,23 @@ def libraries(servers: Servers) -> Found:
     SUCCESSOR,
     "All servers admit the same clients",
     effect="a new primary will treat those clients differently",
-    fix="copy the line, because pg_hba.conf is not replicated",
+    fix=f"give the standbys the primary's lines in the same order, and run {RELOAD} on them; "
+    "if Patroni or an operator writes the file, change its settings instead",
     experiment=_KILL,
 )
 def hba(servers: Servers) -> Found:
-    lines = {
-        one: {_hba_line(row) for row in its.rows("pg_hba_file_rules()") if not _is_for_a_server(servers, row)}
-        for one, its in servers.compared(state).items()
-    }
+    lines = {}
+    for one, its in servers.compared(state).items():
+        if wrong := [row["line_number"] for row in its.rows(HBA) if row["error"]]:
+            fix = f"correct it before any restart, which would fail, and run {RELOAD} there"
+            yield Finding(f"line {wrong[0]} of pg_hba.conf of {one} is invalid", fix)
+        elif its.answers.get(HBA_IS_NEWER):
+            fix = f"see that the file still admits every client and standby, then run {RELOAD} there"
+            yield Finding(f"{one} has not reloaded pg_hba.conf since it changed", fix)
+        elif HBA_IS_NEWER not in its.answers:
+            yield Unexamined("whether pg_hba.conf was reloaded")
+        for_clients = (row for row in its.rows(HBA) if not row["error"] and row["database"] != ["replication"])
+        lines[one] = {_hba_line(row) for row in for_clients if not _is_for_a_server(servers, row)}
     for line in sorted(set().union(*lines.values())):
         if lacking := [one for one in lines if line not in lines[one]]:
             yield f"pg_hba.conf of {', '.join(lacking)} lacks `{line}`"
@@ -219,9 +194,8 @@ def _is_for_a_server(servers: Servers, row: Row) -> bool:
 
 
 def _hba_line(row: Row) -> str:
-    prefix = f"/{int(ip_address(row['netmask'])).bit_count()}" if row["netmask"] else ""
     names = " ".join(",".join(row[column]) for column in ("database", "user_name"))
-    return f"{row['type']} {names} {row['address']}{prefix} {row['auth_method']}"
+    return f"{row['type']} {names} {network_of(row)} {row['auth_method']}"
 
 
 @rule(
@@ -229,17 +203,21 @@ def _hba_line(row: Row) -> str:
     SILENT,
     "WAL is archived, whichever server leads",
     effect="newer commits cannot be restored from the archive",
-    fix="set up archive_mode and archive_command on every server",
+    fix="give every server a tested archive_command, because one that fails fills the disk, and reload it; "
+    f"archive_mode needs a restart: {_IN_TURN}",
     experiment=_KILL,
 )
 def archiving(servers: Servers) -> Found:
     primary, states = servers.read(state, servers.leader), servers.each(state)
     modes = {one: _archive_mode(its.settings) for one, its in states.items()}
     if modes[servers.leader.name] == "off" and "on" not in modes.values():  # with `always`, a standby may do it alone
+        if primary.settings["archive_mode"] != "off" and _discards(primary.settings) and not servers.had:
+            how = "set up an archive, or turn this rule off"
+            raise NotChecked("there is no archive, because archive_command discards the WAL", how)
         raise NotApplicable
     yield Present("WAL archiving")
     yield from (f"WAL archiving is not set up on {one}" for one, mode in modes.items() if mode == "off")
-    name, repair = servers.leader.name, "repair archive_command there; the server's log has the error"
+    name, repair = servers.leader.name, "repair archive_command there, and reload; the server's log has the error"
     if failed := primary.rows("pg_stat_archiver"):
         yield Finding(f"WAL archiving fails on {name}, last for {failed[0]['last_failed_wal']}", repair)
     elif primary.answers.get("pg_ls_archive_statusdir()"):
@@ -247,7 +225,12 @@ def archiving(servers: Servers) -> Found:
 
 
 def _archive_mode(settings: dict[str, str]) -> str:
-    return settings["archive_mode"] if settings.get("archive_command") or settings.get("archive_library") else "off"
+    keeps = settings.get("archive_library") or (settings.get("archive_command") and not _discards(settings))
+    return settings["archive_mode"] if keeps else "off"
+
+
+def _discards(settings: dict[str, str]) -> bool:
+    return bool(_DISCARDS.fullmatch(settings.get("archive_command", "")))
 
 
 @rule(
@@ -255,7 +238,8 @@ def _archive_mode(settings: dict[str, str]) -> str:
     SILENT,
     "Every logical slot survives a failover",
     effect="its feed of changes ends with a failover",
-    fix="list it in Patroni's `slots`, or use a failover slot with sync_replication_slots (PostgreSQL 17)",
+    fix="list it in Patroni's `slots`, which restarts every standby to copy it, so that synchronous commits pause; "
+    "or use a failover slot with sync_replication_slots (PostgreSQL 17)",
     experiment=_KILL,
 )
 def logical_slots(servers: Servers) -> Found:
@@ -269,21 +253,3 @@ def logical_slots(servers: Servers) -> Found:
     for slot in slots:
         if lacking := [one for one in copies if slot not in copies[one]]:
             yield f"the logical slot {slot} has no copy on {', '.join(lacking)}"
-
-
-def _manager(servers: Servers) -> str:
-    return max((its.manager for its in servers.each(state).values()), default="")
-
-
-def _patroni(servers: Servers) -> Row:
-    """Return Patroni's dynamic configuration, from a server on which Patroni runs."""
-    states = servers.each(state)
-    server = next(one for one in servers.answers if one.name in states and states[one.name].manager)
-    return json.loads(states[server.name].patroni_file or "{}") or servers.read(patroni_config, server)
-
-
-def _repmgr(servers: Servers) -> dict[str, Row]:
-    """Return what repmgr says on each standby, because the standbys decide; nothing without repmgr."""
-    sessions = [row for its in servers.each(state).values() for row in its.rows("pg_stat_activity")]
-    database = next((row["datname"] for row in sessions if row["application_name"] == "repmgr"), "")
-    return servers.each(Repmgr(database), servers.followers) if database else {}

@@ -34,6 +34,7 @@ PATRONI = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "primary_start_timeo
 """Patroni's defaults, in seconds."""
 _LEAST_TTL = 20
 """Seconds to which Patroni raises a lower `ttl`, although it still shows the stored one. Version 3.0 does not."""
+_EDIT = "Change it with patronictl's edit-config, which needs no restart"
 _OWN_PID_FILE = re.compile(r"/postmaster\.pid$|/run/postgresql/")
 PATRONI_PORT = 8008
 _CONNECT_S = 0.9
@@ -86,17 +87,21 @@ def _inside(target: Any, server: Instance, *words: str) -> str:
     return ""
 
 
-def _from_patroni(target: Deployment, server: Instance, path: str = "/config") -> str:
-    """Return a page of Patroni's API. At a shared address, its port may be another program's."""
-    forwarded = target.forwarded(server, PATRONI_PORT) if hasattr(target, "forwarded") else None
+def _forwarded(target: Deployment, server: Instance, port: int) -> int | None:
+    return target.forwarded(server, port) if hasattr(target, "forwarded") else None
+
+
+def _from_patroni(target: Deployment, server: Instance) -> str:
+    """Return Patroni's configuration. At a shared address, its port may be another program's."""
+    forwarded = _forwarded(target, server, PATRONI_PORT)
     if forwarded or sum(each.address == server.address for each in target.instances(server.component)) == 1:
         with suppress(httpx.HTTPError), https.plain(server.address, forwarded or PATRONI_PORT) as api:
-            return api.get(path, timeout=httpx.Timeout(PATIENCE_S, connect=_CONNECT_S)).raise_for_status().text
-    return _inside(target, server, "python3", "-c", ASK_PATRONI.replace("/config", path))
+            return api.get("/config", timeout=httpx.Timeout(PATIENCE_S, connect=_CONNECT_S)).raise_for_status().text
+    return _inside(target, server, "python3", "-c", ASK_PATRONI)
 
 
-def _repmgr_conf(target: Deployment, server: Instance, link: Connection, reads_files: bool) -> str:
-    paths = [path.format(link.info.server_version // 10_000) for path in REPMGR_FILES]
+def _repmgr_conf(target: Deployment, server: Instance, link: Connection, reads_files: bool, *first: str) -> str:
+    paths = [*filter(None, first), *(path.format(link.info.server_version // 10_000) for path in REPMGR_FILES)]
     texts = (
         _file(link, path) if reads_files else path[0] == "/" and _inside(target, server, "cat", path) for path in paths
     )
@@ -122,7 +127,15 @@ def of_patroni(configuration: str, spared: bool = False) -> Iterator[Wait]:
         if spared:
             says = f"Patroni outlived PostgreSQL, and tries for up to {start:g} s to start it again"
             names = ("primary_start_timeout",) if start else ()
-            yield Wait(LEADER, 1000 * start, 1000 * (start + 2 * loop), says, names, faults="kill")
+            yield Wait(
+                LEADER,
+                1000 * start,
+                1000 * (start + 2 * loop),
+                says,
+                names,
+                faults="kill",
+                limit=_EDIT if names else "",
+            )
 
 
 def _of_ttl(ttl: float, loop: float, retry: float) -> Iterator[Wait]:
@@ -135,7 +148,7 @@ def _of_ttl(ttl: float, loop: float, retry: float) -> Iterator[Wait]:
 
     if ttl > _LEAST_TTL:
         rule = f"at least `loop_wait` + 2 x `retry_timeout`, now {loop + 2 * retry:g} s"
-        yield expiry(ttl, f"That must be at least {_LEAST_TTL} s, and {rule}", "ttl")
+        yield expiry(ttl, f"That must be at least {_LEAST_TTL} s, and {rule}. {_EDIT}", "ttl")
     elif ttl == _LEAST_TTL:
         yield expiry(ttl, "That is the least that it supports")
     else:
@@ -152,7 +165,8 @@ def of_repmgr(configuration: str) -> Iterator[Wait]:
     least = 1000 * apart * max(attempts - 1, 0)
     says = f"repmgr tries to reach the primary {attempts} times, {apart} s apart"
     most = least + 1000 * live["monitor_interval_secs"]
-    yield Wait(LEADER, least, most, says, ("reconnect_attempts", "reconnect_interval"))
+    how = "Give every repmgr.conf the same values, and send each repmgrd a SIGHUP"
+    yield Wait(LEADER, least, most, says, ("reconnect_attempts", "reconnect_interval"), limit=how)
 
 
 def of_service(connect: Callable[[], Connection]) -> list[Wait]:
@@ -178,5 +192,6 @@ def of_pgpool(shown: Mapping[str, str]) -> Iterator[Wait]:
         names += ["health_check_max_retries", "health_check_retry_delay"]
     # A check rarely falls into the first twentieth of its period, so another cause is likelier there.
     least, most = 1000 * (retries * apart + period / 20), 1000 * (retries * apart + period)
+    how = "Keep the period above 0, which turns the checks off, and reload PgPool"
     # It then searches for the new primary and restarts its processes.
-    yield Wait(PROXY, least, most, says, tuple(names), 2 * WORK_MS, from_fault=True, proxy="PgPool")
+    yield Wait(PROXY, least, most, says, tuple(names), 2 * WORK_MS, from_fault=True, proxy="PgPool", limit=how)

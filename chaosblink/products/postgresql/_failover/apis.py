@@ -1,0 +1,146 @@
+"""Reads the HTTP APIs of Patroni and etcd, with or without TLS and a login."""
+
+from __future__ import annotations
+
+import json
+import ssl
+from contextlib import suppress
+from dataclasses import dataclass
+
+import httpcore  # noqa: F401 - httpx would load it at the first request, which counts as the server's time
+import httpx
+
+from chaosblink.components.rules import NotChecked
+from chaosblink.components.tls import system_certificates
+from chaosblink.instances import Instance, PlatformError, Service, one_line
+from chaosblink.products.postgresql import waits
+from chaosblink.products.postgresql._readings import Row
+from chaosblink.products.postgresql.server import Postgresql
+
+_TIMEOUT = httpx.Timeout(2.0, connect=waits._CONNECT_S)
+_PAGES = ("/patroni", "/cluster", "/config")
+_INSIDE = """import http.client as h, json, ssl, sys
+def get(link, path): link.request('GET', path); return json.load(link.getresponse())
+def pages(link): return {path: get(link, path) for path in sys.argv[2:]}
+try: said = pages(h.HTTPConnection(sys.argv[1], timeout=2))
+except Exception: said = pages(h.HTTPSConnection(sys.argv[1], timeout=2, context=ssl._create_unverified_context()))
+print(json.dumps(said))"""
+"""It asks the server's own loopback, for which no certificate is issued, and sends no secret."""
+
+
+@dataclass(frozen=True)
+class Address:
+    """Where an API listens. Without a scheme, both are tried; without a host, it is the server's own."""
+
+    port: int
+    host: str = ""
+    scheme: str = ""
+
+    @classmethod
+    def of(cls, written: str) -> Address:
+        """Take a port, a host with its port, or a URL."""
+        if written.isdigit():
+            return cls(int(written))
+        url = httpx.URL(written if "//" in written else f"//{written}")
+        return cls(url.port or (443 if url.scheme == "https" else 80), url.host, url.scheme)
+
+
+def addresses(service: Service, key: str) -> list[Address]:
+    """Return the addresses that a key of the entry lists."""
+    return [Address.of(each) for each in service.value(key).replace(",", " ").split()]
+
+
+def ask(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Row]:
+    """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
+    order = ("https", "http") if _ca_file(service, product) else ("http", "https")
+    errors: list[httpx.HTTPError] = []
+    for scheme in [at.scheme] if at.scheme else order:
+        context = _trust(service, product) if scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        base = httpx.URL(scheme=scheme, host=at.host, port=at.port)
+        try:
+            with httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, trust_env=False) as api:
+                return {path: _page(api, method, path, service, product) for path in paths}
+        except httpx.TimeoutException:
+            raise
+        except httpx.HTTPError as error:
+            if "CERTIFICATE" in str(error) or "ALERT" in str(error):
+                needs = f"{product}_ca.crt" if "VERIFY" in str(error) else f"{product}_cert and {product}_key"
+                raise NotChecked(f"TLS to {base} fails: {one_line(error)}", f"add {needs} to the account") from None
+            if isinstance(error, httpx.ConnectError) and "SSL" not in str(error):
+                raise
+            errors.append(error)
+    raise errors[0]
+
+
+def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Row:
+    """Send the login only to a server that asks for it."""
+    answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
+    if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(login[0]):
+        answer = api.request(method, path, auth=(service.value(login[0]), service.value(login[1])))
+    if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
+        needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
+        raise NotChecked(f"{api.base_url} refuses the login", f"give the account a valid {needs}")
+    try:
+        return dict(answer.json())
+    except (ValueError, TypeError):
+        raise httpx.DecodingError(f"status {answer.status_code} without JSON") from None
+
+
+def _ca_file(service: Service, product: str) -> str:
+    return service.files.get(f"{product}_ca.crt", service.ca_file)
+
+
+def _trust(service: Service, product: str) -> ssl.SSLContext:
+    """Accept any name from the user's own CA, as for the database servers, which are asked by their addresses."""
+    context, files = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), service.files
+    try:
+        trusted = service.value(f"{product}_ca.crt") or service.value("ca.crt") or system_certificates()
+        context.load_verify_locations(cadata=trusted)
+        context.check_hostname = _is_public(trusted)
+        if certificate := files.get(f"{product}_cert"):
+            context.load_cert_chain(certificate, files.get(f"{product}_key"), password="")
+    except (OSError, ValueError, TypeError) as error:
+        raise NotChecked(
+            f"the files for TLS cannot be used: {one_line(error)}", "name PEM files without a passphrase"
+        ) from None
+    return context
+
+
+def _is_public(trusted: str) -> bool:
+    with suppress(PlatformError):
+        return trusted.strip() == system_certificates().strip()
+    return False
+
+
+@dataclass(frozen=True)
+class PatroniPages:
+    """Reads one Patroni's status, its view of the cluster and its configuration; nothing if it does not answer."""
+
+    at: Address
+    is_a_guess: bool = False
+    """Whether it is only the usual port. At a shared address, that may be another program's."""
+
+    def __call__(self, servers: Postgresql, server: Instance) -> dict[str, Row]:
+        refusal = None
+        try:
+            with suppress(httpx.HTTPError):
+                if direct := self._from_here(servers, server):
+                    return ask(servers.service, "patroni", direct, *_PAGES)
+        except NotChecked as error:
+            refusal = error
+        if not self.at.host:
+            with suppress(ValueError, TypeError):
+                words = "python3", "-c", _INSIDE, f"localhost:{self.at.port}", *_PAGES
+                return dict(json.loads(waits._inside(servers._target, server, *words)))
+        if refusal:
+            raise refusal
+        return {}
+
+    def _from_here(self, servers: Postgresql, server: Instance) -> Address | None:
+        if self.at.host:
+            return self.at
+        forwarded = waits._forwarded(servers._target, server, self.at.port)
+        is_shared = sum(each.address == server.address for each in servers.instances()) > 1
+        if self.is_a_guess and is_shared and not forwarded:
+            return None
+        return Address(forwarded or self.at.port, server.address, self.at.scheme)

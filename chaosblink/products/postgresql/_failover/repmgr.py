@@ -1,0 +1,238 @@
+"""repmgrd's election, after `do_election` in repmgrd-physical.c of repmgr 5."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import socket
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import PurePosixPath
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+from chaosblink.components.rules import Finding, Found, NotChecked, Risk, Unexamined
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql import _readings, waits
+from chaosblink.products.postgresql._failover.manager import Manager, dies_with
+from chaosblink.products.postgresql._readings import ADMINISTRATOR, ALLOWED, READ_FILE, REPMGR, Row, answering
+from chaosblink.products.postgresql.server import Postgresql
+
+_DAEMON = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
+    repmgr.repmgrd_is_paused() AS paused, repmgr.get_upstream_last_seen() AS last_seen_s"""
+_COMMANDS = ("promote_command", "follow_command", "failover_validation_command", "service_promote_command")
+_RELOAD = "in repmgr.conf, and send repmgrd a SIGHUP; PostgreSQL keeps running"
+_REGISTER = "in its repmgr.conf, register the standby again with --force, and restart repmgrd; PostgreSQL keeps running"
+_STALLED_S = 15
+"""Seconds beyond its interval after which a repmgrd that has not seen its upstream counts as hung."""
+
+
+@dataclass(frozen=True, repr=False)
+class _Node:
+    """What one standby knows. Its commands and connection strings may hold secrets."""
+
+    daemon: Row
+    records: dict[int, Row]
+    written: dict[str, str]
+    missing: dict[str, str]
+    """For each command that names a file which does not exist, that file."""
+
+    @property
+    def record(self) -> Row:
+        return self.records.get(self.daemon["id"], {})
+
+    @property
+    def conf(self) -> dict[str, str]:
+        if not self.written:
+            raise NotChecked("repmgr.conf cannot be read", f"name its path as `repmgr_conf`, and {ADMINISTRATOR}")
+        return self.written
+
+
+@dataclass(frozen=True)
+class _NodeReader:
+    database: str
+
+    def __call__(self, servers: Postgresql, server: Instance) -> _Node:
+        user, _, password = _readings._strongest(servers)
+        try:
+            with _readings._reading(servers, server, (user, self.database, password)) as link:
+                [daemon], records = _readings._rows(link, _DAEMON), _readings._rows(link, "SELECT * FROM repmgr.nodes")
+                by_id = {row["node_id"]: row for row in records}
+                paths = servers.service.value("repmgr_conf"), by_id.get(daemon["id"], {}).get("config_file", "")
+                reads_files = bool(_readings._rows(link, ALLOWED, [READ_FILE]))
+                conf = _parsed(waits._repmgr_conf(servers._target, server, link, reads_files, *paths))
+                return _Node(daemon, by_id, conf, dict(_missing_files(link, conf)) if reads_files else {})
+        except psycopg.OperationalError as error:
+            if re.search("permission denied|pg_hba.conf", str(error)):
+                raise NotChecked("the account may not connect to repmgr's database", ADMINISTRATOR) from None
+            raise
+
+
+def _parsed(conf: str) -> dict[str, str]:
+    lines = re.findall(r"(?m)^[ \t]*(\w+)[ \t]*=?[ \t]*(?:'((?:[^'\\\n]|''|\\.)*)'|([^\s#]*))", conf)
+    return {name: re.sub(r"['\\]'", "'", quoted) or plain for name, quoted, plain in lines}
+
+
+def _words(command: str) -> list[str]:
+    """Return a command's words without its variables."""
+    with suppress(ValueError):
+        return [word for word in shlex.split(command.replace("--config-file=", "-f ")) if "=" not in word]
+    return []
+
+
+def _missing_files(link: waits.Connection, conf: dict[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield each command whose program, script or repmgr.conf does not exist."""
+    for name in _COMMANDS:
+        words = _words(conf.get(name, ""))
+        takes = {"repmgr": "-f", "sh": words[0], "bash": words[0]}.get(PurePosixPath(words[0]).name) if words else ""
+        for before, path in zip(["", *words], words, strict=False):
+            if before in ("", takes) and re.fullmatch(r"/[\w./-]+", path):
+                with suppress(NotChecked):
+                    if _readings._rows(link, "SELECT WHERE (pg_stat_file(%s, true)).size IS NULL", path):
+                        yield name, path
+
+
+def _place(record: Row) -> tuple[str, int]:
+    options = conninfo_to_dict(record["conninfo"])
+    return str(options.get("hostaddr") or options.get("host") or "localhost"), int(options.get("port") or 5432)
+
+
+class Repmgr(Manager):
+    """It is read on the standbys, because they decide."""
+
+    name = REPMGR
+
+    @cached_property
+    def _nodes(self) -> dict[Instance, _Node]:
+        sessions = (row for one in answering(self.servers) for row in self.state(one).rows("pg_stat_activity"))
+        reader = _NodeReader(next(row["datname"] for row in sessions if row["application_name"] == "repmgr"))
+        asked = [one for one in self.servers.followers if self.servers.answers[one].role]
+        self.servers.each(reader, asked)
+        return {one: self.servers.read(reader, one) for one in asked}
+
+    @property
+    def _active(self) -> list[Row]:
+        return [row for node in list(self._nodes.values())[:1] for row in node.records.values() if row["active"]]
+
+    @property
+    def _primary(self) -> Row:
+        return next((row for row in self._active if row["type"] == "primary"), {})
+
+    def _is_manual(self, standby: Instance) -> bool:
+        return self._nodes[standby].conf.get("failover") != "automatic"
+
+    def _why_idle(self, standby: Instance) -> Finding | None:
+        """Return why a standby's repmgrd would not act."""
+        node, name = self._nodes[standby], standby.name
+        if not node.daemon["runs"] or not self.state(standby).manager:
+            return Finding(f"repmgrd has no session on {name}", self.servers.if_healthy("start repmgrd there"))
+        if node.daemon["paused"]:
+            fix = "when the maintenance is over, run `repmgr service unpause`"
+            return Finding(f"repmgrd is paused on {name}", self.servers.if_healthy(fix))
+        if (node.daemon["last_seen_s"] or 0) > _STALLED_S + int(node.conf.get("monitor_interval_secs", 2)):
+            fix = "look for the cause in its log, and restart repmgrd only when it can reach the primary"
+            return Finding(f"repmgrd on {name} has not seen its upstream for over {_STALLED_S} s", fix)
+        if self._is_manual(standby):
+            fix = f"set failover=automatic, with a promote_command and a follow_command, {_RELOAD}"
+            return Finding(f"repmgr's failover is manual on {name}", self.servers.if_healthy(fix))
+        return None
+
+    def watching(self) -> Found:
+        idle = {one: why for one in self._nodes if (why := self._why_idle(one))}
+        return [why if len(idle) == len(self._nodes) else Risk(*why) for why in idle.values()]
+
+    def quorum(self) -> Found:
+        """A standby must see most of the primary's direct followers, and one node in the primary's location."""
+        if not self._nodes:
+            return
+        if not self._primary:
+            yield Finding("repmgr has no record of an active primary", "register the primary again with --force")
+            return
+        voters = [row for row in self._active if self._is_direct(row)]
+        seen = [row for row in voters if self._outlives_primary(row)]
+        if voters and 2 * len(seen) <= len(voters):
+            gone = ", ".join(row["node_name"] for row in voters if row not in seen)
+            fix = "run each of them on a machine of its own, or unregister one that is gone for good"
+            yield Finding(f"without {gone}, repmgrd sees only {len(seen)} of its {len(voters)} voters", fix)
+        elif seen and all(row["location"] != self._primary["location"] for row in seen):
+            why = f"no other node is in the primary's location {self._primary['location']}, so repmgrd assumes a split"
+            yield Finding(why, "add a witness or a standby in that location")
+
+    def _is_direct(self, record: Row) -> bool:
+        streams = any(row["application_name"] == record["node_name"] for row in self.senders)
+        return streams or record["upstream_node_id"] == self._primary.get("node_id")
+
+    def _outlives_primary(self, record: Row) -> bool:
+        if any(node.daemon["id"] == record["node_id"] for node in self._nodes.values()):
+            return True
+        if record["type"] != "witness":
+            return any(row["application_name"] == record["node_name"] for row in self.senders)
+        try:
+            socket.create_connection(_place(record), waits._CONNECT_S).close()
+        except ConnectionRefusedError:
+            return False
+        except OSError:
+            return self._has_spare_session()
+        return not dies_with(self.servers, self.servers.leader, _place(record)[0])
+
+    def _has_spare_session(self) -> bool:
+        """Return whether the primary has more sessions of repmgrd than there are servers: a witness keeps one too."""
+        rows = self.state(self.servers.leader).rows("pg_stat_activity")
+        sessions = sum(row["sessions"] for row in rows if row["application_name"] == "repmgr")
+        return bool(sessions > len(answering(self.servers)) + self.servers.unlisted)
+
+    def objection(self, standby: Instance) -> Finding | None:
+        node = self._nodes[standby]
+        if not node.daemon["runs"]:
+            return Finding("has no repmgrd")
+        if not node.record.get("active"):
+            return Finding("has no active record in repmgr", "register it again with --force")
+        if node.record["priority"] <= 0:
+            return Finding("has priority 0 in repmgr", f"unless it must never lead, raise the priority {_REGISTER}")
+        return None if self._is_direct(node.record) else Finding("follows another standby")
+
+    def promotion(self) -> Found:
+        """The standbys wait for the winner, even if it never acts. With equal WAL, priority and then id decide."""
+        records = {one: self._nodes[one].record for one in self.candidates}
+        for place, one in enumerate(sorted(records, key=lambda x: (-records[x]["priority"], records[x]["node_id"]))):
+            commands = (self._command(one, name) for name in _COMMANDS if name != "follow_command")
+            for found in filter(None, [idle] if (idle := self._why_idle(one)) else commands):
+                yield Risk(*found) if place and isinstance(found, Finding) else found
+
+    def following(self) -> Found:
+        for one in self.standbys:
+            record = self._nodes[one].record
+            must_move = set(self.candidates) - {one} and (not record or self._is_direct(record))
+            if must_move and (found := self._why_idle(one) or self._command(one, "follow_command")):
+                yield found
+
+    def _command(self, standby: Instance, name: str) -> Finding | Unexamined | None:
+        """Say what is wrong with one of repmgrd's commands. A message never quotes it."""
+        node, fix = self._nodes[standby], f"correct it {_RELOAD}"
+        if not (command := node.conf.get(name)):
+            return None
+        if name in node.missing:
+            return Finding(f"{name} of {standby.name} needs {node.missing[name]}, which does not exist", fix)
+        words = _words(command)
+        program = PurePosixPath(words[0]).name if words and not re.search("[;&|]", command) else ""
+        is_empty = "validation" not in name and (program in ("true", "echo", ":") or "--dry-run" in words)
+        if program == "false" or is_empty:
+            return Finding(f"{name} of {standby.name} cannot do its job", fix)
+        is_usual = program == "repmgr" and name.partition("_")[0] in words
+        return None if is_usual else Unexamined(f"what repmgr's {name} does")
+
+    def rejoining(self) -> Found:
+        yield Unexamined("whether a script rejoins the old primary, which repmgrd does not do")
+        yield from self.without_hints()
+
+    def strangers(self) -> list[str]:
+        known = {node.daemon["id"] for node in self._nodes.values()}
+        standbys = [row for row in self._active if row["type"] == "standby"]
+        surplus = max(0, len(standbys) - len(self.servers.followers))
+        return [row["node_name"] for row in standbys if row["node_id"] not in known][:surplus]
+
+    def announced(self, server: Instance) -> tuple[str, int] | None:
+        return _place(self._nodes[server].record)

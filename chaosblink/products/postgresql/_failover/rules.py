@@ -1,0 +1,216 @@
+"""The rules for the six steps of a failover (docs/reference/rules.md)."""
+
+from __future__ import annotations
+
+from chaosblink.components.rules import (
+    SUCCESSOR,
+    TAKEOVER,
+    Finding,
+    Found,
+    NotApplicable,
+    Present,
+    Risk,
+    Servers,
+    Step,
+    Successor,
+    Unexamined,
+    rule,
+)
+from chaosblink.products.postgresql._failover.manager import Manager
+from chaosblink.products.postgresql._failover.patroni import Patroni
+from chaosblink.products.postgresql._failover.repmgr import Repmgr
+from chaosblink.products.postgresql._readings import RELOAD, answering, behind_service, state
+from chaosblink.products.postgresql.description import STANDBYS
+
+KILL = "postgresql-primary-kill"
+_ADMIT = f"add a replication line for that server above any that rejects it, and run {RELOAD} there"
+
+
+def manager_of(servers: Servers) -> Manager:
+    """Return the manager that has a session on the servers."""
+    found = {its.manager for its in servers.each(state, answering(servers)).values()}
+    return next((kind for kind in (Patroni, Repmgr) if kind.name in found), Manager)(servers)
+
+
+def _with_candidates(servers: Servers) -> Manager:
+    """Return the manager for a later step, which is left out if no server can be chosen."""
+    if servers.is_endpoint or not (found := manager_of(servers)).candidates:
+        raise NotApplicable
+    return found
+
+
+@rule(
+    "postgresql-manager",
+    TAKEOVER,
+    "Patroni or repmgrd is ready to promote a standby",
+    effect="automatic failover will not work",
+    fix="start it, on the primary first",
+    experiment=KILL,
+    step=Step.NOTICE,
+)
+def manager(servers: Servers) -> Found:
+    if (found := manager_of(servers)).name:
+        yield Present(found.name)
+    elif servers.had:  # it is then reported as gone
+        return
+    yield from found.watching()
+
+
+@rule(
+    "postgresql-quorum",
+    TAKEOVER,
+    "The managers can decide without the primary's machine",
+    effect="no standby will be promoted when that machine dies",
+    fix="run etcd on three machines; add a new member as a learner, which cannot cost the quorum",
+    experiment=KILL,
+    step=Step.NOTICE,
+)
+def quorum(servers: Servers) -> Found:
+    if servers.is_endpoint:
+        raise NotApplicable
+    return manager_of(servers).quorum()
+
+
+@rule(
+    "postgresql-members",
+    TAKEOVER,
+    "The platform file names every PostgreSQL server",
+    effect="a server that was not read may take over, or may be unable to",
+    fix="add it to the platform file, or count it in `unlisted` if it never takes over",
+    experiment=KILL,
+)
+def members(servers: Servers) -> Found:
+    if servers.is_endpoint or not servers.parts:
+        raise NotApplicable
+    yield Present("the list of servers")
+    if servers.had:  # a watched command may have added a standby
+        return
+    if len(strangers := manager_of(servers).strangers()) > servers.unlisted:
+        yield f"the platform file lacks {', '.join(strangers)}"
+    elif servers.unlisted:
+        yield Unexamined("the unlisted servers")
+
+
+@rule(
+    "postgresql-candidate",
+    TAKEOVER,
+    "A standby may be promoted",
+    effect="no standby can take over in time",
+    fix="keep one standby up to date, and allow its promotion",
+    experiment=KILL,
+    step=Step.CHOOSE,
+)
+def candidate(servers: Servers) -> Found:
+    if not (found := manager_of(servers)).candidates:
+        servers.need_all_listed()
+        yield from found.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
+        return
+    if not servers.component.service.entrances:
+        yield Unexamined("whether the clients' address leads to the primary")
+    if not found.name:
+        yield Unexamined("the tests of PostgreSQL's failover manager")
+    yield Successor(servers.leader.name, tuple(one.name for one in found.candidates), found.loses_nothing())
+    if len(slow := list(filter(None, map(found.why_slow, found.candidates)))) == len(found.candidates):
+        servers.need_all_listed()
+        yield from (Risk(*why) for why in slow)
+
+
+@rule(
+    "postgresql-promotion",
+    TAKEOVER,
+    "The manager can promote the standby that it chooses",
+    effect="that standby may win the election, and then stay a standby",
+    fix="correct the manager's settings there",
+    experiment=KILL,
+    step=Step.PROMOTE,
+)
+def promotion(servers: Servers) -> Found:
+    return _with_candidates(servers).promotion()
+
+
+@rule(
+    "postgresql-spare-standby",
+    SUCCESSOR,
+    "A new primary has enough standbys for its commits",
+    effect="commits will hang until the old primary is back",
+    fix=f"have enough standbys, list all of that server's peers in its {STANDBYS}, and run {RELOAD} there",
+    experiment=KILL,
+    step=Step.COMMIT,
+)
+def spare_standby(servers: Servers) -> Found:
+    found = _with_candidates(servers)
+    return filter(None, map(found.why_commits_hang, found.candidates))
+
+
+@rule(
+    "postgresql-writable",
+    SUCCESSOR,
+    "A new primary takes writes",
+    effect="it will refuse writes",
+    fix=f"run `ALTER SYSTEM SET default_transaction_read_only = off;` and {RELOAD} there",
+    experiment=KILL,
+    step=Step.COMMIT,
+)
+def writable(servers: Servers) -> Found:
+    found, name = _with_candidates(servers), "default_transaction_read_only"
+    if found.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
+        yield from (
+            f"{name} is on for {one.name}" for one in found.candidates if found.state(one).settings[name] == "on"
+        )
+
+
+@rule(
+    "postgresql-followers",
+    SUCCESSOR,
+    "The other standbys can follow a new primary",
+    effect="a standby will not follow the new primary",
+    fix=_ADMIT,
+    experiment=KILL,
+    step=Step.COMMIT,
+)
+def followers(servers: Servers) -> Found:
+    if len((found := _with_candidates(servers)).standbys) < 2:
+        raise NotApplicable
+    yield from found.following()
+    for successor in found.candidates:
+        yield from filter(None, (found.why_refused(one, successor) for one in found.standbys if one != successor))
+
+
+@rule(
+    "postgresql-service",
+    SUCCESSOR,
+    "The clients' address leads to the primary",
+    effect="clients may not reach the primary",
+    fix="correct `service` in the platform file, or the proxy behind it",
+    experiment=KILL,
+    step=Step.REACH,
+)
+def service(servers: Servers) -> Found:
+    entrances, leader = servers.component.service.entrances, servers.leader
+    if servers.is_endpoint or not servers.parts or not entrances:
+        raise NotApplicable
+    yield Present("the service")
+    is_fixed = entrances == [(leader.address, leader.port)]
+    yield Unexamined(f"how clients find a new primary{', since `service` is the address of one server' * is_fixed}")
+    for reached in servers.read(behind_service, leader):
+        if "error" in reached:
+            yield f"the service does not answer ({reached['error']})"
+        elif reached["standby"]:
+            yield "the service leads to a standby"
+        elif reached["identity"] != servers.answers[leader].identity and not servers.had:  # a migration may move it
+            yield f"the service leads to another primary than {leader.name}"
+
+
+@rule(
+    "postgresql-rejoin",
+    SUCCESSOR,
+    "The old primary can become a standby",
+    effect="the old primary may be unable to rejoin",
+    fix=_ADMIT,
+    experiment="postgresql-primary-isolate",
+    step=Step.REJOIN,
+)
+def rejoin(servers: Servers) -> Found:
+    found = _with_candidates(servers)
+    yield from found.rejoining()
+    yield from filter(None, (found.why_refused(servers.leader, one) for one in found.candidates))
