@@ -1,0 +1,218 @@
+"""Each of PostgreSQL's fixes is pasted while a client writes, and is withheld where it would cause an outage."""
+
+import json
+import random
+import re
+import shutil
+import signal
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+
+import psycopg
+import pytest
+
+from chaosblink.components.advice import Failure
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql.description import ADVICE
+from chaosblink.waiting import until
+from tests.accuracy.postgresql_clusters import HBA, Patroni, Repmgr
+from tests.hosts.patroni_servers import MISSING, PATH
+from tests.hosts.rule_checks import Rules
+
+pytestmark = [pytest.mark.long, pytest.mark.skipif(bool(MISSING), reason="needs PostgreSQL, Patroni and etcd")]
+SLOWEST_COMMIT_S = 5
+NAMES = "synchronous_standby_names"
+
+
+@contextmanager
+def running(case):
+    with tempfile.TemporaryDirectory() as folder, case.running(Path(folder), random.Random(1)) as cluster:
+        yield cluster
+
+
+@contextmanager
+def writing(conninfo):
+    """Demand that one session commits before, during and after the block, with no error and no long wait."""
+
+    def write():
+        while not ended.wait(0.05):
+            began = time.monotonic()
+            link.execute("INSERT INTO orders VALUES (7)")
+            took.append(time.monotonic() - began)
+
+    took, ended = [], threading.Event()
+    with psycopg.connect(conninfo, autocommit=True) as link, ThreadPoolExecutor(1) as pool:
+        client = pool.submit(write)
+        try:
+            until(lambda: took, 30, "the client commits")
+            yield
+            so_far = len(took)
+            until(lambda: client.done() or len(took) > so_far + 5, 30, "the client still commits")
+        except BaseException:
+            libpq.cut(link)
+            raise
+        finally:
+            ended.set()
+        client.result()
+    assert max(took) < SLOWEST_COMMIT_S
+
+
+def commands(cluster, rule, cause):
+    """Return what the fix offers for pasting, once the rule objects for that cause."""
+
+    def objection():
+        print(found := Rules(cluster.folder, cluster.content).results().get(f"postgresql-{rule}"))
+        return found and cause in found.why and found
+
+    return re.findall("`([^`]+)`", until(objection, 60, f"{rule} says {cause}", every=1).fix)
+
+
+def paste(cluster, rule, cause, on="db1", first=lambda: None):
+    """Take the step that the fix describes in words, run its commands, and see the rule hold."""
+    offered = commands(cluster, rule, cause)
+    with writing(cluster.conninfo("db1")):
+        first()
+        for command in offered:
+            program, _, words = command.partition(" ")
+            if program == "patronictl":
+                cluster.patronictl(words, input="y\n")
+            elif program == "repmgr":
+                cluster.repmgr(on, words)
+            else:
+                cluster.run(f"psql -v ON_ERROR_STOP=1 '{cluster.conninfo(on)}'", input=command)
+        Rules(cluster.folder, cluster.content).until(f"postgresql-{rule}", "pass")
+
+
+@pytest.fixture(scope="module")
+def three():
+    with running(Repmgr("three servers", servers=3, entry={}, settings={NAMES: "ANY 1 (db1, db2, db3)"})) as cluster:
+        yield cluster
+
+
+@pytest.mark.parametrize(
+    ("rule", "server", "setting", "value"),
+    [
+        ("synchronous", "db1", NAMES, ""),
+        ("synchronous", "db1", "synchronous_commit", "local"),
+        ("fsync", "db1", "fsync", "off"),
+        ("writable", "db2", "default_transaction_read_only", "on"),
+    ],
+)
+def test_a_setting(three, rule, server, setting, value):
+    three.set(server, setting, value)
+    paste(three, rule, setting, server)
+
+
+def test_a_standby_that_would_wait_for_its_own_name(three):
+    three.set("db2", NAMES, "db2")
+    peers = f"ALTER SYSTEM SET {NAMES} = 'ANY 1 (db1, db3)'"
+    paste(three, "spare-standby", "db2 waits for 1", "db2", lambda: three.sql("db2", peers))
+
+
+def test_an_archiver_does_not_count_as_a_standby(three):
+    three.set("db1", NAMES, "ANY 1 (*)")
+    three.run("mkdir wal")
+    three.spawn("archiver", f"pg_receivewal --synchronous -D wal -d '{three.conninfo('db1')}'")
+    paste(three, "synchronous", "pg_receivewal confirms commits")
+    three.kill("archiver")
+
+
+def test_an_unlogged_table_is_not_waited_for_while_it_is_in_use(three):
+    three.sql("db1", "ALTER TABLE orders SET UNLOGGED")
+    [command] = commands(three, "unlogged", "orders")
+    with psycopg.connect(three.conninfo("db1")) as reader, writing(three.conninfo("db1")):
+        reader.execute("TABLE orders")
+        with pytest.raises(psycopg.errors.LockNotAvailable):
+            three.sql("db1", command)
+    paste(three, "unlogged", "orders")
+
+
+def test_a_replication_line_counts_only_after_its_reload(three):
+    file = three.folder / "db2/data/pg_hba.conf"
+    file.write_text(HBA[0])
+    three.sql("db2", "SELECT pg_reload_conf()")
+    paste(three, "followers", "db2 admits no replication from db3", "db2", lambda: file.write_text("\n".join(HBA)))
+    three.wait_for("db2", "SELECT now() - pg_conf_load_time() > '2 s'")
+    file.write_text("\n".join(reversed(HBA)))
+    paste(three, "hba", "db2 has not reloaded", "db2")
+    file.write_text("\n".join([*HBA, "host all"]))
+    paste(three, "hba", "line 3", "db2", lambda: file.write_text("\n".join(HBA)))
+
+
+def test_a_standby_restarts_for_a_library_or_a_limit(three):
+    def restart(*statements):
+        three.sql("db3", *statements)
+        three.run("pg_ctl restart -D db3/data -l db3.log")
+
+    restart("ALTER SYSTEM SET shared_preload_libraries = repmgr, auto_explain", "ALTER SYSTEM SET max_wal_senders = 11")
+    paste(three, "libraries", "db3", first=lambda: restart("ALTER SYSTEM RESET shared_preload_libraries"))
+    paste(three, "same-settings", "db3", first=lambda: restart("ALTER SYSTEM RESET max_wal_senders"))
+
+
+def test_a_pooler_keeps_its_clients(three):
+    if not shutil.which("pgbouncer", path=PATH):
+        pytest.skip("needs PgBouncer")
+    [advice] = ADVICE.likely_settings({}, Failure("", "server_login_retry", {}, 0))
+    (file := three.folder / "pgbouncer.ini").write_text(
+        f"[databases]\npostgres = host={three.host('db1')} port={three.port} user=postgres\n[pgbouncer]\n"
+        f"listen_addr = {three.host('pool1')}\nlisten_port = {three.port}\nunix_socket_dir =\nauth_type = any\n"
+    )
+    three.spawn("pool1", "pgbouncer pgbouncer.ini")
+    three.wait_for("pool1", "SELECT true")
+    with writing(three.conninfo("pool1")):
+        file.write_text(f"{file.read_text()}{advice.split('`')[1]}\n")
+        three.signal("pool1", signal.SIGHUP)
+        show = f"psql '{three.conninfo('pool1')} dbname=pgbouncer' -Atc 'SHOW CONFIG'"
+        until(lambda: "server_login_retry|1|" in three.run(show), 30, "PgBouncer has the value")
+
+
+def test_repmgr_with_one_standby_and_with_none():
+    def to_automatic():
+        file = cluster.folder / "db2/repmgr.conf"
+        file.write_text(file.read_text().replace("manual", "automatic"))
+        cluster.signal("db2-manager", signal.SIGHUP)
+
+    with running(Repmgr("two servers", entry={}, conf={"failover": "manual"})) as cluster:
+        assert not commands(cluster, "synchronous", NAMES)
+        paste(cluster, "manager", "failover is manual", first=to_automatic)
+        cluster.repmgr("db1", "service pause")
+        paste(cluster, "manager", "repmgrd is paused on db2")
+        cluster.sql("db2", "SELECT pg_wal_replay_pause()")
+        paste(cluster, "candidate", "paused its replay", "db2")
+        cluster.sql("db1", "UPDATE repmgr.nodes SET priority = 0")
+        paste(cluster, "candidate", "priority 0", first=lambda: cluster.repmgr("db2", "standby register --force"))
+        cluster.kill("db2")
+        del cluster.entry["processes"]["db2"]
+        assert not commands(cluster, "synchronous", NAMES)
+        cluster.set("db1", "synchronous_commit", "local")
+        cluster.set("db1", NAMES, "db2")
+        assert not commands(cluster, "synchronous", "synchronous_commit")
+
+
+@pytest.mark.parametrize("version", [3, 4])
+def test_patroni(version):
+    def remove_tags():
+        file = cluster.folder / "db2/patroni.yml"
+        file.write_text(json.dumps(json.loads(file.read_text()) | {"tags": {}}))
+        cluster.signal("db2-manager", signal.SIGHUP)
+
+    defaults = {"synchronous_mode": None, "postgresql": {"use_pg_rewind": None}}
+    with running(Patroni("", version=version, dynamic=defaults, local={"db2": {"tags": {"nosync": True}}})) as cluster:
+        assert not commands(cluster, "synchronous", NAMES)
+        endpoint = {key: cluster.entry[key] for key in ("username", "dbname", "account")}
+        endpoint["endpoint"] = cluster.entry["processes"]["db1"]
+        assert "`" not in Rules(cluster.folder, {"postgresql": endpoint}).until("postgresql-synchronous", "fail").fix
+        with writing(cluster.conninfo("db1")):
+            remove_tags()
+            until(lambda: commands(cluster, "synchronous", NAMES), 60, "the command is offered", every=1)
+        paste(cluster, "rejoin", "use_pg_rewind")
+        paste(cluster, "synchronous", NAMES)
+        cluster.patronictl("pause")
+        paste(cluster, "manager", "Patroni is paused")
+        cluster.patronictl("pause --wait")
+        cluster.sql("db2", "SELECT pg_promote()")
+        assert not commands(cluster, "manager", "Patroni is paused")
