@@ -16,7 +16,7 @@ from chaosblink.environment import MAILBOX
 from chaosblink.platforms import open_target
 
 _OF_RUN = {"--platform", "--name", "--context", "--load", "--weakened", "--strict", "--known", "--verbose"}
-_OF_RUN |= {"--baseline", "--history", "--result", "--subject"}
+_OF_RUN |= {"--baseline", "--history", "--result", "--subject", "--deletes-data"}
 """The options of `run` that make sense for a single round."""
 
 

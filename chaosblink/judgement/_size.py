@@ -16,6 +16,8 @@ class Size:
     keys: int | None = None
     expiring: int = 0
     """The keys that may expire during a round."""
+    turnover: int = 0
+    """The keys, or else the bytes, that ordinary use may remove: caches, queues, and everything with a time to live."""
 
     def __str__(self) -> str:
         space = f"{self.bytes / 1e9:,.2f} GB" if self.bytes >= 1e9 else f"{self.bytes / 1e6:.1f} MB"
@@ -27,3 +29,12 @@ class Size:
             return 2 * later.bytes < self.bytes
         lasting = self.keys - self.expiring
         return lasting >= _FEWEST_KEYS and 2 * later.keys < lasting
+
+    def has_vanished(self, later: Size) -> bool:
+        """Return whether most is gone even of what ordinary use keeps.
+
+        Only the earlier turnover counts, because a new leader has other statistics.
+        """
+        if self.keys is None:
+            return Size(self.bytes - self.turnover).is_mostly_gone(later)
+        return Size(self.bytes, self.keys, max(self.expiring, self.turnover)).is_mostly_gone(later)

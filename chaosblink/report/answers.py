@@ -11,6 +11,7 @@ from typing import Any
 
 from chaosblink.history import LOCUST, OWN_PATH, store_of
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, way_of
 from chaosblink.judgement.checkers.finding import Kind
@@ -341,6 +342,8 @@ def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
         numbers["lost"] = _figure(verdict, "max")
     named = zip(("lost", "refused but stored", "stored twice"), numbers.values(), strict=True)
     said = ", ".join(f"{count:,.0f} {what}" for what, count in named if count)
+    if not said and any(vanished(one.recorded, beyond_turnover=True) for one in rounds):
+        said = "most existing data"
     kinds = {kind for one in rounds for kind in one.kinds_of_writes}
     with_wait = " with WAIT" if any(one.only_confirmed for one in rounds) else ""
     nothing = "none" if "plain" in kinds else f"none{with_wait}"

@@ -18,6 +18,7 @@ from chaosblink.judgement._size import Size
 from chaosblink.judgement.checkers._readiness import Readiness, Reading
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.rounds import READINESS, TIMELINE
+from chaosblink.judgement.recorded_run import RUN, read_object
 from chaosblink.judgement.rule_results import FAIL, UNKNOWN, RuleResult
 from chaosblink.platforms import Target
 from chaosblink.waiting import Timeout, until
@@ -42,11 +43,12 @@ def before_fault(target: Target, stores: Collection[str], folder: Path, progress
 def record(target: Target, before: Reading, folder: Path, progress: Callable[[str], None]) -> None:
     """Read until no rule is worse than `before` or the time is up, and store both readings in the round's folder."""
     unsettled = _unsettled(target, folder)
+    deletes_data = bool(read_object(folder.parents[1] / RUN, {}).get("options", {}).get("deletes_data"))
     found = Readiness()
 
     def settled() -> bool:
         nonlocal found
-        found = Readiness(before, _read(target, before.sizes, before.rules), unsettled)
+        found = Readiness(before, _read(target, before.sizes, before.rules), unsettled, deletes_data)
         return not (found.broken() or found.in_doubt())
 
     if not settled():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields, replace
 from typing import Any
 
-JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load")
+JUDGING = ("confirm", "slow_machine", "strict", "known", "find_load", "deletes_data")
 """Options that change the exit code or the number of runs; the tests below `suites/` lack them."""
 
 
@@ -34,6 +34,7 @@ class Options:
     load: str | None = _option(None, "--load", "Requests a second (120), or a share of the measured capacity (50%).")
     find_load: bool = _option(False, "--find-load", "Search for the highest load that survives one experiment.")
     known: str | None = _option(None, "--known", "A YAML list of known failures, which pass until their dates.")
+    deletes_data: bool = _option(False, "--deletes-data", "Accept that most existing data is deleted meanwhile.")
 
     def settled(self) -> Options:
         """Return the same options with a seed, and with the known failures themselves in place of their file."""

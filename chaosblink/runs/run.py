@@ -211,7 +211,7 @@ class Session:
         """The experiment that found the platform unwell before its fault. Later experiments are not started."""
         self._seed = options.seed
         facts = {name: getattr(options, name) for name in ("seed", "rounds", "weakened", "strict")}
-        facts |= {name: True for name in ("confirm", "slow_machine") if getattr(options, name)}
+        facts |= {name: True for name in ("confirm", "slow_machine", "deletes_data") if getattr(options, name)}
         if folder and folder.name.endswith(reruns.AGAIN):
             facts["second_try_after_failed_run"] = folder.name.removesuffix(reruns.AGAIN)
         facts["experiments"] = [each.name for each in possible]

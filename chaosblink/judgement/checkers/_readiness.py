@@ -30,6 +30,8 @@ class Readiness:
     after: Reading = field(default_factory=Reading)
     unsettled: list[str] = field(default_factory=list)
     """The components that never became redundant again. Another promise reports that, so their rules are not judged."""
+    deletes_data: bool = False
+    """The user has said that data is deleted on purpose."""
 
     def broken(self) -> list[RuleResult]:
         """Return the rules that held before, and fail now."""
@@ -58,13 +60,16 @@ def of(recorded: Round) -> Readiness | None:
         return None
 
 
-def vanished(recorded: Round) -> dict[str, str]:
-    """Return a clause for each store that has lost most of its data in a round."""
-    found = of(recorded) or Readiness()
+def vanished(recorded: Round, *, beyond_turnover: bool = False) -> dict[str, str]:
+    """Return a clause for each store that has lost most of its data in a round, unless that was on purpose.
+
+    Without a lost write as further evidence, only a loss `beyond_turnover` breaks a promise.
+    """
+    found, is_gone = of(recorded) or Readiness(), Size.has_vanished if beyond_turnover else Size.is_mostly_gone
     return {
         store: f"{store} had {was} before, and only {now} afterwards"
         for store, was in found.before.sizes.items()
-        if was and (now := found.after.sizes.get(store)) and was.is_mostly_gone(now)
+        if was and (now := found.after.sizes.get(store)) and is_gone(was, now) and not found.deletes_data
     }
 
 

@@ -107,6 +107,8 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     wrong = {operation for copy in found for operation in copy.wrong}
     if len(wrong) > bound:
         return Finding("fail", len(wrong), "; ".join([*whereabouts(found), *(str(one) for one in found if one.wrong)]))
+    if gone := _vanished(recorded, judged):
+        return gone
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
     checked = sum(copy.acknowledged for copy in found if copy.role in LEADERS)
@@ -120,6 +122,12 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
         lost = {operation for copy in found for operation in copy.lost_plain}
         seen += f"; {len(lost)} of {plain} further writes without WAIT were lost"
     return Finding("pass", len(wrong), seen + _caveats(recorded, judged))
+
+
+def _vanished(recorded: Round, stores: list[str]) -> Finding | None:
+    """Return the failure if a store has lost most of its older data. It has no figure, so no ceiling covers it."""
+    gone = [clause for store, clause in vanished(recorded, beyond_turnover=True).items() if store in stores]
+    return Finding("fail", None, f"existing data has vanished: {'; '.join(gone)}") if gone else None
 
 
 def _caveats(recorded: Round, stores: list[str]) -> str:
@@ -229,6 +237,8 @@ def bounded_loss(
     summary = _loss_summary(recorded, found, lost)
     if lost and (gone := [clause for store, clause in vanished(recorded).items() if store in judged]):
         return Finding("fail", None, f"{summary}; older data is gone too: {'; '.join(gone)}")
+    if emptied := _vanished(recorded, judged):
+        return emptied
     if strange or far > bound or wrong_side:
         other = "after" if side == "before" else "before"
         kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""

@@ -56,10 +56,20 @@ POSITION = Sql(
 )
 ROLE = Sql(f"SELECT pg_is_in_recovery() AS standby, {IDENTITY} AS identity".encode())
 """What every provider allows. It does not tell whether a standby is attached."""
-_SIZE = Sql(
-    b"SELECT sum(pg_database_size(oid)) AS bytes FROM pg_database "
-    b"WHERE NOT pg_is_in_recovery() AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT')"
-)
+_SIZE = Sql(b"""
+SELECT sum(bytes) AS bytes, sum(CASE
+    WHEN datname = current_database() THEN (
+        SELECT sum(pg_total_relation_size(oid)) FROM pg_class WHERE relkind = 'r' AND oid >= 16384
+        AND (relpersistence <> 'p' OR 10 * pg_stat_get_tuples_deleted(oid) > greatest(reltuples, 0)))
+    WHEN 10 * pg_stat_get_db_tuples_deleted(oid) > pg_stat_get_db_tuples_inserted(oid) THEN greatest(bytes - 8000000, 0)
+    END) AS turnover
+FROM (SELECT oid, datname, pg_database_size(oid) AS bytes FROM pg_database
+    WHERE NOT pg_is_in_recovery() AND NOT datistemplate AND has_database_privilege(oid, 'CONNECT') OFFSET 0) sizes
+""")
+"""The turnover is the user's tables that a failover empties, or from which a tenth of the rows has been deleted.
+
+The tables of other databases are not visible, so each of those counts as a whole, without the 8 MB of its catalog.
+"""
 EMPTY_COMMIT = Sql(b"SELECT set_config('synchronous_commit', 'local', true), txid_current()")
 """A transaction with an id logs its commit although it changes nothing. It needs no table and waits for no standby."""
 
@@ -125,8 +135,8 @@ class Postgresql(Server):
 
     def _size_if_leading(self, instance: Instance) -> Size | None:
         """Return the size of the databases to which the account may connect."""
-        total = self.ask(instance, _SIZE)[0]["bytes"]
-        return None if total is None else Size(int(total))
+        [size] = self.ask(instance, _SIZE)
+        return None if size["bytes"] is None else Size(int(size["bytes"]), turnover=int(size["turnover"] or 0))
 
     def healthy(self, instance: Instance) -> bool:
         """With an administrator, a standby must also receive a primary's log and replay it."""

@@ -35,13 +35,20 @@ class Scope:
 def of(run: Run, rounds: Sequence[Round]) -> Scope:
     """Return the scope of a run with these rounds, which are in the order in which they ran."""
     every = [found for each in rounds if (found := _readiness.of(each))]
-    vanished = [
-        f"Existing data has vanished in round {each.number} of {each.experiment}: {clause}."
-        for each in rounds
-        for clause in _readiness.vanished(each).values()
-    ]
+    vanished = [line for each in rounds for line in _vanished(each)]
     limits = [*_left_out(run), *_whose_writes(run, rounds), *_sizes(every, SHARDS in run.facts)]
+    if any(each.deletes_data for each in every):
+        limits.append("With --deletes-data, only our own writes were looked for.")
     return Scope(vanished, _warnings(every), limits, list(_about_rules(every)))
+
+
+def _vanished(recorded: Round) -> Iterator[str]:
+    where = f"round {recorded.number} of {recorded.experiment}"
+    for store, clause in _readiness.vanished(recorded).items():
+        if store in _readiness.vanished(recorded, beyond_turnover=True):
+            yield f"Existing data has vanished in {where}: {clause}. If that was on purpose, use --deletes-data."
+        else:
+            yield f"In {where}, {clause}. Its caches, queues or expiring keys were large enough to explain that."
 
 
 def _left_out(run: Run) -> Iterator[str]:

@@ -11,7 +11,7 @@ import pytest
 
 from chaosblink.history import Event, write_lines
 from chaosblink.judgement._size import Size
-from chaosblink.judgement.checkers import rounds
+from chaosblink.judgement.checkers import durability, rounds
 from chaosblink.judgement.checkers._readiness import Readiness, Reading, rules_still_hold
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.recorded_run import Run, RunExperiment
@@ -82,6 +82,36 @@ def test_a_round_reads_again_only_while_a_rule_may_recover(tmp_path, monkeypatch
 def test_data_has_vanished_if_most_of_what_should_last_is_gone(before, after, gone):
     one = a_round(reading(PASS, redis=before), reading(PASS, redis=after))
     assert bool(scope_of(Run(Path()), [one]).vanished) == gone
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "on_purpose", "broken"),
+    [
+        (Size(100), Size(49), False, True),
+        (Size(100), Size(50), False, False),
+        (Size(100), Size(1), True, False),
+        (Size(100, turnover=80), Size(10), False, False),
+        (Size(100, turnover=80), Size(9, turnover=99), False, True),
+        (Size(9, 100), Size(9, 49), False, True),
+        (Size(9, 100), Size(9, 50), False, False),
+        (Size(9, 99), Size(9, 0), False, False),
+        (Size(9, 1000, turnover=800), Size(9, 100), False, False),
+        (Size(9, 1000, expiring=800), Size(9, 100), False, False),
+    ],
+)
+def test_vanished_data_breaks_its_stores_promise_unless_it_is_explained(before, after, on_purpose, broken):
+    read = Readiness(reading(PASS, db=before), reading(PASS, db=after), deletes_data=on_purpose)
+    paths = {"db/fresh": {}, "other/fresh": {}}
+    one = Round(
+        "kill",
+        1,
+        Path(),
+        {"readiness": msgspec.to_builtins(read), "paths": paths},
+        events=[Event(1, "fault", {"event": "bitten"})],
+    )
+    found = [durability.check.judge(one, 0, "db", {}), durability.bounded_loss.judge(one, 9000, "db", {}, "around")]
+    assert [each.verdict == "fail" for each in found] == [broken] * 2
+    assert durability.check.judge(one, 0, "other", {}).verdict != "fail"
 
 
 def test_a_combined_run_tells_the_largest_size_of_its_platforms():
