@@ -42,9 +42,13 @@ def test_a_checkout_names_its_commit_and_what_differs_from_it(tmp_path: Path) ->
     assert commit_of(checkout) == head
     (checkout / "notes").write_text("not of the repository")
     assert commit_of(checkout) == head
-    with (checkout / "chaosblink/version.py").open("a") as file:
-        file.write("# changed\n")
-    assert commit_of(checkout) == f"{head} with uncommitted changes"
+    file, named = checkout / "chaosblink/version.py", []
+    original = file.read_text()
+    for change in ("# one", "# two", "# one"):
+        file.write_text(original + change)
+        named.append(commit_of(checkout))
+    assert named[0].startswith(f"{head} with uncommitted changes ")
+    assert named[0] == named[2] != named[1]
 
 
 def test_a_repository_around_an_unpacked_archive_is_not_asked(tmp_path: Path) -> None:
