@@ -22,8 +22,8 @@ SUBJECTS = {
     "Which faults": ("--experiment", "--round", "--storm", "--weakened", "--var", "--var-file"),
     "How much load": ("--load", "--find-load"),
     "Which platform": ("--platform", "--yes", "--name", "--context", "--subject"),
-    "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known"),
-    "Earlier runs": ("--baseline", "--history"),
+    "What fails the run": ("--confirm", "--strict", "--slow-machine", "--known", "--deletes-data"),
+    "Earlier runs": ("--gate", "--baseline", "--history"),
     "For your tests": ("--result",),
 }
 """The options of `run`. Any other is under "Other options"."""

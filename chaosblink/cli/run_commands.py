@@ -34,6 +34,15 @@ if TYPE_CHECKING:
     from chaosblink.report.earlier import Earlier
 
 NO_VARIABLES = "--var and --var-file need a local platform or --platform: write the values into the experiment's file"
+_GATE_ROUNDS = 6
+"""Enough rounds to find a slowdown among 46 figures (`signoff.rank_test`)."""
+_NOT_WITH_A_GATE = {
+    "baseline": "--baseline",
+    "confirm": "--confirm",
+    "find_load": "--find-load",
+    "only_round": "--round",
+    "slow_machine": "--slow-machine",
+}
 
 
 def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -71,6 +80,12 @@ def _options_of_a_run(command: Callable[..., Any]) -> Callable[..., Any]:
 @click.option("--list", "listing", is_flag=True, help="List what can be run; with --all, also why the rest cannot.")
 @click.option(
     "--yes", is_flag=True, help="With --platform, outside a cluster: break the listed servers without asking."
+)
+@click.option(
+    "--gate",
+    type=click.Path(file_okay=False, path_type=Path),
+    metavar="FOLDER",
+    help=f"Run {_GATE_ROUNDS} strict rounds, and compare with the last run that passed or was signed. FOLDER keeps it.",
 )
 @result_option
 @earlier_options
@@ -110,7 +125,13 @@ def read_choices(choices: dict[str, Any]) -> tuple[Options, Earlier]:
         raise PlatformError("--result describes one run, but --find-load makes several: leave out one of them")
     chosen = {option.name: choices[option.name] for option in fields(Options)}
     chosen["experiments"] += choices["named"]
-    return Options(**chosen), Earlier.named(choices["baseline"], choices["history"])
+    earlier = Earlier.named(choices["baseline"], choices["history"])
+    if gate := choices.get("gate"):
+        if other := [flag for name, flag in _NOT_WITH_A_GATE.items() if choices[name]]:
+            raise PlatformError(f"--gate and {other[0]} do not go together: leave out one of them")
+        chosen |= {"strict": True, "rounds": chosen["rounds"] or _GATE_ROUNDS}
+        earlier = earlier._gated(gate)
+    return Options(**chosen), earlier
 
 
 def _is_given(option: str) -> bool:
@@ -194,10 +215,10 @@ def report(run: Path, promises: Path | None, baseline: Path | None, history: Pat
 def folder_for_report(run: Path) -> Path:
     """Return the run's folder, or a copy if it must not be changed, and say so."""
     from chaosblink.report.publish import writable
-    from chaosblink.signoff.signature import is_signed
+    from chaosblink.signoff.signature import _sealed
 
     if (place := writable(run)) != run:
-        click.echo(f"{run} is {'signed' if is_signed(run) else 'not writable'}: its report goes to {place}", err=True)
+        click.echo(f"{run} is {'signed' if _sealed(run) else 'not writable'}: its report goes to {place}", err=True)
     return place
 
 
@@ -212,6 +233,7 @@ def folder_for_report(run: Path) -> Path:
 @click.option(
     "--into", type=click.Path(path_type=Path), metavar="FOLDER", help="A new folder [default: in reports/runs]."
 )
+@click.option("--known", "listed", metavar="FILE", help="A YAML list of known failures, in place of the runs' own.")
 @click.option("--session", is_flag=True, hidden=True, help="For the pytest plugin: read its tests, and answer in JSON.")
 @earlier_options
 @verbose_option
@@ -222,6 +244,7 @@ def combine(
     baseline: Path | None,
     history: Path | None,
     session: bool = False,
+    listed: str | None = None,
 ) -> None:
     """Combine runs of different experiments into one run with one report, which can be signed.
 
@@ -229,7 +252,7 @@ def combine(
     Name all experiments with --expect, so that a folder that is missing cannot go unnoticed.
     The exit code is that of one such run, or 2 when the runs do not fit.
     """
-    from chaosblink.report import combining
+    from chaosblink.report import circumstances, combining, known
     from chaosblink.report.earlier import Earlier
     from chaosblink.report.outcome import decide
     from chaosblink.report.publish import print_table, publish
@@ -242,10 +265,13 @@ def combine(
     if wrong := [name for name in expect if not combining.is_name(name)]:
         raise PlatformError(f"--expect {wrong[0]!r}: give an experiment's name, as `chaosblink run --list` shows it")
     earlier, shards = Earlier.named(baseline, history), combining.read_shards(folders)
-    absent = combining.missing(shards, expect)
+    absent, entries = combining.missing(shards, expect), known.read(listed or "[]")
     run = _new_folder(into, folders, shards[0].run.target)
     try:
         combining.write(shards, absent, run)
+        if listed:
+            with circumstances.changed(run) as stored:
+                stored.known = entries
         page = publish(run, earlier)
     except BaseException as error:
         shutil.rmtree(run, ignore_errors=True)  # a part of the recordings could pass for the whole

@@ -59,7 +59,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False) -> No
         _print(*said)
         sys.exit(int(worse))
     check_distinct(old, new)
-    compared = comparison.compare(snapshot_of(old), snapshot_of(new))
+    compared = comparison.compare(snapshot_of(old), snapshot_of(new), partial)
     if not compared.refused or everything:
         _print(*lines(compared, everything))
     if compared.of(comparison.WORSE, comparison.BROKEN):
@@ -86,11 +86,11 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False) -> No
 def sign(
     run: Path, key: Path | None, by: str | None, waive: tuple[tuple[str, datetime, str], ...], note: str, reject: bool
 ) -> None:
-    """Record your decision on a run's page, and sign it together with every file of the run.
+    """Record your decision on the page of a run or a night, and sign it together with every file in its folder.
 
     Each promise that was broken, not judged or not timed needs a waiver. Later runs are compared with this one.
     """
-    from chaosblink.report import signing, summary
+    from chaosblink.report import _night, signing, summary
     from chaosblink.signoff import keys, signature
 
     key = key or keys.usual_key()
@@ -98,8 +98,9 @@ def sign(
     waivers = [signature.Waiver(promise, until.date(), reason) for promise, until, reason in waive]
     now = datetime.now().astimezone().isoformat(timespec="seconds")
     decision = signature.Decision(comment if by is None else by, fingerprint, now, not reject, waivers, note)
-    decision = signing.sign(run, decision, key)
-    if compared := summary.read(run).comparison:
+    is_night = signature._is_night(run)
+    decision = (_night.sign if is_night else signing.sign)(run, decision, key)
+    if not is_night and (compared := summary.read(run).comparison):
         _print(compared)
     _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}")
     _print(*_waivers(decision), *_scope(decision.scope))
@@ -134,7 +135,7 @@ def verify(
     rounds: int | None = None,
     load: int | None = None,
 ) -> None:
-    """Check a run's signature, and list every file that was changed, added or removed since.
+    """Check the signature of a run or a night, and list every file that was changed, added or removed since.
 
     A folder with only figures.json, signoff.json and signoff.json.sig is checked as a baseline.
     Exit code 0 when the run was accepted, is unchanged, has what you require and no waiver has expired,
@@ -147,7 +148,7 @@ def verify(
 
     if not all(each.strip() for each in (subject, *expect) if each is not None):
         raise PlatformError("--subject or --expect is empty: give it a value, or leave it out")
-    if not signature.is_signed(run) and not (run / FIGURES).exists():
+    if not (signature.is_signed(run) or signature._is_night(run) or (run / FIGURES).exists()):
         check_folder(run)
     if signers and signers.resolve().is_relative_to(run.resolve()):
         raise PlatformError(f"{signers} is part of the run, so it proves nothing: use your own list of signers")
@@ -160,7 +161,7 @@ def verify(
     absent = set() if complete else signature.beyond_baseline(statement, differences)
     differences = [each for each in differences if each not in absent]
     scope, changed = decision.scope, any(what not in HARMLESS for what, _ in differences)
-    if scope and not (scope.tool or changed or absent):  # an earlier release signed these facts only as files
+    if scope and scope.experiments and not (scope.tool or changed or absent):  # signed by an earlier release
         from chaosblink.report.signing import completed
 
         scope = completed(scope, run)

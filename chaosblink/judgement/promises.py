@@ -201,10 +201,23 @@ def _checked(content: Any, path: Path) -> list[dict[str, Any]]:
                 raise PromiseError(f"{path}: {name}: like: {unknown}")
             models[name] = _merged(models.get(like, {}), entry)
             entry = _defaults(models[name], content.get("sources")) | models[name]
+            if path.name == OWN:
+                _check_installed(entry, path.parent)
         if wrong := "it is listed more than once" if name in found else next(_problems(entry), ""):
             raise PromiseError(f"{path}: {name}: {wrong}")
         found[name] = entry
     return list(found.values())
+
+
+def _check_installed(entry: dict[str, Any], run: Path) -> None:
+    """Raise PromiseError if a stored promise needs a checker that is not installed. It was when the run began."""
+    try:
+        checker(str(entry.get("checker")))
+    except UnknownChecker:
+        raise PromiseError(
+            f"{run} needs the checker `{entry.get('checker')}`, which is not installed: use the packages that made "
+            "the run (for BlinkChamber, .tox/chaos/bin/chaosblink in its checkout)"
+        ) from None
 
 
 def _for_a_file(entry: dict[str, Any]) -> dict[str, Any]:

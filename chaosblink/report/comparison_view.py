@@ -71,6 +71,8 @@ def headlines(compared: Comparison) -> str:
 
 def _example(changes: list[Change]) -> str:
     most = max(changes, key=_share)
+    if most.old and most.why and not most.new:
+        return f"“{most.old.sentence}”: {most.why}"
     if not most.old or not most.new:
         return ""
     if most.word == UNCLEAR:

@@ -14,7 +14,7 @@ import click
 
 from chaosblink.instances import PlatformError
 from chaosblink.judgement import promises
-from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers import _readiness, checker
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.not_timed import about_data
 from chaosblink.judgement.recorded_run import RUN, Run, check_folder, read_object, read_run
@@ -26,10 +26,12 @@ from chaosblink.report.conditions import load, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
 from chaosblink.report.outcome import decide
 from chaosblink.report.summary import Fault, Summary, summarise
-from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, Row, read_rows, sentence, word_of
-from chaosblink.signoff import signature, snapshot, trend
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, Row, read_rows, sentence, word_of
+from chaosblink.signoff import _gate, signature, snapshot, trend
 from chaosblink.signoff.comparison import WORSE, Comparison, compare
 from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
+
+_ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE} YYYY-MM-DD REASON`."
 
 
 def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures], summary: Summary) -> Snapshot:
@@ -61,7 +63,18 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         subject=summary.subject,
         offered=stated_load.lowest(parts),
         capacity=_median(part["rates"].get("capacity") for part in parts if isinstance(part.get("rates"), dict)),
+        rules=_rules(experiments),
     )
+
+
+def _rules(experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
+    """Return `fail` for each rule that failed both before and after a fault, and else `pass` if it ever held."""
+    held, failed = set(), set()
+    for read in filter(None, (_readiness.of(one.recorded) for each in experiments for one in each.rounds)):
+        before, after = ({each.rule: each.status for each in one.rules} for one in (read.before, read.after))
+        held |= {rule for rule in before if PASS in (before[rule], after.get(rule))}
+        failed |= {rule for rule in before if before[rule] == after.get(rule) == FAIL}
+    return {rule: FAIL if rule in failed else PASS for rule in sorted(held | failed)}
 
 
 def _live_settings(run: Run, experiments: Sequence[ExperimentFigures]) -> dict[str, str]:
@@ -129,6 +142,8 @@ class Earlier:
 
     baseline: Snapshot | None = None
     history: Path | None = None
+    gate: Path | None = None
+    """The folder of `--gate`, which holds the figures of the last run that passed."""
 
     @classmethod
     def named(cls, baseline: Path | None, history: Path | None) -> Earlier:
@@ -139,6 +154,20 @@ class Earlier:
                 raise PlatformError(f"{history} cannot be written: name a file in an existing folder of yours")
             signature.check_unsigned(history.parent)
         return cls(snapshot_of(baseline) if baseline else None, history)
+
+    def _gated(self, gate: Path) -> Earlier:
+        """Take the baseline from the folder of `--gate`, which is empty or missing before the first run."""
+        signature.check_unsigned(gate)
+        if (gate / RUN).exists() or not os.access(gate if gate.exists() else gate.parent, os.W_OK):
+            raise PlatformError(f"--gate {gate}: name a folder of its own, inside an existing one of yours")
+        return replace(self, baseline=snapshot_of(gate) if (gate / FIGURES).exists() else None, gate=gate)
+
+    def _for(self, folder: Path, own: Snapshot) -> Earlier:
+        """Let a run that was signed since replace the baseline of `--gate`."""
+        if not self.gate:
+            return self
+        both = filter(None, (_last_signed(_runs_before(folder, own), own), self.baseline))
+        return replace(self, baseline=max(both, key=lambda each: started(each.wall), default=None))
 
     def attach(self, folder: Path, own: Snapshot) -> None:
         """Store baseline and trend in a run's folder, so that its report needs no other folder from now on."""
@@ -155,6 +184,10 @@ class Earlier:
                 entries = trend.until(last, chain(entries, trend.read(self.history)))
                 trend.append(self.history, last)
         trend.write(folder / trend.TREND, trend.until(last, entries))
+        if self.gate and decide(folder).code == 0:
+            self.gate.mkdir(exist_ok=True)
+            snapshot.write(self.gate / FIGURES, own)
+            click.echo(f"This run is the {'new' if self.baseline else 'first'} baseline in {self.gate}.")
 
     def judge(self, folder: Path, own: Snapshot) -> None:
         """Store a failure if a figure is worse than in the named baseline, or if that cannot be told."""
@@ -162,21 +195,19 @@ class Earlier:
             return
         compared, promised = compare(self.baseline, own), "Nothing is worse than in the baseline"
         if compared.of(WORSE):
-            circumstances.fail(folder, Failure(NOT_WORSE, promised, comparison_view.sentence(compared), verdict="fail"))
+            why = comparison_view.sentence(compared) + (f" {_ACCEPT}" if self.gate else "")
+            circumstances.fail(folder, Failure(NOT_WORSE, promised, why, verdict="fail"))
             return
         with circumstances.changed(folder) as stored:
             stored.was_worse += [each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE, "fail")]
         known = decide(folder).known  # a time that may be broken may also be not timed
-        compared = replace(
-            compared,
-            changes=[
-                each
-                for each in compared.changes
-                if each.key not in known or not each.new or each.new.verdict != NOT_TIMED
-            ],
-        )
+        if self.gate:
+            compared = _gate.compared(self.baseline, own, known, timed=True)
+        untimed = {key for key, figure in own.figures.items() if key in known and figure.verdict == NOT_TIMED}
+        compared = replace(compared, changes=[each for each in compared.changes if each.key not in untimed])
         if compared.obstacle:
-            circumstances.fail(folder, Failure(NOT_WORSE, promised, _why_not(compared), 2))
+            why = f"cannot compare: {compared.obstacle}. {_ACCEPT}" if self.gate else _why_not(compared)
+            circumstances.fail(folder, Failure(NOT_WORSE, promised, why, 2))
         else:
             circumstances.clear(folder, NOT_WORSE)
 

@@ -34,7 +34,7 @@ from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor
 from chaosblink.signoff import snapshot, trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
 from chaosblink.signoff.files import SIGNATURE, STATEMENT
-from chaosblink.signoff.signature import Decision, check_unsigned, is_signed
+from chaosblink.signoff.signature import Decision, _sealed, check_unsigned
 
 TEMPLATES = Path(__file__).with_name("templates")
 STYLES = "report.css"
@@ -68,7 +68,7 @@ def _rare_collections() -> Iterator[None]:
 
 def writable(run: Path) -> Path:
     """Return the folder or, if it is read-only or signed, a new one with the same recording."""
-    if os.access(run, os.W_OK | os.X_OK) and not is_signed(run):
+    if os.access(run, os.W_OK | os.X_OK) and not _sealed(run):
         return run
     return mirror(run, Path(tempfile.mkdtemp(prefix="chaosblink-report-")))
 
@@ -118,6 +118,7 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
     run, experiments = measure_run(run)
     summary = summarise(run, verdicts, experiments)
     own = take(run, verdicts, experiments, summary)
+    earlier = earlier and earlier._for(run.folder, own)
     if earlier and earlier.baseline:
         earlier.judge(run.folder, own)
         summary = summarise(run, verdicts, experiments)

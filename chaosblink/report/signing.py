@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -40,36 +42,61 @@ LONGEST = 300
 def sign(run: Path, decision: Decision, key: Path) -> Decision:
     """Sign a run and return the decision with its scope; the folder changes only once the signature exists."""
     check_folder(run)
-    signature.check_unsigned(run)
-    _check_wording(decision)
-    if not os.access(run, os.W_OK):
-        raise PlatformError(f"{run} is not writable: sign a copy of it")
-    files = digests(run)
-    if special := [name for name, kind in files.items() if kind == SPECIAL]:
-        raise PlatformError(f"{run / special[0]} is a {SPECIAL}: remove it, or sign a copy made with `cp -rL`")
+    files = _files_to_sign(run, decision)
     with tempfile.TemporaryDirectory(prefix="chaosblink-sign-") as scratch:
-        draft = mirror(run, Path(scratch))
+        draft, decision, outcome = _judged(run, Path(scratch), decision)
+        rows = [*outcome.rows, *outcome.overruled]
+        _check_names(decision, rows)
+        _check_waivers(decision, rows)
+        with _naming(run, draft):
+            render(draft, decision=decision)
+        _seal(draft, run, files, decision, key)
+    return decision
+
+
+def _files_to_sign(folder: Path, decision: Decision) -> dict[str, str]:
+    """Return the digests of a folder's files; PlatformError if it cannot be signed."""
+    signature.check_unsigned(folder)
+    _check_wording(decision)
+    if not os.access(folder, os.W_OK):
+        raise PlatformError(f"{folder} is not writable: sign a copy of it")
+    files = digests(folder)
+    if special := [name for name, kind in files.items() if kind == SPECIAL]:
+        raise PlatformError(f"{folder / special[0]} is a {SPECIAL}: remove it, or sign a copy made with `cp -rL`")
+    return files
+
+
+def _judged(run: Path, scratch: Path, decision: Decision) -> tuple[Path, Decision, Outcome]:
+    """Judge a draft of the run again. Return it, the decision with its known failures and scope, and the outcome."""
+    draft = mirror(run, scratch)
+    with _naming(run, draft):
         shown = _words(read_rows(draft, []))
         write_verdicts(draft)
-        rows = read_rows(draft, [])
-        judged = _words(rows)
-        if other := [name for name in shown if judged.get(name) != shown[name]]:
-            step = "run `chaosblink report` on it and read the report again"
-            raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
-        outcome = decide(draft, rows)
-        decision = _with_known(decision, outcome)
-        _check_waivers(decision, [*outcome.rows, *outcome.overruled])
-        decision = replace(decision, scope=completed(replace(_scope(rows), warnings=outcome.warnings), draft))
-        try:
-            render(draft, decision=decision)
-        except text_files.FileError as error:  # the user can only repair the original
-            raise text_files.FileError(str(error).replace(str(draft), str(run))) from None
-        written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
-        signed = {name: kind for name, kind in (files | written).items() if not is_litter(name, kind)}
-        with_lf = digests_with_lf(draft, signed)
-        signature.sign(draft, Statement(decision, signed, with_lf), key)
-        _install(draft, run, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
-    return decision
+    rows = read_rows(draft, [])
+    judged = _words(rows)
+    if other := [name for name in shown if judged.get(name) != shown[name]]:
+        step = "run `chaosblink report` on it and read the report again"
+        raise PlatformError(f"the recordings in {run} do not give its stored verdict on {other[0]}: {step}")
+    outcome = decide(draft, rows)
+    scope = completed(replace(_scope(rows), warnings=outcome.warnings), draft)
+    return draft, replace(_with_known(decision, outcome), scope=scope), outcome
+
+
+@contextmanager
+def _naming(run: Path, draft: Path) -> Iterator[None]:
+    """Let errors name the original, because the user can repair only that."""
+    try:
+        yield
+    except text_files.FileError as error:
+        raise text_files.FileError(str(error).replace(str(draft), str(run))) from None
+
+
+def _seal(draft: Path, folder: Path, files: dict[str, str], decision: Decision, key: Path) -> None:
+    """Sign the folder's `files` and those of its draft, and then move the draft's changes into it."""
+    written = {file.name: digest(file) for file in draft.iterdir() if file.is_file()}
+    signed = {name: kind for name, kind in (files | written).items() if not is_litter(name, kind)}
+    signature.sign(draft, Statement(decision, signed, digests_with_lf(draft, signed)), key)
+    _install(draft, folder, [*(name for name in written if written[name] != files.get(name)), STATEMENT, SIGNATURE])
 
 
 def _with_known(decision: Decision, outcome: Outcome) -> Decision:
@@ -132,14 +159,18 @@ def _check_wording(decision: Decision) -> None:
             raise PlatformError(f"{text[:30]!r} does not fit on the page: use one line of at most {LONGEST} characters")
 
 
-def _check_waivers(decision: Decision, rows: list[Row]) -> None:
+def _check_names(decision: Decision, rows: list[Row]) -> None:
     words = _words(rows)
     for waiver in decision.waivers:
         if not any(map(waiver.covers, words)):
             hint = schemas.did_you_mean(waiver.promise, [*words, *(key.partition("/")[2] for key in words)])
             raise PlatformError(f"the run has no promise {waiver.promise}{hint or '; verdicts.json lists them'}")
+
+
+def _check_waivers(decision: Decision, rows: list[Row]) -> None:
     if not decision.accepted:
         return
+    words = _words(rows)
     if f"/{JUDGED}" in words or {*words.values()} <= {NOT_RUN, NOT_TIMED}:
         raise PlatformError("nothing was judged in this run: sign another one, or use --reject")
     repeated = {_key(row) for row in rows if _follows_promises(row)}

@@ -132,8 +132,11 @@ def _bound(figure: Figure) -> str:
     return "none" if figure.bound is None else f"{figure.bound:g} {figure.unit}"
 
 
-def compare(old: Snapshot, new: Snapshot) -> Comparison:
-    """Compare every figure of a run with that of an earlier run; the most important changes come first."""
+def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
+    """Compare every figure of a run with that of an earlier run; the most important changes come first.
+
+    A `partial` run may leave out the conformance suites as a whole.
+    """
     if why := _refusal(old, new):
         return Comparison(old, new, refused=why)
     pairs = {key: (old.figures.get(key), new.figures.get(key)) for key in new.figures | old.figures}
@@ -142,9 +145,10 @@ def compare(old: Snapshot, new: Snapshot) -> Comparison:
     }
     greater = holm({key: test.p_greater for key, test in tests.items()})
     less = holm({key: test.p_less for key, test in tests.items()})
-    changes = [*_capacity(old, new), *_lighter(old, new)]
+    changes = [*_capacity(old, new), *_lighter(old, new), *_lost_rules(old, new)]
+    lost = _lost_tests(old, new, partial)
     for key, (was, now) in pairs.items():
-        change = _by_verdicts(key, was, now)
+        change = lost.get(key) or _by_verdicts(key, was, now)
         if was and now and (test := tests.get(key)):
             p = (greater if test.shift > 0 else less)[key]
             word, why = _by_ranks(was, now, test, p, len(tests)), ""
@@ -161,6 +165,28 @@ def compare(old: Snapshot, new: Snapshot) -> Comparison:
             change = replace(change, ranked=test, p=p)
         changes.append(change)
     return Comparison(old, new, sorted(changes, key=lambda change: ORDER.index(change.word)))
+
+
+def _lost_tests(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change]:
+    """Return the tests that passed before and did not run now, except in an experiment that was left out."""
+    ran = {figure.experiment for figure in new.figures.values()}
+    is_whole = not partial and not Comparison(old, new).left_out
+    return {
+        key: Change(key, WORSE, was, None, "it passed before, and did not run now")
+        for key, was in old.figures.items()
+        if was.verdict == "pass" and not was.rounds and key not in new.figures and (is_whole or was.experiment in ran)
+    }
+
+
+def _lost_rules(old: Snapshot, new: Snapshot) -> Iterator[Change]:
+    """Yield the conformance rules that held before, and no longer do."""
+    if old.rules is None or new.rules is None:
+        return
+    for rule, status in old.rules.items():
+        if status == "pass" and new.rules.get(rule) != "pass":
+            now = "fails" if new.rules.get(rule) == "fail" else "was not checked"
+            was = Figure("", f"The rule {rule}", "", None, status, [], False)
+            yield Change(f"rule/{rule}", WORSE, was, None, f"it held before, and {now} now")
 
 
 def _capacity(old: Snapshot, new: Snapshot) -> Iterator[Change]:

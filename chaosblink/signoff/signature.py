@@ -16,6 +16,9 @@ from chaosblink.signoff.files import FOLDER, SIGNATURE, STATEMENT, digest
 from chaosblink.signoff.signers import Signed, Signers
 from chaosblink.signoff.snapshot import FIGURES, Snapshot, started
 
+_NIGHT = "night.json"
+"""The file that makes a folder a night, whose signature covers all runs inside it."""
+
 
 class NotVerified(PlatformError):
     """A run has no valid signature."""
@@ -100,10 +103,19 @@ def is_signed(run: Path) -> bool:
     return any(os.path.lexists(run / name) for name in (STATEMENT, SIGNATURE))
 
 
+def _is_night(folder: Path) -> bool:
+    return os.path.lexists(folder / _NIGHT)
+
+
+def _sealed(run: Path) -> Path | None:
+    """Return the folder whose signature covers this one: itself, or a night around it."""
+    return next(filter(is_signed, (run, *filter(_is_night, run.resolve().parents))), None)
+
+
 def check_unsigned(run: Path) -> None:
     """Raise PlatformError if writing into the folder would break a signature."""
-    if is_signed(run):
-        raise PlatformError(f"{run} is signed and must not change: use a copy without {STATEMENT} and {SIGNATURE}")
+    if signed := _sealed(run):
+        raise PlatformError(f"{signed} is signed and must not change: use a copy without {STATEMENT} and {SIGNATURE}")
 
 
 def differences(run: Path, statement: Statement) -> list[tuple[str, str]]:
@@ -120,7 +132,7 @@ def beyond_baseline(statement: Statement, found: list[tuple[str, str]]) -> set[t
     """Return the differences that reduce a run to the three files of a baseline; none if more of the run is left."""
     signed = {name for name, kind in statement.files.items() if kind != FOLDER and not files.is_litter(name, kind)}
     absent = {(files.REMOVED, name) for name in signed - {FIGURES}}
-    return absent if absent <= {*found} else set()
+    return absent if FIGURES in signed and absent <= {*found} else set()
 
 
 def has_signed_figures(run: Path, statement: Statement) -> bool:

@@ -81,6 +81,8 @@ class Snapshot:
     """The requests a second that the platform served without a fault, if the run measured that."""
     offered: float | None = None
     """The stated load in requests a second; releases before 0.5.0 have it only in the words of `rates`."""
+    rules: dict[str, str] | None = None
+    """The status of each conformance rule; releases before 0.6.0 did not store it."""
 
     @property
     def word(self) -> str:

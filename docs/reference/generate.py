@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import inspect
 import re
+from collections import Counter
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 import click
@@ -16,7 +18,8 @@ INTRODUCTION = """\
 <!-- `make reference` writes this page from the help texts. -->
 # Commands
 
-This page lists every command of `chaosblink` with its options. `chaosblink COMMAND --help` prints the same text.
+This page lists every command of `chaosblink` with its options. `chaosblink COMMAND --help` prints the same text, \
+and `chaosblink --version` the version and its commit.
 
 Every command exits with 2 if its input cannot be used, and with 130 if it is interrupted. \
 [One table](../guides/ci.md#exit-codes) \
@@ -25,7 +28,7 @@ explains the exit codes of a run. Some options have an [environment variable](en
 A dagger (†) marks what comes with BlinkChamber, so the engine alone lacks it."""
 ENGINE = {command.name: command for lines in TASKS.values() for command in lines}
 SHARED = ("--name", "--context", "--target", "--keep", "--values", "--set", "--set-string")
-"""The options that are explained once, in the words of `run`."""
+"""These are explained once, in the words of `run`. So is any other option that two commands word alike."""
 
 
 def markdown(text: str) -> str:
@@ -52,17 +55,27 @@ def options(name: str) -> dict[str, tuple[str, str]]:
     }
 
 
+@cache
+def shared() -> dict[str, tuple[str, str]]:
+    """Return the rows of the options that are explained once."""
+    rows = Counter(each for name in main.commands for each in options(name).items())
+    return dict(each for each, count in rows.items() if count > 1) | {flag: options("run")[flag] for flag in SHARED}
+
+
 def section(name: str) -> Iterator[str]:
     """Yield the blocks about one command."""
     command = main.commands[name]
     context = click.Context(command, **main.context_settings)  # a command keeps the help option of its first context
-    yield f"### {name}\n```\nchaosblink {name} {' '.join(command.collect_usage_pieces(context))}\n```"
+    yield f"### {name}"
+    if arguments := command.collect_usage_pieces(context)[1:]:
+        yield f"`chaosblink {name} [OPTIONS] {' '.join(arguments)}`"
     for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
         yield f"```{paragraph[1:]}\n```" if paragraph.startswith("\b") else markdown(paragraph)
-    if own := [row for flag, row in options(name).items() if flag not in SHARED]:
+    common = [flag for flag, row in options(name).items() if flag in SHARED or shared().get(flag) == row]
+    if own := [row for flag, row in options(name).items() if flag not in common]:
         yield table("option", own)
-    if shared := [f"`{flag}`" for flag in SHARED if flag in options(name)]:
-        yield f"[Shared options](#shared-options): {', '.join(shared)}."
+    if common:
+        yield f"[Shared options](#shared-options): {', '.join(f'`{flag}`' for flag in common)}."
     if command.epilog:
         yield markdown(command.epilog)
 
@@ -70,13 +83,9 @@ def section(name: str) -> Iterator[str]:
 def page() -> str:
     """Return the whole page."""
     tasks = main.lines()
-    overview = [
-        (f"[`{name}`](#{name}){'' if name in ENGINE else ' †'}", markdown(line))
-        for lines in tasks.values()
-        for name, line in lines.items()
-    ]
-    blocks = [INTRODUCTION, table("command", [*overview, ("`--version`", "Print the version and its commit.")])]
-    blocks += ["## Shared options", table("option", [options("run")[flag] for flag in SHARED])]
+    links = {name: f"[`{name}`](#{name}){'' if name in ENGINE else '†'}" for name in main.commands}
+    overview = [f"- {markdown(task)}: {', '.join(links[name] for name in lines)}" for task, lines in tasks.items()]
+    blocks = [INTRODUCTION, "\n".join(overview), "## Shared options", table("option", sorted(shared().values()))]
     for task, lines in tasks.items():
         blocks += [f"## {markdown(task)}", *(block for name in lines for block in section(name))]
     return "\n\n".join(blocks) + "\n"

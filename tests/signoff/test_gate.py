@@ -1,0 +1,83 @@
+"""What held in the baseline must hold now, and a gate passes only if it could have seen a regression."""
+
+from dataclasses import replace
+
+import pytest
+
+from chaosblink.report.comparison_view import lines
+from chaosblink.signoff import _gate
+from chaosblink.signoff.comparison import WORSE, compare
+from chaosblink.signoff.snapshot import Experiment, Figure
+from tests.signoff.test_comparison import SLOW, SOUND, run
+
+
+def with_tests(*keys, verdict="pass"):
+    """Return a sound run with these tests, and with their experiments."""
+    sound = run(SOUND)
+    tests = {key: Figure(key.partition("/")[0], key, "", None, verdict, [], False) for key in keys}
+    more = {each.experiment: Experiment("", {}) for each in tests.values() if each.experiment != "conformance"}
+    return replace(sound, figures=sound.figures | tests, experiments=more | sound.experiments)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "partial", "lost"),
+    [
+        ("conformance/a conformance/b", "conformance/a", True, ["conformance/b"]),
+        ("conformance/a", "", False, ["conformance/a"]),
+        ("conformance/a", "", True, []),
+        ("conformance/a pause/a kill/a", "", False, ["kill/a"]),
+        ("conformance/a", "conformance/a conformance/b", False, []),
+    ],
+)
+def test_a_test_that_passed_may_be_missing_only_from_a_partial_run(old, new, partial, lost):
+    compared = compare(with_tests(*old.split()), with_tests(*new.split()), partial)
+    assert [each.key for each in compared.of(WORSE)] == lost
+    assert ("did not run now" in next(lines(compared))) == bool(lost)
+
+
+def test_neither_a_failed_test_nor_a_promise_is_missed():
+    assert not compare(with_tests("kill/a", verdict="fail"), run(SOUND)).of(WORSE)
+    assert not compare(run(SOUND, SOUND), run(SOUND)).of(WORSE)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "why"),
+    [
+        ({"saves": "pass"}, {"saves": "fail"}, ["it held before, and fails now"]),
+        ({"saves": "pass"}, {}, ["it held before, and was not checked now"]),
+        ({"saves": "pass"}, {"saves": "pass", "new": "fail"}, []),
+        ({"saves": "fail"}, {"saves": "fail"}, []),
+        (None, {"saves": "fail"}, []),
+        ({"saves": "pass"}, None, []),
+    ],
+)
+def test_a_rule_that_held_must_still_hold(old, new, why):
+    compared = compare(replace(run(SOUND), rules=old), replace(run(SOUND), rules=new))
+    assert [each.why for each in compared.of(WORSE)] == why
+    assert ("  rule/saves" in lines(compared)) == bool(why)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "options", "obstacle"),
+    [
+        (run(SOUND), run(SOUND), {}, ""),
+        (run(SOUND[:2]), run(SLOW[:2]), {}, "3 rounds"),
+        (run(SOUND[:2]), run(SLOW[:2]), {"timed": False}, ""),
+        (run(SOUND), run(SOUND, others=0.9), {}, "saturated"),
+        (run(SOUND), run(SOUND, others=0.9), {"known": ["kill/0"]}, "saturated"),
+        (run(SOUND), run(SOUND, others=0.9), {"timed": False}, ""),
+        (run(SOUND), run(SOUND, verdict="not timed"), {"timed": False}, "too slow"),
+        (run(SOUND), run(SOUND, verdict="not timed"), {"known": ["kill/0"]}, ""),
+        (run(SOUND, verdict="not timed"), run(SOUND), {}, ""),
+        (with_tests("pause/a"), run(SOUND), {}, "lacks its experiment"),
+        (with_tests("pause/a"), run(SOUND), {"partial": True}, ""),
+        (replace(run(SOUND), target="other"), run(SOUND), {"timed": False}, "targets differ"),
+    ],
+)
+def test_a_gate_names_why_it_could_miss_a_regression(old, new, options, obstacle):
+    found = _gate.compared(old, new, **{"known": [], "timed": True} | options).obstacle
+    assert (obstacle in found, bool(found)) == (True, bool(obstacle))
+
+
+def test_a_known_failure_may_not_get_worse():
+    assert _gate.compared(run(SOUND), run(SLOW), ["kill/0"], timed=False).of(WORSE)

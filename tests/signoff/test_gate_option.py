@@ -1,0 +1,49 @@
+"""`run --gate` keeps the last run that passed or was signed, and a run names the package that it needs."""
+
+import shutil
+
+import pytest
+
+from chaosblink.report.earlier import Earlier, snapshot_of
+from chaosblink.report.outcome import decide
+from chaosblink.report.publish import publish
+from tests.signoff.test_commands import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
+from tests.support.synthetic_run import build
+
+
+@pytest.fixture(scope="module")
+def sound(tmp_path_factory):
+    return build(tmp_path_factory.mktemp("sound"), [EXPERIMENT], 1)
+
+
+def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys):  # noqa: F811
+    gate = tmp_path / "gate"
+
+    def night(day):
+        run = shutil.copytree(sound, tmp_path / day)
+        edit(run / "run.json", lambda facts: facts.update(wall=f"2026-11-{day}T03:00:00+00:00"))
+        publish(run, Earlier()._gated(gate))
+        return decide(run).code, snapshot_of(gate).name
+
+    assert night("11") == (0, "11")
+    edit(gate / "figures.json", lambda each: each.update(rules={"vault-voters": "pass"}))
+    assert night("12") == (1, "11")
+    call(0, "sign", tmp_path / "12", "--key", keys / "own", "--waive", "nothing-is-worse", "2999-01-01", "On purpose")
+    assert night("13") == (0, "13")
+    edit(gate / "figures.json", lambda each: each["figures"][f"{EXPERIMENT}/vault-writes-back"].update(rounds=[1]))
+    assert night("14") == (2, "13")
+
+
+@pytest.mark.parametrize(("options", "says"), [("--gate new --confirm", "do not go"), ("--gate no/such", "of its own")])
+def test_a_bad_gate_is_refused_before_the_run(tmp_path, monkeypatch, options, says):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "servers.yaml").touch()
+    assert says in call(2, "run", "--platform=servers.yaml", *options.split())
+    assert len([*tmp_path.iterdir()]) == 1
+
+
+def test_sign_names_the_missing_package(sound, tmp_path, keys):  # noqa: F811
+    run = shutil.copytree(sound, tmp_path / "run")
+    (run / "promises.json").write_text('{"promises": [{"id": "back", "checker": "of_a_plug_in"}]}')
+    said = call(2, "sign", run, "--key", keys / "own")
+    assert (f"{run} needs the checker `of_a_plug_in`" in said, "BlinkChamber" in said) == (True, True)
