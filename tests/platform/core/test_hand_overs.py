@@ -10,7 +10,7 @@ import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from itertools import combinations, pairwise
 
 import psycopg
@@ -27,6 +27,10 @@ from tests.platform.core.test_standby_follows import _kill, _log_from_now, _post
 LOGIN_TAKES_S = 6
 STREAMING = (
     "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name LIKE 'postgresql-%'"
+)
+PAST_CHECKPOINT = (
+    "SELECT pid FROM pg_stat_replication, pg_control_checkpoint()"
+    " WHERE application_name = %s AND flush_lsn > checkpoint_lsn"
 )
 Reign = tuple[str, float, float]
 """A server and the interval in which it was certainly primary."""
@@ -96,6 +100,42 @@ def test_a_crash_in_the_middle_loses_nothing(cli: Cli, platform: str, victim: st
         until(
             lambda instance=instance: set(written) <= rows(postgresql, instance), 5, f"{instance.name} has all writes"
         )
+
+
+@pytest.mark.long
+def test_an_election_decides_if_the_primary_crashes_and_its_successor_lags(cli: Cli, platform: str) -> None:
+    assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    postgresql, servers = Postgresql(open_target(platform)), _postgresql(cli, platform)
+    old = next(each for each in postgresql.instances() if servers[each.name]["role"] == "primary")
+    script, said = servers[old.name]["pid"], _log_from_now(platform, old.name)
+    with closing(postgresql.administrator(old)) as administrator, closing(postgresql.client(old)) as client:
+        administrator.autocommit = client.autocommit = True
+        client.execute("CREATE TABLE IF NOT EXISTS hand_overs (number int); TRUNCATE hand_overs")
+        os.kill(script, signal.SIGUSR1)
+        successor = until(lambda: said().partition("handing over to ")[2].split(), 30, "a successor", every=0.002)[0]
+        with stopped(script, then=signal.SIGCONT):
+            administrator.execute("CHECKPOINT")
+            (sender,) = until(
+                lambda: administrator.execute(PAST_CHECKPOINT, (successor,)).fetchone(), 10, "it has the checkpoint"
+            )
+            with stopped(sender, then=signal.SIGKILL):  # the death of any of its processes crashes the server
+                for number in range(20):
+                    client.execute("INSERT INTO hand_overs VALUES (%s)", (number,))
+    until(lambda: "did not take over" in said() or "handed over" in said(), 30, "the hand-over ends")
+    assert "did not shut down cleanly" in said()
+    assert cli("status", "--name", platform, "--within", "90").returncode == 0
+    assert postgresql.roles()[successor] == "standby"
+    for instance in postgresql.instances():
+        until(lambda each=instance: rows(postgresql, each) == set(range(20)), 5, f"{instance.name} has all writes")
+
+
+@contextmanager
+def stopped(pid: int, then: signal.Signals) -> Iterator[None]:
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, then)
 
 
 def overlap(one: Reign, other: Reign) -> bool:

@@ -4,6 +4,7 @@
 # The old primary stops first: a clean shutdown sends the last record to every streaming standby. So nothing is lost, and
 # clients need not wait for the failure detector. Sessions are opened before, because logins are slow, and hold the votes
 # of a majority until the successor leads: no other standby can be promoted meanwhile, however long it takes.
+# If the old primary crashes instead, another standby may have commits that the successor lacks, so an election decides.
 
 # These standbys may vote although they still stream from a primary.
 VOTE_OF_STANDBY="SELECT CASE WHEN pg_try_advisory_lock($VOTE) THEN 'vote' ELSE 'taken' END"
@@ -95,18 +96,21 @@ tell_pgpools() {
     END LOOP; END \$\$; SELECT 1" 10 >/dev/null || true
 }
 
-# Start of the stopped server's last record, which is its checkpoint.
+# Start of the stopped server's last record, which is its checkpoint; false unless it has shut down cleanly.
 last_record() {
-  LC_ALL=C pg_controldata -D "$PGDATA_DIR" | awk -F': *' '/^Latest checkpoint location/ { print $2 }'
+  LC_ALL=C pg_controldata -D "$PGDATA_DIR" | awk -F': *' '{ field[$1] = $2 }
+    END { if (field["Database cluster state"] != "shut down") exit 1; print field["Latest checkpoint location"] }'
 }
 
 # take_over STANDBY: SQL that promotes it if it has every record, and updates repmgr's records. It is one statement, so
 # the standby finishes it even if this instance dies. Its commit waits for no standby, which might be this instance.
+# False if the last record is unknown.
 take_over() {
-  local id
+  local id last
+  last=$(last_record) || return 1
   id=$(node_id_of "$1")
   echo "DO \$\$ BEGIN
-    IF (pg_last_wal_receive_lsn() > '$(last_record)') IS NOT TRUE THEN RETURN; END IF;
+    IF (pg_last_wal_receive_lsn() > '$last') IS NOT TRUE THEN RETURN; END IF;
     PERFORM pg_promote(false);
     FOR i IN 1 .. 2400 LOOP EXIT WHEN NOT pg_is_in_recovery(); PERFORM pg_sleep(0.025); END LOOP;
     COMMIT;
@@ -119,7 +123,9 @@ take_over() {
 # promoted STANDBY FOLLOWERS: true once it leads; false if it lacks records or is gone. A promotion cannot be cancelled, so
 # the followers log in to it meanwhile, and this waits for it as long as PostgreSQL would.
 promoted() {
-  tell "$1" "$(take_over "$1")" || return 1
+  local promotion
+  promotion=$(take_over "$1") || { log "the server did not shut down cleanly" && return 1; }
+  tell "$1" "$promotion" || return 1
   attach "$1" "$2"
   [[ $(ask_voter "$1" "SELECT NOT pg_is_in_recovery()" 65) != t ]] || return 0
   attach "$INSTANCE" "$2" # a server that streams from a standby would give no vote
