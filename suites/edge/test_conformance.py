@@ -164,6 +164,13 @@ def test_redis_master_is_the_server_the_sentinels_call_master(target: Target) ->
     assert answers[0]["run_id"] == answers[1]["run_id"]
 
 
+def test_clients_can_wait_at_the_edge_for_every_pgpool(target: Target) -> None:
+    """While both PgPools restart, the edge retries their unchecked entries instead of refusing its clients."""
+    wanted = {f"{each.name}-again" for each in target.instances("pgpool")}
+    for instance in edges(target):
+        assert wanted <= {line["svname"] for line in statistics(instance) if line["status"] == "no check"}
+
+
 def test_the_way_to_postgresql_uses_every_pgpool(target: Target) -> None:
     """Simultaneous connections do not all go to one PgPool, once the one with fewer sessions has caught up."""
     servers = {i.name for i in target.instances("pgpool")}

@@ -106,17 +106,35 @@ local function identity_is_busy()
   return core.backends.identity:get_stats().qcur > 0
 end
 
+-- Closes all sessions with a PgPool that is frozen or has lost its node, because their clients would wait forever.
+-- HAProxy does not do that for the unchecked entry `again`, and in version 3 for neither (start.sh).
+local function withdraw(checked, again)
+  again:set_drain()
+  core.msleep(RECONNECT_MS) -- clients that wait for a retry move to the other PgPool
+  again:shut_sess()
+  checked:shut_sess()
+end
+
 for _, name in ipairs(names_in("PGPOOL")) do
   core.register_task(function()
+    local servers = core.backends.pgpool.servers
+    local checked, again = servers[name], servers[name .. "-again"]
+    local heard, withdrawn = math.huge, false
     while true do
       connected("holds-" .. name, PGPOOL_TIMEOUT, function(socket)
         local line = assert(socket:receive("*l"))
+        if withdrawn then again:set_ready() end
+        heard, withdrawn = now(), false
         if tonumber(line) then holds[name] = now() + math.min(tonumber(line), LONGEST_HOLD) end
         if line:find("^drained ") then wait_while(identity_is_busy, LONGEST_DRAIN) end
         -- Every line is answered, because HAProxy 2.6 times out a socket that only receives.
         assert(socket:send(line .. "\n"))
       end)
       core.msleep(RECONNECT_MS)
+      if again and not withdrawn and now() - heard > PGPOOL_TIMEOUT and not checked:get_stats().status:find("^UP") then
+        withdrawn = true
+        withdraw(checked, again)
+      end
     end
   end)
 end

@@ -69,7 +69,7 @@ backend videoapp
   option httpchk GET /status
   http-check expect status 200
 CFG
-  servers "$VIDEOAPP" 8082 "$CHECK${CHECK:+ inter 500ms}"
+  servers "$VIDEOAPP" 8082 "$CHECK${CHECK:+ inter 2s}"
 }
 
 login() {
@@ -159,6 +159,8 @@ backend pgpool
   tcp-check send-binary 0000000804d2162f
   tcp-check expect rstring ^[SNE]
 CFG
+  # Each PgPool is listed twice, and by default HAProxy gives an address from the DNS to only one server.
+  [ -z "$RESOLVE" ] || echo '  default-server resolve-opts allow-dup-ip'
   share="maxconn $((share > 1 ? share : 1))" cut='on-marked-down shutdown-sessions'
   # If HAProxy 3.0 cuts the sessions of a server that is down, it never answers clients that wait for their next retry.
   # There, keepalives find a PgPool that is unreachable, and only clients' own timeouts find one that is frozen.
@@ -175,7 +177,7 @@ CFG
     [ "$entry" != "${PGPOOL##* }" ] || noticed=''
     servers "$entry" 5432 "$share $CHECK ${CHECK:+downinter 100ms $cut $noticed}"
   done
-  # If both are down, clients wait for these: the same two PgPools, without checks.
+  # If both are down, clients wait for these: the same two PgPools, without checks. follow.lua withdraws a silent one.
   [ -z "$CHECK" ] || for entry in $PGPOOL; do
     echo "  server ${entry%%=*}-again ${entry#*=}:5432 backup $share$RESOLVE"
   done
