@@ -10,9 +10,7 @@ random intervals, so that not all clients connect at once when it is back.
 from __future__ import annotations
 
 import asyncio
-import os
 import random
-import socket
 import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -40,10 +38,8 @@ REDIAL_AFTER = 0.1
 LOOK_EVERY = 1.0
 """Seconds after which a wait for the server wakes up without an answer. wait_async's default of 0 would spin until the
 answer arrives: twenty turns of the event loop per query, and more if the database is slow."""
-_LOGIN_WITHIN = 7
-"""Seconds for a new connection, which the edge may hold for 5 s. ZITADEL sets no timeout of its own."""
-_ACCEPTED_WITHIN_MS, _ACKNOWLEDGED_WITHIN_MS = 2000, 5000
-"""The silence after which a host counts as dead: during the login, and afterwards."""
+_GO_KEEPALIVES = "keepalives_idle=15 keepalives_interval=15 keepalives_count=9"
+"""Go's defaults, which end an idle connection to a silent host after 150 s. pgx sets no other timeout."""
 
 
 class Unavailable(Exception):
@@ -77,6 +73,7 @@ class Database:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._slots = asyncio.Semaphore(settings.pool_size)
+        self._dials = asyncio.Semaphore(settings.pool_size)
         self._idle: deque[_Idle] = deque()
         self._born: dict[Connection, float] = {}
         self._away, self._door = False, asyncio.Lock()
@@ -156,7 +153,10 @@ class Database:
                 metrics.CONNECTIONS_LOST.inc()
                 await self._discard(connection)
         # As in pgx, a request that is cancelled meanwhile leaves the new connection to the next one.
+        # Attempts that hang can use up the pool.
+        await self._dials.acquire()
         dialling = asyncio.ensure_future(self._dial())
+        dialling.add_done_callback(lambda _: self._dials.release())
         try:
             return await asyncio.shield(dialling)
         except asyncio.CancelledError:
@@ -164,23 +164,19 @@ class Database:
             raise
 
     async def _dial(self) -> Connection:
-        """Open a connection; libpq's timeouts detect a dead peer, because statements have none of their own."""
+        """Open a connection without any timeout that ZITADEL lacks."""
         settings = self._settings
         async with self._door:
             if self._away:
                 await asyncio.sleep(REDIAL_AFTER * random.uniform(0.5, 1.5))
         try:
             connection = await Connection.connect(
+                _GO_KEEPALIVES,
                 host=settings.database_host,
                 port=settings.database_port,
                 dbname=settings.database_name,
                 user=settings.database_user,
                 password=settings.database_password,
-                connect_timeout=_LOGIN_WITHIN,
-                keepalives_idle=2,
-                keepalives_interval=1,
-                keepalives_count=3,
-                tcp_user_timeout=_ACCEPTED_WITHIN_MS,
                 # The same on every node: PgPool reuses a session only for a client with the same name.
                 application_name="zitadel-standin",
                 # Planning a statement costs more than running it, and a login's statements find rows by key.
@@ -191,9 +187,6 @@ class Database:
         except psycopg.OperationalError as error:
             self._away = True
             raise Unavailable(f"the database refused a connection: {one_line(error)}") from None
-        with socket.socket(fileno=os.dup(connection.pgconn.socket)) as link:
-            if link.family != socket.AF_UNIX:
-                link.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, _ACKNOWLEDGED_WITHIN_MS)
         self._away = False
         self._born[connection] = time.monotonic()
         self._count()
