@@ -37,7 +37,6 @@ def _entry_points() -> list[EntryPoint]:
     return found
 
 
-@cache
 def _dropped_in(group: str) -> list[EntryPoint]:
     """Return an entry point for each module in a group's folder that has a class of its own name, as `PacketLoss`."""
     if group not in FOLDERS:
@@ -54,6 +53,11 @@ def _dropped_in(group: str) -> list[EntryPoint]:
 
 def installed(group: str) -> dict[str, EntryPoint]:
     """Return the entry points of a group such as `checkers` by name, without importing anything."""
+    return dict(_by_name(group))
+
+
+@cache
+def _by_name(group: str) -> dict[str, EntryPoint]:
     declared = {each.name: each for each in _entry_points() if each.group == PREFIX + group}
     return declared | {each.name: each for each in _dropped_in(group) if each.name not in declared}
 
@@ -76,4 +80,4 @@ def every(group: str) -> dict[str, Any]:
 def forget() -> None:
     """Read the entry points again at the next call, because `sys.path` has changed."""
     _entry_points.cache_clear()
-    _dropped_in.cache_clear()
+    _by_name.cache_clear()

@@ -35,6 +35,10 @@ class Extras:
         """The file of the CA that signed the certificates of those components."""
         return ""
 
+    def background(self) -> list[str]:
+        """Return the components whose roles matter only while they are under fault."""
+        return []
+
     def takes_arrivals(self, spare_cores: float) -> bool:  # noqa: ARG002
         """Return whether Locust's people may arrive at a rate although the user has set no load."""
         return False

@@ -66,6 +66,8 @@ class ObserverSpec:
     """Folder with the secrets of components that have no service, one file each."""
     files: dict[str, str] = field(default_factory=dict)
     """The files of such secrets that are not in that folder, by name."""
+    background: list[str] = field(default_factory=list)
+    """Components that are asked only every few seconds, unless they are in focus."""
 
     @property
     def known(self) -> Known:

@@ -94,6 +94,7 @@ class Watch:
 
 
 LOOK_EVERY_S = 1.0
+_BACKGROUND_HZ = 0.125
 
 
 class Watches:
@@ -133,7 +134,8 @@ class Watches:
 
     def _watch(self, instance: Instance) -> Watch:
         spec = self._spec
-        hz = spec.focus_hz if instance.component in spec.focus else spec.others_hz
+        hz = _BACKGROUND_HZ if instance.component in spec.background else spec.others_hz
+        hz = spec.focus_hz if instance.component in spec.focus else hz
         return Watch(instance, KNOWN[instance.component], spec.known, self._recorder, hz, spec.patience_ms / 1e3)
 
 

@@ -10,6 +10,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from chaosblink.clients import extras
+from chaosblink.components.other_servers import SERVERS
 from chaosblink.observer.spec import AgentCpu, ObserverSpec, Processes
 from chaosblink.platforms import PlatformError, Target, in_cluster
 from chaosblink.waiting import repeated
@@ -36,6 +37,7 @@ def observer(target: Target, folder: Path, focus: list[str], book: str = "", pac
         others_hz=1.0,
         cpu_hz=1.0 / pace,  # each sample reads every process of the machine
         run=os.getpid(),
+        background=added.background() if focus and SERVERS not in focus else [],
     )
 
 

@@ -77,6 +77,7 @@ def test_a_command_of_another_package_takes_the_place_of_the_engines(monkeypatch
 def test_an_installation_without_entry_points_is_told_to_reinstall(monkeypatch: pytest.MonkeyPatch, words) -> None:
     monkeypatch.setattr(plugins, "distributions", list)
     monkeypatch.setattr(plugins, "_entry_points", plugins._entry_points.__wrapped__)
+    monkeypatch.setattr(plugins, "_by_name", plugins._by_name.__wrapped__)
     result = CliRunner().invoke(help_page.ByTask("x", tasks=cli.TASKS), words)
     assert (result.exit_code, result.output) == (2, f"chaosblink: {help_page.REINSTALL}\n")
 

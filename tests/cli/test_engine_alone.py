@@ -15,6 +15,7 @@ from chaosblink import plugins
 sys.modules["blinkchamber"] = None
 own = [each for each in plugins._entry_points() if each.value.startswith("chaosblink.")]
 plugins._entry_points = lambda: own
+plugins._by_name.cache_clear()
 from chaosblink.cli import main
 
 results = {line: CliRunner().invoke(main, line.split(), catch_exceptions=False) for line in sys.argv[1:]}

@@ -8,8 +8,8 @@
 {{- $_ := set $env "VAULT_PRODUCT" "vault" -}}
 {{- $vault = merge (dict "image" . "size" "hashicorp") $vault -}}
 {{- end -}}
-{{/* Every server that answers is alive, also a sealed or uninitialised one. */}}
-{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8200 "scheme" "HTTPS"
+{{/* Every server that answers is alive, also a sealed or uninitialised one. Each probe costs a TLS handshake. */}}
+{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8200 "scheme" "HTTPS" "every" 5
   "ready" "/v1/sys/health?standbyok=true" "alive" "/v1/sys/health?standbyok=true&sealedcode=200&uninitcode=200") -}}
 {{/* A new pod is ready while the leader still dials its old address, for up to 10 s. A rollout must wait for that. */}}
 {{- $_ := set $vault "minReady" 15 -}}

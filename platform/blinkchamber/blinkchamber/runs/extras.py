@@ -66,6 +66,10 @@ class PlatformExtras(Extras):
     def ca_file(self) -> str:
         return str(self.target.ca_file)
 
+    def background(self) -> list[str]:
+        further = [name for name, server in self.target.settings.get("servers", {}).items() if server.get("part")]
+        return ["edge", "eventrelay", *further]
+
     def takes_arrivals(self, spare_cores: float) -> bool:  # noqa: ARG002
         return True
 

@@ -42,4 +42,5 @@ set -- --config.file=alertmanager.yml --storage.path=. --web.listen-address="$AD
   --cluster.listen-address="$ADDRESS:9094" --cluster.peer-timeout=3s
 for peer in $PEERS; do set -- "$@" --cluster.peer="${peer#*=}:9094"; done
 export GOMAXPROCS=1
+echo 5000000 2>/dev/null >/proc/self/timerslack_ns || true # as in vault/start.sh
 exec prometheus-alertmanager "$@"

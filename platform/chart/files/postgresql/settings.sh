@@ -47,6 +47,8 @@ NODE_ID=$((${INSTANCE##*-} + 1))
 SLOT=repmgr_slot_$NODE_ID
 export PGPASSFILE=$DATA/pgpass
 export PGCONNECT_TIMEOUT=$REPMGR_CONNECT_TIMEOUT
+# Otherwise libpq looks for a Kerberos ticket before every ping.
+export PGGSSENCMODE=disable
 # Nothing here may hang on a silent peer (libpq, "Parameter Key Words").
 KEEPALIVES="keepalives_idle=1 keepalives_interval=1 keepalives_count=3 tcp_user_timeout=3000"
 

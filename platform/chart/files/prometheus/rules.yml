@@ -122,12 +122,12 @@ groups:
         expr: >-
           min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[5m])
           / ignoring (code) rate(haproxy_backend_http_requests_total{proxy="identity"}[5m])) > 0.0144
-          and min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[30s])
-          / ignoring (code) rate(haproxy_backend_http_requests_total{proxy="identity"}[30s])) > 0.0144
+          and min(rate(haproxy_backend_http_responses_total{proxy="identity", code="5xx"}[50s])
+          / ignoring (code) rate(haproxy_backend_http_requests_total{proxy="identity"}[50s])) > 0.0144
           or sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)", status="404"}[5m]))
           / sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)"}[5m])) > 0.0144
-          and sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)", status="404"}[30s]))
-          / sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)"}[30s])) > 0.0144
+          and sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)", status="404"}[50s]))
+          / sum(rate(zitadel_http_requests_duration_seconds_count{route=~"/oauth/v2/(authorize|token)"}[50s])) > 0.0144
         for: 2m
         labels: {severity: warning, component: identity}
         annotations:

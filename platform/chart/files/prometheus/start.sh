@@ -13,6 +13,7 @@ EXPORTERS=${EXPORTERS:-127.0.0.1}
 # They sleep between scrapes, and a thread for each core costs more than it saves. Their heaps are small, so with Go's
 # default they would collect garbage after almost every scrape.
 export GOMAXPROCS=1 GOGC=200
+echo 5000000 2>/dev/null >/proc/self/timerslack_ns || true # as in vault/start.sh
 
 # job NAME PORT [SETTING...]: the instances of a component, each by its own name; a setting is a line of YAML.
 job() {
@@ -52,14 +53,14 @@ YAML
   job vault 8200 "scheme: https" "tls_config: {ca_file: '$TLS/ca.crt'}" "metrics_path: /v1/sys/metrics" \
     "params: {format: [prometheus]}"
   # The alerts on these three wait for minutes.
-  job edge 8404 "scrape_interval: 10s"
-  job identity 8080 "scrape_interval: 10s" "metrics_path: /debug/metrics" \
+  job edge 8404 "scrape_interval: 20s"
+  job identity 8080 "scrape_interval: 20s" "metrics_path: /debug/metrics" \
     ${TRUSTED_CA:+"scheme: https" "tls_config: {ca_file: '$TRUSTED_CA', server_name: identity}"}
-  job eventrelay 9464 "scrape_interval: 10s"
+  job eventrelay 9464 "scrape_interval: 20s"
   job canary 9465 "scrape_interval: 15s"
   job certificates 9466 "scrape_interval: 1m"
   job redis 6379 "metrics_path: /scrape" "$(by_exporter 9121 "$REDIS://")"
-  job sentinel 26379 "metrics_path: /scrape" "$(by_exporter 9121 "$REDIS://")"
+  job sentinel 26379 "scrape_interval: 10s" "metrics_path: /scrape" "$(by_exporter 9121 "$REDIS://")"
   echo "  - job_name: postgresql"
   echo "    static_configs:"
   local number=0
@@ -104,7 +105,7 @@ start_exporters() {
   local number=0 server libpq=sslmode=disable unused
   [[ -z ${TRUSTED_CA-} ]] || libpq="sslmode=verify-full&sslrootcert=$TRUSTED_CA"
   redis_passwords >redis-passwords.json
-  prometheus-redis-exporter -redis.addr= -config-command=- -redis.password-file=redis-passwords.json \
+  GOGC=600 prometheus-redis-exporter -redis.addr= -config-command=- -redis.password-file=redis-passwords.json \
     ${TRUSTED_CA:+-tls-ca-cert-file="$TRUSTED_CA"} \
     -web.listen-address="$EXPORTERS:9121" &
   prometheus-node-exporter --collector.disable-defaults --collector.filesystem --log.level=error \
