@@ -20,6 +20,8 @@ DESCRIPTION = "CHAOSBLINK_DESCRIPTION"
 """Variable in a run's pod: the platform file. The user's other files are in the same folder."""
 WORKER_PODS = "CHAOSBLINK_WORKER_PODS"
 """Variable in a run's pod: the number of pods that wait to be workers of its Locust."""
+SUMMARY_FOLLOWS = "CHAOSBLINK_SUMMARY_FOLLOWS"
+"""Variable of a run whose caller adds further results, and then prints the summary."""
 MAILBOX = "CHAOSBLINK_MAILBOX"
 """Variable of a run that watches the user's maintenance: the folder through which the two talk."""
 SYSTEM_FOLDERS = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")

@@ -1,6 +1,6 @@
 title: An edge instance is killed
 description: >-
-  SIGKILL for one of the two edges, drawn by the seed; it stays down for 5 s (a supervisor would restart it within 0.2
+  SIGKILL for one edge, in a cluster the clients' own; it stays down for 5 s (a supervisor would restart it within 0.2
   s, too fast for most clients to notice). All traffic passes the edges: logins, identity's connections to PgPool and
   Redis, clients of Vault. A client that is refused at one address tries the other, as with a DNS name that has two A records;
   only requests that were open through the dead edge may fail. The edge then restarts and serves again.

@@ -42,7 +42,7 @@ experiments:
     cluster_probes:
       - {name: Kubernetes reports every node ready, module: chaosk8s.node.probes, func: all_nodes_must_be_ready_to_schedule}
   postgresql-primary-drain: {ttl: 300s}
-  postgresql-standby-drain: {victim: "postgresql/* without postgresql/primary, pgpool/*, edge/*"}
+  postgresql-standby-drain: {victim: "postgresql/* without postgresql/primary, pgpool/*"}
 
   # Redis answers before its replica has a write. Where a master stops and may lose nothing, some writers send WAIT.
   redis-master-restart: {redis_wait: true}
@@ -66,6 +66,7 @@ experiments:
     hold_for: 5s
     redundant_with: [identity]
     cluster_probes: [{<<: *pods, arguments: {<<: *ready, ns: ingress, label_selector: app.kubernetes.io/component=edge}}]
+  edge-kill: {victim: edge/nearest}
   postfix-kill: &mail {restarts_at_once: false, hold_for: 5s, redundant_with: [dovecot]}
   mailfront-kill: *mail
   webmail-kill: *mail

@@ -802,7 +802,7 @@ promises:
     reason: >-
       The dead edge's port refuses at once, and the client tries the other address, as with a name that has two A
       records; a refused connection carried no data. Only what was open through the dead edge cannot be retried safely.
-      A cluster has one address, that of the Service: half of the new connections are refused until the kubelet has seen
+      A cluster has one address, that of the Service: new connections to the dead edge are refused until the kubelet has seen
       the death (it checks every second) and every node's kube-proxy knows of it (another second).
 
   - id: logins-survive-an-edge
@@ -813,6 +813,21 @@ promises:
     reason: >-
       A browser tries the other address at once. Identity's own connections to PgPool may have died with the edge, and
       for a second its pool hands them out, because it tests only those that were idle for a second.
+
+  - id: writes-survive-a-hung-edge
+    like: writes-back
+    sentence: Writes and logins succeed again within {bound} after the clients' edge hangs
+    applies_to: {tags: [edge-hangs]}
+    arguments: {paths: [vault/persistent, vault/fresh, postgresql/persistent, postgresql/fresh, redis-master/fresh, login]}
+    bound: 30000
+    reason: The edge leaves its Service after 6 s. Its liveness probe kills it within 22 s, which ends the open sessions.
+
+  - id: applications-survive-an-edge
+    like: writes-survive-a-hung-edge
+    sentence: Applications can write again within {bound} after their edge has crashed, hung or been replaced
+    applies_to: {tags: [edge-hangs], methods: [kill, rolling-restart], components: [edge]}
+    checker: applications
+    arguments: {stores: bystanders}
 
   - id: no-leader-changes
   # Several servers are killed, at once or one after another
@@ -1044,6 +1059,18 @@ promises:
     arguments: {paths: [login]}
     reason: Logins have the same bound as PostgreSQL's writes; an identity node and an edge may be lost as well.
 
+  - id: node-lost-applications
+    like: node-lost-postgresql-writes
+    sentence: Applications can write to PostgreSQL again within {bound} after the node under its primary is lost
+    checker: applications
+    arguments: {stores: under-fault}
+    reason: Stock clients have no timeouts. They use their own node's edge, which closes its sessions with the lost node.
+
+  - id: node-lost-other-applications
+    like: node-lost-applications
+    sentence: Applications can write to Vault and Redis again within {bound} after a node is lost
+    arguments: {stores: bystanders}
+
   - id: node-lost-redis-reads
     like: node-lost-vault-writes
     sentence: Every Redis set can be read again within {bound} after a node is lost
@@ -1146,7 +1173,8 @@ promises:
 
   - id: edge-redundant-again
     like: pgpool-redundant-again
-    sentence: Both edges answer again within {bound} of the end of the fault
+    sentence: All edges answer again within {bound} of the end of the fault
+    case_name: Both edges answer again within 15 s of the end of the fault
     applies_to: {methods: [kill], components: [edge]}
     bound: 15000
     reason: HAProxy starts within a second; the bound includes a crash back-off of 10 s.

@@ -11,6 +11,7 @@ from chaosblink.instances import Instance, PlatformError
 from chaosblink.platforms import Target
 
 SEED = "CHAOSBLINK_SEED"
+_OWN_NODE = "CHAOSBLINK_NODE"
 CONTROL_PLANE = "control-plane"
 """Selects the node with the cluster's API, not an instance. Only for faults of whole nodes."""
 AND = " and "
@@ -31,6 +32,7 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
     `component/role[@set][:count]`: the servers report their roles (`leader`, `standby`, `primary`, `master`, `replica`,
     `active`), `*` is every instance that is up and `any` one of them. If several match a role, and for `any`, `seed`
     (default: environment CHAOSBLINK_SEED, else 1) picks one, or as many as `:2` says. `@2` selects Redis's second set.
+    `nearest` is like `any`, but prefers the node of the run's clients.
     `component/=name` is one server, whatever its role.
     """
     parts = PATTERN.fullmatch(selector)
@@ -38,7 +40,9 @@ def resolve(target: Target, selector: str, seed: int | None = None) -> list[Inst
         return _named(target, selector)
     component = components.of(target, parts["component"])
     candidates = _of_set(selector, component, parts["set"])
-    if parts["role"] in ("*", "any"):
+    if parts["role"] in ("*", "any", "nearest"):
+        if parts["role"] == "nearest":
+            candidates = [each for each in candidates if each.node == os.environ.get(_OWN_NODE)] or candidates
         found = [instance for instance in candidates if target.lifetime(instance)]
         roles = {i.name: "up" if i in found else "down" for i in candidates}
     else:
@@ -66,7 +70,7 @@ def mistake(selector: str) -> str:
         return f"{selector!r} is not a selector; write component/role or component/=name, like {examples}"
     if not (kind := components.KNOWN.get(parts["component"])):
         return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.KNOWN)}"
-    roles = (*kind.working, "any", "*")
+    roles = (*kind.working, "any", "nearest", "*")
     known = parts.re is _BY_NAME or parts["role"] in (*roles, "sealed", "waiting")
     return "" if known else f"{selector}: no role {parts['role']!r}; there are {', '.join(roles)}"
 

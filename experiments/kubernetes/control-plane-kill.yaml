@@ -14,7 +14,6 @@ extensions:
         module: chaosblink.probes
         func: on_a_worker
         arguments: {victim: postgresql/primary}
-      - {name: every edge is on a worker, module: chaosblink.probes, func: on_a_worker, arguments: {victim: edge/*}}
       - {name: Kubernetes reports every node ready, module: chaosk8s.node.probes, func: all_nodes_must_be_ready_to_schedule}
     round_takes_s: 240
     kind_cores: 3 # on two, the restart starves the other nodes
@@ -23,8 +22,6 @@ controls:
   - {name: chaosblink, provider: {type: python, module: chaosblink.controls}}
   - name: the PostgreSQL primary leads on a worker
     provider: {type: python, module: blinkchamber.cluster.move_to_worker, arguments: {victim: postgresql/primary}}
-  - name: every edge is on a worker
-    provider: {type: python, module: blinkchamber.cluster.move_to_worker, arguments: {victim: edge/*, fault: pod-delete}}
 
 method:
   - type: action

@@ -1,6 +1,6 @@
 title: The edges are restarted pod by pod
 description: >-
-  Both edge pods are replaced, one after the other. All traffic passes them: logins, identity's connections to PgPool
+  All edge pods are replaced, one after the other. All traffic passes them: logins, identity's connections to PgPool
   and Redis, clients of Vault.
 tags: [edge, restart, kubernetes, every-store, every-pod-replaced]
 extensions: [{name: chaosblink, method: rolling-restart, round_takes_s: 90}]

@@ -18,7 +18,6 @@ extensions:
         arguments: {victim: postgresql/primary}
       - {name: Kubernetes reports every node ready, module: chaosk8s.node.probes, func: all_nodes_must_be_ready_to_schedule}
     round_takes_s: 240
-    kind_cores: 3 # on two, the restart starves the other nodes
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
 controls:
   - {name: chaosblink, provider: {type: python, module: chaosblink.controls}}

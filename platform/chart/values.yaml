@@ -52,6 +52,9 @@ edge:
   enabled: true
   serviceType: ClusterIP
   replicaCount: 2
+  # On Kubernetes 1.34 or later, every node gets an edge for its own clients, and replicaCount is only the minimum.
+  # Helm counts the nodes, so upgrade the release after you add or remove one.
+  everyNode: true
   env:
     EDGE_HEALTH_CHECKS: "true"
 eventrelay:
@@ -193,7 +196,7 @@ network:
   policies: true
   clients: 0.0.0.0/0 # clients that may log in to PostgreSQL and PgPool; the network policies are narrower
 scheduling:
-  avoidSuiteNode: false # true: the node labelled chaosblink.io/suite=true is never used; false: only as the last choice
+  avoidSuiteNode: false # true: the node labelled chaosblink.io/suite=true gets only its edge; false: it is the last choice
   tolerateControlPlane: false # true if the control plane is one of only three nodes
   separateNodes: true # a Redis master and its replica never share a node; false on a cluster of one node
   evictAfterSeconds: 10 # how long a pod that can start elsewhere stays bound to a node that is gone

@@ -23,6 +23,8 @@ DEPENDS_ON_NOBODY = ("edge",)
 """Components whose liveness and readiness are the same, like those `servers` that have no check of their own."""
 PEERS_FAULTS_LAST_S = 60
 """A liveness probe must not kill a server because its peers fail, or because it is frozen for a while."""
+HUNG_EDGE_S = 20
+"""An edge must be killed sooner, because its clients' sessions hang with it."""
 
 
 def servers(target: Target, component: str) -> list[tuple[str, dict[str, Any]]]:
@@ -82,7 +84,8 @@ def test_probes_ask_the_server(target: Target, component: str) -> None:
         if component not in (*DEPENDS_ON_NOBODY, *target.settings["servers"]):
             assert {key: ready.get(key) for key in asks} != {key: alive.get(key) for key in asks}, name
         assert ready["periodSeconds"] * ready["failureThreshold"] <= 20, f"{name} is marked unready too late"
-        assert alive["periodSeconds"] * alive["failureThreshold"] >= PEERS_FAULTS_LAST_S, name
+        patience = alive["periodSeconds"] * alive["failureThreshold"]
+        assert patience <= HUNG_EDGE_S if component == "edge" else patience >= PEERS_FAULTS_LAST_S, name
 
 
 def by_workload(target: Target) -> dict[tuple[str, str], dict[str, str]]:
@@ -114,13 +117,24 @@ def test_a_redis_master_and_its_replica_never_share_a_node(target: Target) -> No
 
 
 def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None:
+    """The exception is the edge of the suite's own clients."""
     if not target.settings["scheduling"]["avoidSuiteNode"]:
         pytest.skip("scheduling.avoidSuiteNode is false: the suite's node may run pods that fit nowhere else")
     with cluster.asking(target) as client:
         answer = client.get("/api/v1/nodes", params={"labelSelector": f"{names.SUITE_NODE}=true"}).raise_for_status()
     suites = {node["metadata"]["name"] for node in answer.json()["items"]}
     assert suites
-    assert [cluster.called(pod) for pod in cluster.serving(target) if pod["spec"]["nodeName"] in suites] == []
+    there = [pod for pod in cluster.serving(target) if pod["spec"]["nodeName"] in suites]
+    assert [cluster.called(pod) for pod in there if pod["metadata"]["labels"].get(COMPONENT) != "edge"] == []
+
+
+def test_every_node_with_a_server_has_its_own_edge(target: Target) -> None:
+    edges = {instance.node for instance in deployed(target, "edge")}
+    with cluster.asking(target) as client:
+        service = client.get("/api/v1/namespaces/ingress/services/edge").raise_for_status().json()
+    if service["spec"].get("trafficDistribution") != "PreferSameNode":
+        pytest.skip("clients use any edge: edge.everyNode is false, or Kubernetes is older than 1.34")
+    assert {instance.node for instance in target.instances()} - edges == set(), "upgrade the release to add edges"
 
 
 def test_no_container_may_more_than_serve(target: Target) -> None:

@@ -78,7 +78,7 @@ def test_every_server_is_probed_and_liveness_asks_only_the_server_itself(objects
         assert {"startupProbe", "readinessProbe", "livenessProbe"} <= set(server), name
         assert "exec" not in server["livenessProbe"], f"{name}: health.sh may ask peers"
         patience = server["livenessProbe"]["periodSeconds"] * server["livenessProbe"]["failureThreshold"]
-        assert patience >= 60, f"{name}: a server frozen for a while must not be killed for it"
+        assert patience <= 20 if name == "edge" else patience >= 60, f"{name}: only a frozen edge is killed soon"
         for probe in ("startupProbe", "readinessProbe"):
             if "exec" in server[probe]:
                 assert server[probe]["exec"]["command"] == ["/files/health.sh"], name

@@ -100,6 +100,18 @@ def test_three_never_share_a_node_and_five_only_prefer_not_to(render: Render) ->
         assert (spread["topologyKey"], spread["whenUnsatisfiable"]) == ("kubernetes.io/hostname", expected)
 
 
+def test_clients_use_the_edge_on_their_own_node(render: Render) -> None:
+    service = named(render(""), "Service", "edge")
+    assert service["spec"].get("trafficDistribution") == "PreferSameNode"
+
+
+@pytest.mark.parametrize("every_node", ["true", "false"])
+def test_the_number_of_edges_can_still_be_set(render: Render, every_node: str) -> None:
+    objects = render(f"edge.replicaCount=3,edge.everyNode={every_node}")
+    assert named(objects, "StatefulSet", "edge")["spec"]["replicas"] == 3
+    assert ("trafficDistribution" in named(objects, "Service", "edge")["spec"]) == (every_node == "true")
+
+
 def test_a_master_and_its_replica_never_share_a_node(render: Render) -> None:
     for name in ("redis-master", "redis-replica"):
         apart = workload(render(""), name)["spec"]["template"]["spec"]["affinity"]["podAntiAffinity"]
@@ -109,11 +121,11 @@ def test_a_master_and_its_replica_never_share_a_node(render: Render) -> None:
 
 
 def test_the_suites_node_is_avoided_as_configured(render: Render) -> None:
-    for pod in pod_templates(render("scheduling.avoidSuiteNode=true")).values():
+    for pod in pod_templates(render("scheduling.avoidSuiteNode=true,edge.everyNode=false")).values():
         affinity = pod["spec"]["affinity"]["nodeAffinity"]
         (term,) = affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"]
         assert term["matchExpressions"] == [{"key": "chaosblink.io/suite", "operator": "NotIn", "values": ["true"]}]
-    for pod in pod_templates(render("")).values():
+    for pod in pod_templates(render("edge.everyNode=false")).values():
         assert "preferredDuringSchedulingIgnoredDuringExecution" in pod["spec"]["affinity"]["nodeAffinity"]
 
 

@@ -96,6 +96,29 @@ values of an earlier release, which has no list of databases.
 {{ include "blinkchamber.pods" (dict "root" . "component" "sentinel" "stem" "redis-sentinel" "service" "redis-sentinel" "count" .Values.redis.sentinel.replicaCount) }}
 {{- end -}}
 
+{{/* Not empty if clients use the edge on their own node. The values of an earlier release lack the key. */}}
+{{- define "blinkchamber.edgeOnEveryNode" -}}
+{{- if and (dig "everyNode" true .Values.edge) (semverCompare ">=1.34-0" .Capabilities.KubeVersion.Version) }}yes{{ end -}}
+{{- end -}}
+
+{{/* The number of nodes that get an edge of their own: those that can run one now. `helm template` sees no nodes. */}}
+{{- define "blinkchamber.edgeNodes" -}}
+{{- $tolerated := list "chaosblink.io/suite" (ternary "node-role.kubernetes.io/control-plane" "" .Values.scheduling.tolerateControlPlane) -}}
+{{- $count := 0 -}}
+{{- if include "blinkchamber.edgeOnEveryNode" . -}}
+{{- range (lookup "v1" "Node" "" "").items -}}
+{{- $usable := true -}}
+{{- range .spec.taints }}{{ $usable = and $usable (or (eq .effect "PreferNoSchedule") (has .key $tolerated)) }}{{ end -}}
+{{- if $usable }}{{ $count = add1 $count }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- $count -}}
+{{- end -}}
+
+{{- define "blinkchamber.edges" -}}
+{{- max (include "blinkchamber.edgeNodes" .) .Values.edge.replicaCount -}}
+{{- end -}}
+
 {{/* All instances of a component as in PEERS. A Deployment's pods have no DNS names, so they share one entry. */}}
 {{- define "blinkchamber.instances" -}}
 {{- $root := .root -}}
@@ -106,7 +129,7 @@ values of an earlier release, which has no list of databases.
 {{- else if eq .component "redis" -}}{{ include "blinkchamber.redisMasterPods" $root }} {{ include "blinkchamber.redisReplicaPods" $root }}
 {{- else if eq .component "sentinel" -}}{{ include "blinkchamber.sentinelPods" $root }}
 {{- else if eq .component "identity" -}}identity={{ include "blinkchamber.host" (merge (dict "service" (ternary "zitadel-nodes" "zitadel" $values.zitadel.enabled)) .) }}
-{{- else if eq .component "edge" -}}{{ include "blinkchamber.pods" (merge (dict "stem" "edge" "service" "edge-nodes" "count" $values.edge.replicaCount) .) }}
+{{- else if eq .component "edge" -}}{{ include "blinkchamber.pods" (merge (dict "stem" "edge" "service" "edge-nodes" "count" (include "blinkchamber.edges" $root)) .) }}
 {{- else if eq .component "eventrelay" -}}{{ include "blinkchamber.pods" (merge (dict "stem" "eventrelay" "service" "eventrelay-nodes" "count" $values.eventrelay.replicaCount) .) }} {{ include "blinkchamber.pods" (merge (dict "stem" "eventconsumer" "service" "eventconsumer-nodes" "count" $values.eventrelay.consumer.replicaCount) .) }}
 {{- else -}}
 {{- with get (include "blinkchamber.servers" $root | fromJson) .component -}}

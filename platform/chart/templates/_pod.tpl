@@ -5,7 +5,8 @@ Takes (dict "root" $ "component" NAME "name" WORKLOAD "account" SERVICE-ACCOUNT 
 optionally: "place" its working directory, "files" the component whose files it gets (or none), "envFrom" YAML of more variables, "command" list, "args" list, "secrets" list of file names, "tls" Secret name, "ca" true (only the CA's certificate),
 "data" emptyDir|volume|claim (in "volumes")|none, "beside" the component whose node it needs, "run" a directory that must be writable, "token" true (API token), "annotations" map,
 "ports" map name: number, "probes" YAML, "replicas" number, "apart" true (not beside the pod of the same ordinal),
-"resources" map, "asRoot" true (with the capabilities to start others), "sysctls" YAML, "grace" s, "stopDelay" s, "volumes" YAML, "moves" true (may start on any node), "restart" policy.
+"resources" map, "asRoot" true (with the capabilities to start others), "sysctls" YAML, "grace" s, "stopDelay" s, "volumes" YAML, "moves" true (may start on any node), "restart" policy,
+"everyNode" true.
 */}}
 {{- define "blinkchamber.pod" -}}
 {{- $values := .root.Values -}}
@@ -56,7 +57,7 @@ spec:
       - {name: ndots, value: "2"}
       - {name: timeout, value: "1"}
       - {name: attempts, value: "3"}
-  {{- include "blinkchamber.placement" . | nindent 2 }}
+  {{- include (ternary "blinkchamber.placement" "blinkchamber.onEveryNode" (empty .everyNode)) . | nindent 2 }}
   containers:
     - name: {{ .component }}
       image: {{ include "blinkchamber.image" . }}
@@ -152,6 +153,28 @@ spec:
     {{- with .volumes }}
     {{- . | nindent 4 }}
     {{- end }}
+{{- end -}}
+
+{{/*
+Placement of the edges, also on the suite's node. If there is exactly one for each node, an evicted edge waits for its
+node: elsewhere it would stay for good.
+*/}}
+{{- define "blinkchamber.onEveryNode" -}}
+{{- $pods := dict "matchLabels" (include "blinkchamber.selector" . | fromYaml) | toJson -}}
+{{- if eq (include "blinkchamber.edgeNodes" .root) .replicas -}}
+affinity:
+  podAntiAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      - {topologyKey: kubernetes.io/hostname, labelSelector: {{ $pods }}}
+{{- else -}}
+topologySpreadConstraints:
+  - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: {{ $pods }}}
+{{- end }}
+tolerations:
+  - {key: chaosblink.io/suite, operator: Exists}
+  {{- if .root.Values.scheduling.tolerateControlPlane }}
+  - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+  {{- end }}
 {{- end -}}
 
 {{/* Placement: avoid the suite's node; one pod per node for up to three pods, evenly spread for more. */}}

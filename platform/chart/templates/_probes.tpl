@@ -56,7 +56,14 @@ readinessProbe:
   failureThreshold: 2
 livenessProbe:
   httpGet: {path: {{ .alive | quote }}, port: {{ .port }}, scheme: {{ $scheme }}}
+  {{- if .holdsSessions }}
+  # Only the end of a hung server closes its clients' sessions. It is killed within 22 s.
+  periodSeconds: 4
+  timeoutSeconds: 4
+  terminationGracePeriodSeconds: 1
+  {{- else }}
   periodSeconds: 15
   timeoutSeconds: 5
+  {{- end }}
   failureThreshold: 4
 {{- end -}}

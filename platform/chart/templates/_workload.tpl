@@ -128,6 +128,9 @@ spec:
   {{- with .type }}
   type: {{ . }}
   {{- end }}
+  {{- if and .everyNode (not .headless) }}
+  trafficDistribution: PreferSameNode
+  {{- end }}
   selector:
     {{- include "blinkchamber.selector" . | nindent 4 }}
     {{- with .matchLabels }}

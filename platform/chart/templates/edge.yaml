@@ -1,5 +1,7 @@
 {{- if .Values.edge.enabled }}
 {{- $edge := dict "root" $ "component" "edge" "name" "edge" "account" "edge" "image" "edge" -}}
+{{/* A client that uses the edge on its own node never waits for one on a node that is lost. */}}
+{{- $_ := set $edge "everyNode" (include "blinkchamber.edgeOnEveryNode" $) -}}
 {{- $ports := dict "https" 443 "postgresql" 5432 "redis" 6379 "vault" 8200 -}}
 {{- $nodes := include "blinkchamber.host" (dict "root" $ "component" "identity" "service" (ternary "zitadel-nodes" "zitadel" .Values.zitadel.enabled)) -}}
 {{- $env := merge (deepCopy .Values.edge.env) (dict
@@ -12,12 +14,12 @@
 {{- if not .Values.zitadel.enabled }}
 {{- $_ := set $env "ZITADEL_LOGIN" (printf "zitadel-login=%s" (include "blinkchamber.host" (dict "root" $ "component" "identity" "service" "zitadel-login"))) }}
 {{- end -}}
-{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8404 "ready" "/healthz" "alive" "/healthz") -}}
+{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8404 "ready" "/healthz" "alive" "/healthz" "holdsSessions" true) -}}
 {{ include "blinkchamber.filesMap" $edge }}
 ---
 {{ include "blinkchamber.account" $edge }}
 ---
-{{ include "blinkchamber.statefulset" (merge (dict "env" $env "probes" $probes "service" "edge-nodes" "replicas" .Values.edge.replicaCount
+{{ include "blinkchamber.statefulset" (merge (dict "env" $env "probes" $probes "service" "edge-nodes" "replicas" (include "blinkchamber.edges" $)
   "secrets" (list "redis-password") "tls" "edge-tls" "ports" (merge (dict "metrics" 8404) $ports) "stopDelay" 5
   "sysctls" "- {name: net.ipv4.ip_unprivileged_port_start, value: \"0\"}") $edge) }}
 ---
