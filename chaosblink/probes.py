@@ -72,9 +72,16 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
 
     Fails after `within` seconds, naming what is still missing. Every change of the answer goes to the timeline.
     """
-    asked, began = _component(component), time.monotonic()
+    began = time.monotonic()
+    if missing := _wait_for_redundancy(component, within):
+        raise ActivityFailed(f"{component} is not redundant within {within:g} s: {missing}")
+    return round(time.monotonic() - began, 3)
+
+
+def _wait_for_redundancy(component: str, within: float) -> str:
+    """Return what is still missing after `within` seconds, or nothing as soon as the component is redundant."""
+    asked, due = _component(component), 0.0
     said: list[components.Redundancy] = []
-    due = began
 
     def question() -> bool:
         nonlocal due
@@ -88,9 +95,8 @@ def becomes_redundant(component: str, within: float = 60.0) -> float:
     try:
         until(question, within, f"{component} is redundant", every=0.2)
     except Timeout:
-        last = said[-1].why if said else "no answer"
-        raise ActivityFailed(f"{component} is not redundant within {within:g} s: {last}") from None
-    return round(time.monotonic() - began, 3)
+        return (said[-1].why if said else "") or "no answer"
+    return ""
 
 
 def becomes_led(component: str, within: float = 30.0) -> float:

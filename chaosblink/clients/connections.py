@@ -66,6 +66,9 @@ class Path(Protocol):
         return
 
 
+_UNTRUSTED = "certificate-not-trusted"
+
+
 def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) -> tuple[Outcome, str]:
     """Return `fail` if nothing was sent, or if the error makes it `certain` that nothing was written; else `unknown`.
 
@@ -75,6 +78,8 @@ def judge(error: BaseException, attempt: Attempt, certain: bool, reason: str) ->
         return "fail", "deadline-before-sending"
     if isinstance(error, Refused):
         return "fail", str(error)
+    if not attempt.sent and "certificate verify failed" in str(error):
+        return "fail", _UNTRUSTED
     return ("fail" if certain or not attempt.sent else "unknown"), reason
 
 

@@ -10,8 +10,6 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
-from chaoslib.exceptions import ActivityFailed
-
 from chaosblink import components, probes
 from chaosblink.activities import failing
 from chaosblink.clients import stores, workload
@@ -21,7 +19,7 @@ from chaosblink.injection.journal import TO_USER, mark
 from chaosblink.instances import Instance, PlatformError, Services, one_line
 from chaosblink.judgement.checkers._maintenance import OUTPUT, changes
 from chaosblink.maintenance import _sight, mailbox, output
-from chaosblink.platforms import Target, in_cluster, logs, open_target
+from chaosblink.platforms import Target, _rotation, in_cluster, logs, open_target
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.engine import Container
 from chaosblink.platforms.hosts.target import HostsTarget
@@ -33,6 +31,10 @@ RELOCATE_EVERY_S = 1.0
 """Seconds between two looks at the containers, because a new one may have another address."""
 _LOOK_EVERY_S = 3.0
 """Seconds between two looks for stores that are out of our sight, while some server is not back."""
+_TELL_EVERY_S = 30.0
+"""Seconds between two lines about the servers that are not back."""
+_REREAD_EVERY_S = 0.2
+"""Seconds between two looks at the files of certificates."""
 SHOWN = 300
 """Characters of a line that the timeline keeps."""
 
@@ -45,16 +47,21 @@ def watch(longest_s: float, redundant_within: float) -> None:
             raise PlatformError("no maintenance is waiting for this round: use `chaosblink watch`")
         folder.mkdir(mode=0o700, exist_ok=True)
         mark(MAINTENANCE, {"before": (before := _servers(target))})
-        listener = _Listener(folder, _secrets(target), target.services() if isinstance(target, FileTarget) else {})
+        services = target.services() if isinstance(target, FileTarget) else {}
+        listener = _Listener(folder, _secrets(target), services)
     fault = {"id": MAINTENANCE, "fault": MAINTENANCE, "selector": f"{SERVERS}/*", "victims": []}
     for event in ("injecting", "bitten"):
         mark("fault", fault | {"event": event}, listener.since)
-    with repeated(partial(_relocate, target), RELOCATE_EVERY_S, PlatformError, ends_within=10):
+    with (
+        repeated(partial(_relocate, target), RELOCATE_EVERY_S, PlatformError, ends_within=10),
+        repeated(partial(_renew_certificates, services), _REREAD_EVERY_S, OSError, ValueError),
+    ):
         listener.listen(longest_s)
         mark("fault", fault | {"event": "reverted"})
-        with suppress(ActivityFailed, Timeout):  # the timeline has the answer, and a promise judges it
+        with suppress(PlatformError):  # the round's own reads report a place that does not answer
             _until_redundant(target, redundant_within)
     with failing():
+        _renew_certificates(services)
         mark(MAINTENANCE, {"after": (after := _servers(target))})
     victims = list(dict.fromkeys(key.partition("/")[2] for key in changes(before, after)))
     mark("fault", fault | {"event": "bitten", "victims": victims}, listener.since)
@@ -62,25 +69,34 @@ def watch(longest_s: float, redundant_within: float) -> None:
 
 def _until_redundant(target: Target, within: float) -> None:
     """Wait until every server is in service, except those of a store that is out of our sight."""
-    if not isinstance(target, FileTarget):
-        probes.becomes_redundant(SERVERS, within)
-        return
     unseen: list[str] = []
+    why, began, told = "", time.monotonic(), -inf
 
     def look() -> None:
         unseen[:] = _sight.look(target)
 
     def redundant() -> bool:
-        if not unseen:
-            probes.becomes_redundant(SERVERS, _LOOK_EVERY_S)
-            return True
-        others = [components.of(target, name) for name in target.parts if components.store_for(name) not in unseen]
-        why = "; ".join(line for each in others for line in each.troubles())
-        mark("redundant", {"component": SERVERS, "redundant": not why, "why": why or "those in sight are in service"})
+        nonlocal why, told
+        if why and (now := time.monotonic()) > told + _TELL_EVERY_S:
+            told, left = now, within - (now - began)
+            mark("mark", {"text": f"waiting up to {left:.0f} s for every server to be back: {why}", TO_USER: True})
+        why = _not_back(target, unseen)
         return not why
 
-    with repeated(look, _LOOK_EVERY_S):
+    with repeated(look, _LOOK_EVERY_S), suppress(Timeout):  # a promise judges the timeline
         until(redundant, within, "every server is back", every=0.2)
+    for line in _sight.newcomers(target, unseen):
+        mark("mark", {"text": f"warning: {line}", TO_USER: True})
+
+
+def _not_back(target: Target, unseen: list[str]) -> str:
+    """Return what keeps the servers that are in sight from being redundant, and note it on the timeline."""
+    if not unseen:
+        return probes._wait_for_redundancy(SERVERS, _LOOK_EVERY_S)
+    others = [components.of(target, name) for name in target.components() if components.store_for(name) not in unseen]
+    why = "; ".join(line for each in others for line in each.troubles())
+    mark("redundant", {"component": SERVERS, "redundant": not why, "why": why or "those in sight are in service"})
+    return why
 
 
 class _Listener:
@@ -146,6 +162,11 @@ def _secrets(target: Target) -> list[str]:
         return []
     own = {secret for each in target.instances() for secret in target._own_secrets(each)}
     return [*logs.secrets_of(target.services()), *own]
+
+
+def _renew_certificates(services: Services) -> None:
+    for service in services.values():
+        _rotation.renew_certificates(service)
 
 
 def _relocate(target: Target) -> None:

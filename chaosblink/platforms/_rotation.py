@@ -1,4 +1,4 @@
-"""Reads a secret's file again after a refused login, because the user may replace it during a run.
+"""Reads the file of a secret or a certificate again, because the user may replace it during a run.
 
 Clients read a private copy of each secret. Beside it, one file says where the secret came from, and another keeps its
 former values, which must stay out of the recording too.
@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import json
 import os
+import ssl
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
 from chaosblink import components
-from chaosblink.instances import PlatformError
+from chaosblink.instances import PlatformError, Service
 from chaosblink.platforms import urls
 from chaosblink.state import write_private
 
@@ -31,12 +33,56 @@ def renewed(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str
     if not (latest := cleaned(_latest(copy))) or latest == refused:
         return ""
     with suppress(OSError):  # the run has ended, and removed its secrets
-        if (former := Path(copy).read_text(encoding="utf-8")) != latest:
-            with open(f"{copy}.former", "a", encoding="utf-8", opener=_private) as file:
-                file.write(f"{former}\n")
-            write_private(draft := Path(f"{copy}.{threading.get_native_id()}"), latest.encode())
-            draft.replace(copy)
+        _replace(copy, latest)
     return latest
+
+
+def is_followed(copy: str) -> bool:
+    """Return whether a private copy is renewed from its source."""
+    return Path(f"{copy}.source").exists()
+
+
+def renew_certificates(service: Service) -> None:
+    """Give later connections the certificates that their files have now. A file that is half written must wait.
+
+    An old CA stays trusted, as in an application that has loaded it.
+    """
+    copies = {copy: Path(copy).read_text(encoding="utf-8") for copy in service.files.values()}
+    latest = {copy: _latest(copy) for copy, text in copies.items() if "-----BEGIN" in text and is_followed(copy)}
+    if (authorities := latest.pop(service.ca_file, "")) not in copies.get(service.ca_file, ""):
+        with suppress(ssl.SSLError):
+            ssl.create_default_context(cadata=authorities.encode("ascii", "ignore").decode())
+            _replace(service.ca_file, f"{copies[service.ca_file]}\n{authorities}")
+    newer = {copies[copy]: text for copy, text in latest.items() if text != copies[copy]}
+    if newer and _fit_together(latest.values()):
+        for copy in copies.keys() - {service.ca_file}:  # a product may also keep a certificate and its key in one file
+            if (text := reduce(lambda text, pair: text.replace(*pair), newer.items(), copies[copy])) != copies[copy]:
+                _replace(copy, text)
+
+
+def _fit_together(files: Iterable[str]) -> bool:
+    """Return whether these PEM files are complete, and each key has its certificate."""
+    from cryptography import x509  # slow to import, and every client imports this module
+    from cryptography.hazmat.primitives.serialization import load_pem_private_key
+
+    keys, certified = [], []
+    try:
+        for pem in map(str.encode, files):
+            if b"PRIVATE KEY" in pem:
+                keys.append(load_pem_private_key(pem, None).public_key())
+            if b"PRIVATE KEY" not in pem or b"CERTIFICATE" in pem:
+                certified.append(x509.load_pem_x509_certificate(pem).public_key())
+    except (TypeError, ValueError):
+        return False
+    return all(key in certified for key in keys)
+
+
+def _replace(copy: str, latest: str) -> None:
+    if (former := Path(copy).read_text(encoding="utf-8")) != latest:
+        with open(f"{copy}.former", "a", encoding="utf-8", opener=_private) as file:
+            file.write(f"{former}\n")
+        write_private(draft := Path(f"{copy}.{threading.get_native_id()}"), latest.encode())
+        draft.replace(copy)
 
 
 def other_values(copy: str) -> list[str]:

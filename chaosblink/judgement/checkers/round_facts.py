@@ -20,6 +20,7 @@ class _Unseen(TypedDict, total=False):
 
     why: str
     moved_to: dict[str, Any]  # the `Instance` that its service now leads to
+    retired: list[str]  # the listed servers that new members have replaced
     errors: list[str]  # only if it refuses our clients: the reasons that they record for that
 
 

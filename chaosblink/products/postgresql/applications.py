@@ -14,7 +14,7 @@ from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.instances import Service, entrances
 from chaosblink.products.postgresql.description import TIMEOUTS
-from chaosblink.products.postgresql.libpq import PostgresqlRoute, _renew_password, for_libpq
+from chaosblink.products.postgresql.libpq import PostgresqlRoute, _in_any_language, _renew_password, for_libpq
 from chaosblink.products.postgresql.server import IDENTITY
 from chaosblink.products.postgresql.sweeper import HAS_ROOM, own_sweeper
 from chaosblink.products.postgresql.writer import TABLE
@@ -60,7 +60,8 @@ def _renewing(spec: Spec) -> type[psycopg.Connection[Any]]:
         def connect(cls, *words: Any, **options: Any) -> Self:
             options |= newer
             try:
-                return super().connect(*words, **options)
+                with _in_any_language(options):
+                    return super().connect(*words, **options)
             except psycopg.OperationalError as error:
                 if not _renew_password(newer, file, options["password"], error):
                     raise

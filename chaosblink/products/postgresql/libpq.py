@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import socket
 import threading
 from collections.abc import Iterator
@@ -33,6 +34,10 @@ REFUSALS = (
     psycopg.errors.ObjectNotInPrerequisiteState,
 )
 """How a hardened server or a managed service refuses a function or a view. Aurora uses the second and the last."""
+
+_SERVERS_WORDS = re.compile(r"failed: [^:\n]{1,30}:  (.+)")
+"""libpq puts two spaces after a message's severity, which `lc_messages` translates too."""
+_ENGLISH = re.compile("authentication failed|too many|does not exist|is not |denied|no such")
 
 _UNANSWERED = 3
 """The most questions that one process leaves waiting at a server or pooler."""
@@ -134,18 +139,34 @@ def own_settings() -> Iterator[None]:
                 _kept.clear()
 
 
+@contextmanager
+def _in_any_language(options: dict[str, Any]) -> Iterator[None]:
+    """Say in English that a server has refused the account. libpq gives no SQLSTATE for a failed login.
+
+    In every language, such a refusal follows the password and names the user.
+    """
+    try:
+        yield
+    except psycopg.OperationalError as error:
+        said = _SERVERS_WORDS.search(str(error))
+        is_foreign = said and str(options.get("user")) in said[1] and not _ENGLISH.search(said[1])
+        if is_foreign and error.pgconn and error.pgconn.used_password:
+            error.args = (f"password authentication failed: {error}",)
+        raise
+
+
 def connect(**options: Any) -> psycopg.Connection[Any]:
     """Like `psycopg.connect`, in autocommit mode; psycopg.Error if the connection fails.
 
     No statement is prepared.
     """
-    with own_settings():
+    with own_settings(), _in_any_language(options):
         return psycopg.connect(**{**for_libpq(), **_located(options)}, autocommit=True, prepare_threshold=None)
 
 
 async def connect_async(**options: Any) -> Connection:
     """As `connect`, for asyncio."""
-    with own_settings():
+    with own_settings(), _in_any_language(options):
         return await psycopg.AsyncConnection.connect(
             **{**for_libpq(), **_located(options)}, autocommit=True, prepare_threshold=None
         )

@@ -25,6 +25,7 @@ from chaosblink.instances import ENDPOINT, Service, entrances
 from chaosblink.products.postgresql._budget import Budgets
 from chaosblink.products.postgresql.issuer import narrowed
 from chaosblink.products.postgresql.libpq import (
+    _SERVERS_WORDS,
     Connection,
     PostgresqlRoute,
     _located,
@@ -95,7 +96,7 @@ def _own_words(error: BaseException) -> str:
     """Return the message of a server or pooler. For a failed login, libpq has it only within its own text."""
     if isinstance(error, psycopg.Error) and error.sqlstate:
         return error.diag.message_primary or ""
-    found = re.search(r"failed: (?:FATAL|ERROR): +(.+)", str(error))
+    found = _SERVERS_WORDS.search(str(error))
     return found[1] if found else ""
 
 

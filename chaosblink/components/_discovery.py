@@ -1,0 +1,163 @@
+"""Finds a cluster from one of its addresses, and the members that a platform file lacks.
+
+A product takes part with a module `_discovery` in its folder, which fits `Product`.
+"""
+
+from __future__ import annotations
+
+import importlib
+import ipaddress
+import re
+import ssl
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from importlib.util import find_spec
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
+
+from chaosblink import components
+from chaosblink.components import names
+from chaosblink.components.entry import Url
+from chaosblink.components.server import PATIENCE_S, Server
+from chaosblink.components.tls import system_certificates
+from chaosblink.environment import CALLERS
+from chaosblink.instances import Instance, PlatformError, authority, one_line
+
+if TYPE_CHECKING:
+    import httpx
+
+T = TypeVar("T")
+
+
+class Member(NamedTuple):
+    """A server as its cluster knows it. Whatever the cluster does not tell is empty."""
+
+    name: str
+    host: str = ""
+    port: int = 0
+
+    def __str__(self) -> str:
+        place = authority(self.host, self.port) if self.port else self.host
+        return f"{self.name} ({place})" if self.name and place else self.name or place
+
+    def is_listed_as(self, instance: Instance) -> bool:
+        """Return whether its name or its address shows that it is this server of the platform file."""
+        is_there = self.host and instance.is_at(self.host) and self.port in (0, instance.port, instance.own_port)
+        return bool(is_there or (self.name and instance.is_at(self.name)))
+
+
+@dataclass(frozen=True)
+class Cluster:
+    """A store's entries for a platform file."""
+
+    name: str
+    content: dict[str, dict[str, Any]]
+    variables: dict[str, str] = field(default_factory=dict, repr=False)
+    """The secrets that the entries expect in variables. They may have come from elsewhere."""
+
+
+class Product(Protocol):
+    """What a product's module `_discovery` has."""
+
+    SCHEMES: Mapping[str, int]
+    """The schemes of its addresses, each with its usual port."""
+
+    def clusters(self, url: Url) -> list[Cluster]:
+        """Return what is behind an address. ConnectionError if this product does not answer, else PlatformError."""
+
+    def members(self, servers: Any, answering: list[Instance]) -> list[Member]:
+        """Return the members of a component that may take over or vote, as the answering servers know them."""
+
+
+def product_of(kind: str) -> Product | None:
+    """Return the discovery of a component's store; None if it has none."""
+    module = f"chaosblink.products.{components.store_for(kind)}._discovery"
+    try:
+        found: Any = find_spec(module) and importlib.import_module(module)
+    except ModuleNotFoundError:  # a plug-in's store has no folder here
+        return None
+    return found
+
+
+def differences(servers: Server, answering: list[Instance]) -> tuple[list[Member], list[Instance]]:
+    """Return the members that match no listed server, and the listed servers that match no member.
+
+    Behind NAT, one server may be in both lists. Both are empty if the servers do not tell.
+    """
+    with suppress(Exception):  # client libraries raise their own types; other checks name silence and refusals
+        if (product := product_of(servers.name)) and (known := product.members(servers, answering)):
+            listed, unlisted = list(servers.instances()), []
+            for member in sorted(known, key=lambda each: each.name not in {one.name for one in listed}):
+                if fitting := [one for one in listed if member.is_listed_as(one)]:
+                    listed.remove(min(fitting, key=lambda one: (one.name != member.name, one not in answering)))
+                else:
+                    unlisted.append(member)
+            return unlisted, listed
+    return [], []
+
+
+def first_answer(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
+    """Return the answer of the first of a URL's hosts that gives one; otherwise ConnectionError with each reason."""
+    reasons = []
+    for host, port in url.hosts:
+        try:
+            return ask(host, port)
+        except PlatformError:
+            raise
+        except (LookupError, TypeError, ValueError):
+            reasons.append("another program does")
+        except Exception as error:  # client libraries raise their own types
+            reasons.append(one_line(error))
+    raise ConnectionError(f"no {title} answers ({'; '.join(dict.fromkeys(reasons))})")
+
+
+def seen_from_here(announced: str, asked: str) -> str:
+    """Return the host that a server at `asked` means. Its loopback is not ours, and must get no password."""
+    return asked if _is_loopback(announced) and not _is_loopback(asked) else announced
+
+
+def _is_loopback(host: str) -> bool:
+    return any(not each or ipaddress.ip_address(each).is_loopback for each in _addresses(host))
+
+
+def _addresses(host: str) -> set[str]:
+    names.prepare(host)
+    return set(names._answers.get(host, [host]))
+
+
+def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
+    """Return whether an address is a member's own, and so no proxy's. Another name for it may follow the leader."""
+    there = _addresses(host) if host == "localhost" else {host}
+    return any(port == each.port and there & {each.host, *_addresses(each.host)} for each in members)
+
+
+def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:
+    """Return the key of an entry that lists these members, under names that are unique and fit for a file."""
+    found = list(dict.fromkeys(members))
+    uses, listed = Counter(each.name or each.host for each in found), {}
+    for name, host, port in found:
+        unique = (name or host) if uses[name or host] == 1 else f"{host}-{port}"
+        plain = re.sub(r"(?a)^\W|[^\w.-]", "_", unique)
+        listed[f"{plain}-{len(listed)}" if plain in listed else plain] = authority(host, port)
+    return {"processes" if all(_is_loopback(each.host) for each in found) else "machines": dict(sorted(listed.items()))}
+
+
+def variable(*usual: str) -> str:
+    """Return the name of the first of these variables that the caller has set; empty if there is none."""
+    return next((name for name in usual if CALLERS.get(name)), "")
+
+
+def web_client(scheme: str, ca_file: str = "", certificate: str = "", key: str = "") -> httpx.Client:
+    """Return an HTTP client that trusts the CAs of a file, or else the system's. It follows no redirect."""
+    import httpx  # a report needs no client library
+
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    try:
+        if scheme == "https":
+            context.load_verify_locations(ca_file or None, cadata=None if ca_file else system_certificates())
+            if certificate:
+                context.load_cert_chain(certificate, key or None, password="")
+    except OSError as error:
+        raise ConnectionError(f"{' or '.join(filter(None, (ca_file, certificate)))} is unusable: {error}") from None
+    return httpx.Client(verify=context, timeout=PATIENCE_S, trust_env=False)

@@ -1,0 +1,261 @@
+"""Finds the members of a PostgreSQL cluster: from Patroni's API, from repmgr's table, or along the replication."""
+
+from __future__ import annotations
+
+import getpass
+import re
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+
+from chaosblink.components._discovery import (
+    Cluster,
+    Member,
+    first_answer,
+    is_a_member,
+    machines,
+    seen_from_here,
+    variable,
+    web_client,
+)
+from chaosblink.components.entry import CA, Url
+from chaosblink.components.tls import BUNDLES
+from chaosblink.environment import CALLERS
+from chaosblink.instances import Instance, PlatformError, authority, one_line
+from chaosblink.products.postgresql import libpq
+from chaosblink.products.postgresql._readings import BEGIN
+from chaosblink.products.postgresql.description import CLIENT_CERTIFICATE, PATRONI, PostgresqlEntry
+from chaosblink.products.postgresql.server import IDENTITY, Postgresql
+from chaosblink.products.postgresql.survey import STANDBYS
+
+_PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
+SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _PORT), "http": 80, "https": 443}
+_PATRONI_PORT = 8008
+_PATRONI_FILES = {
+    "patroni_ca.crt": ("PATRONI_CTL_CACERT", "PATRONI_RESTAPI_CAFILE"),
+    "patroni_cert": ("PATRONI_CTL_CERTFILE",),
+    "patroni_key": ("PATRONI_CTL_KEYFILE",),
+}
+_ETCD_FILES = {"etcd_ca.crt": "ETCDCTL_CACERT", "etcd_cert": "ETCDCTL_CERT", "etcd_key": "ETCDCTL_KEY"}
+_SELF = f"""
+SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(inet_server_addr()),
+    current_setting('port')::int, quote_ident(current_user),
+    EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
+    (SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgr')
+"""
+_FED = STANDBYS.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
+_UPSTREAM = "SELECT sender_host, sender_port FROM pg_stat_wal_receiver WHERE sender_host !~ '^/'"
+_NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
+
+
+class _Login:
+    """The account that libpq would use: from the URL, its variables and its password file."""
+
+    def __init__(self, url: Url) -> None:
+        user = url.username or CALLERS.get("PGUSER") or getpass.getuser()
+        usual = {key: CALLERS.get(f"PG{key.upper()}") for key in ("sslmode", "sslrootcert", *CLIENT_CERTIFICATE)}
+        options = {key: value for key, value in usual.items() if value} | url.options
+        url = replace(url, username=user, path=url.path or CALLERS.get("PGDATABASE", ""), options=options)
+        self._said = PostgresqlEntry.from_url(url)
+        self.password = self._said.pop("password", "") or CALLERS.get("PGPASSWORD", "")
+        self._given = url.hosts
+        if self._said.get("sslmode", "").startswith("verify") and CA not in self._said:
+            files = (Path.home() / ".postgresql/root.crt", CALLERS.get("SSL_CERT_FILE", ""), *BUNDLES)
+            self._said[CA] = next((str(file) for file in files if Path(file).is_file()), "")
+
+    @contextmanager
+    def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
+        """Yield a read-only transaction, and keep a password that has come from the password file."""
+        said = self._said
+        options = libpq.parameters(host, port, said["username"], database or said["dbname"], self.password)
+        secured = libpq.secured(said.get("sslmode", "verify-ca" if CA in said else "prefer"), said.get(CA, ""))
+        options |= libpq._towards(secured, (host, port) in self._given)
+        options |= {key: said[key] for key in CLIENT_CERTIFICATE if key in said}
+        with closing(libpq.connect(**options, passfile=CALLERS.get("PGPASSFILE"))) as link:
+            self.password = link.info.password or ""
+            link.execute(BEGIN)
+            yield link
+            link.execute("ROLLBACK")
+
+    def cluster(self, name: str, found: list[Member], more: dict[str, Any]) -> Cluster:
+        """Return the cluster of these members, with `more` keys in its entry."""
+        settings = {key: value for key, value in self._said.items() if key in PostgresqlEntry.settings}
+        files = {key: f"file:{Path(value).absolute()}" for key, value in self._said.items() if key not in settings}
+        account = {"password": "env:PGPASSWORD" if self.password else "file:/dev/null", **files}
+        entry = {**machines(found), **settings, **more, "account": account | more.get("account", {})}
+        return Cluster(name, {"postgresql": entry}, {"PGPASSWORD": self.password} if self.password else {})
+
+
+@dataclass(frozen=True)
+class _Seen:
+    """What one server says about itself and its neighbours. Only a member of pg_monitor sees their addresses."""
+
+    asked: Member
+    fed: list[Member]
+    upstream: list[Member]
+    identity: str
+    is_standby: bool
+    cluster: str
+    host: str | None
+    port: int
+    user: str
+    has_patroni: bool
+    repmgr_database: str | None
+
+    @property
+    def own(self) -> Member:
+        """Its address behind any proxy."""
+        return Member("", seen_from_here(self.host or self.asked.host, self.asked.host), self.port)
+
+
+def clusters(url: Url) -> list[Cluster]:
+    """Return the cluster behind a connection URL or Patroni's API."""
+    if url.scheme not in PostgresqlEntry.schemes:
+        name, found, keys = _of_patroni(url)
+        servers = Url("postgresql", [(x.host, x.port) for x in found], CALLERS.get("PGUSER", "postgres"), "", "", {})
+        login = _Login(replace(servers, hosts=[]))
+        return [login.cluster(_first_seen(login, servers).cluster or name, found, _with_etcd(keys))]
+    login = _Login(url)
+    seen = _first_seen(login, url)
+    found, keys = _of_its_patroni(seen) or (_of_repmgr(login, seen) or _of_replication(login, seen, url), {})
+    keys = _with_etcd(keys) if seen.has_patroni else keys
+    if len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found):
+        keys["service"] = [authority(*each) for each in url.hosts]
+    return [login.cluster(seen.cluster if seen.has_patroni else "", found, keys)]
+
+
+def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
+    """Return the primary, and the standbys that the servers feed."""
+    found = []
+    for instance in answering if servers.name == Postgresql.name else ():  # a pooler has none
+        with servers.client(instance) as link:
+            found += [Member(instance.name) for _ in link.execute("SELECT 1 WHERE NOT pg_is_in_recovery()")]
+            found += [Member(name, host or "") for name, host in link.execute(_FED)]
+    return found
+
+
+def _first_seen(login: _Login, url: Url) -> _Seen:
+    try:
+        return first_answer(url, "PostgreSQL", lambda host, port: _seen(login, Member("", host, port)))
+    except ConnectionError as error:
+        account = "PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass"
+        raise PlatformError(f"{error}; check the address and the account ({account})") from None
+
+
+def _seen(login: _Login, at: Member) -> _Seen:
+    with login.reading(at.host, at.port) as link:
+        seen = _Seen(at, [], [], *link.execute(_SELF).fetchall()[0])
+        with suppress(*libpq.REFUSALS):
+            for name, host in link.execute(_FED).fetchall():
+                seen.fed.append(Member(name, seen_from_here(host, at.host) if host else "", seen.port))
+            for host, port in link.execute(_UPSTREAM).fetchall():
+                seen.upstream.append(Member("", seen_from_here(host, at.host), port))
+    return seen
+
+
+def _of_patroni(url: Url) -> tuple[str, list[Member], dict[str, Any]]:
+    """Return the cluster's name, its members with the leader first, and the entry's keys for the API."""
+    files = {key: CALLERS.get(variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
+    logins = {key: variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")}
+
+    def ask(host: str, port: int) -> tuple[str, list[Member], dict[str, Any]]:
+        account = {key: f"file:{Path(file).absolute()}" for key, file in files.items() if file}
+        api = f"{url.scheme}://{authority(host, port)}"
+        if (page := client.get(f"{api}/cluster")).status_code == 401 and all(logins.values()):
+            page = client.get(page.url, auth=(CALLERS[logins["USERNAME"]], CALLERS[logins["PASSWORD"]]))
+            account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in logins.items()}
+        if page.status_code == 401:
+            raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
+        known = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
+        found = [_patroni_member(each, host) for each in known]
+        return page.json().get("scope", ""), found, {"patroni_api": api, "account": account}
+
+    with web_client(url.scheme, *files.values()) as client:
+        return first_answer(url, PATRONI, ask)
+
+
+def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
+    """Add what etcdctl's variables say, because Patroni's API does not tell where etcd is."""
+    account = {key: f"file:{Path(CALLERS[name]).absolute()}" for key, name in _ETCD_FILES.items() if variable(name)}
+    place = {"etcd": CALLERS[name]} if (name := variable("ETCDCTL_ENDPOINTS")) else {}
+    if "@" in place.get("etcd", ""):
+        raise PlatformError("remove the login from ETCDCTL_ENDPOINTS")
+    return keys | place | {"account": keys.get("account", {}) | account}
+
+
+def _patroni_member(said: dict[str, Any], asked: str) -> Member:
+    host = said.get("host") or urlsplit(said["api_url"]).hostname  # a member that has never started has none
+    return Member(said["name"], seen_from_here(host, asked), int(said.get("port", Postgresql.port)))
+
+
+def _of_its_patroni(seen: _Seen) -> tuple[list[Member], dict[str, Any]] | None:
+    """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there."""
+    for scheme in ("http", "https") if seen.has_patroni else ():
+        try:
+            _, found, keys = _of_patroni(Url(scheme, [(seen.own.host, _PATRONI_PORT)], "", "", "", {}))
+        except ConnectionError as error:
+            if re.search("timed out|refused", str(error)):
+                break
+        else:
+            is_its = any(each.port == seen.port for each in found)
+            return (found, keys) if is_its else None
+    return None
+
+
+def _of_repmgr(login: _Login, seen: _Seen) -> list[Member]:
+    if not seen.repmgr_database:
+        return []
+    with suppress(psycopg.Error, KeyError), login.reading(*seen.asked[1:], seen.repmgr_database) as link:
+        nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_NODES)}
+        return [
+            Member(name, seen_from_here(str(at["host"]), seen.asked.host), int(at.get("port") or Postgresql.port))
+            for name, at in nodes.items()
+        ]
+    return []
+
+
+def _of_replication(login: _Login, first: _Seen, url: Url) -> list[Member]:
+    """Follow the replication in both directions. No server knows its standby's port, so its own is tried."""
+    given = [Member("", *each) for each in url.hosts]
+    answers, errors = _crawled(login, first, given)
+    silent = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
+    found = [each.asked for each in answers] + [at for at in errors if at in given]
+    fed = [standby for each in answers for standby in each.fed]
+    has_primary = not all(each.is_standby for each in answers)
+    expected = len(fed) + (1 if has_primary else 2)
+    if len(found) < expected:
+        found += [at for at in silent if at not in found and at not in [each.own for each in answers]]
+    if len(found) < expected:
+        lacking = f"some standbys ({', '.join(each.name for each in fed)})" if has_primary else "the primary"
+        why = "".join(f" ({one_line(error)})" for error in list(errors.values())[:1])
+        steps = ["name Patroni's API instead"] * first.has_patroni + [
+            "list every server in the URL, as in db1,db2:5433"
+        ]
+        if not (first.upstream or any(each.host for each in fed)):
+            steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
+        raise PlatformError(f"{lacking} could not be located{why}; {', or '.join(steps)}")
+    return found
+
+
+def _crawled(login: _Login, first: _Seen, given: list[Member]) -> tuple[list[_Seen], dict[Member, BaseException]]:
+    """Return each server's answer, if possible from its own address, and the error at each other address."""
+    answers, errors, asked = {first.identity: first}, {}, {first.asked}
+    while True:
+        named = [at._replace(name="") for each in answers.values() for at in (each.own, *each.upstream, *each.fed)]
+        if not (due := [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]):
+            return list(answers.values()), errors
+        asked.update(due)
+        with ThreadPoolExecutor(len(due)) as pool:
+            futures = {at: pool.submit(_seen, login, at) for at in due}
+        for at, future in futures.items():
+            if error := future.exception():
+                errors[at] = error
+            elif (seen := future.result()).identity not in answers or at == seen.own:
+                answers[seen.identity] = seen

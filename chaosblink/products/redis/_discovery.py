@@ -1,0 +1,120 @@
+"""Finds the masters, replicas and other Sentinels that one Sentinel knows."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+
+from chaosblink.components._discovery import Cluster, Member, first_answer, machines, seen_from_here, variable
+from chaosblink.components.entry import TLS, Url, Values
+from chaosblink.components.server import PATIENCE_S, Server
+from chaosblink.environment import CALLERS
+from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.redis.description import URL_FILES, RedisEntry
+from chaosblink.products.redis.server import _asked
+
+SCHEMES = dict.fromkeys((*RedisEntry.schemes, "sentinel"), 26379)
+_PASSWORDS = ("REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_PASSWORD")
+_OF_SENTINELS = "REDIS_SENTINEL_PASSWORD"
+
+
+def clusters(url: Url) -> list[Cluster]:
+    """Return a cluster for each master that the Sentinel watches, or for the one in the URL's path."""
+    return first_answer(url, "Sentinel", partial(_watched, url))
+
+
+def members(servers: Server, answering: list[Instance]) -> list[Member]:
+    """Return what one Sentinel knows. It remembers members that are long gone; a frozen one stays connected."""
+    sentinels = servers.neighbour("sentinel")
+    for sentinel in answering if servers.name == sentinels.name else sentinels.instances():
+        with suppress(redis.RedisError), sentinels.client(sentinel) as link:
+            masters = {each["name"]: each for each in _asked(link, "SENTINEL MASTERS")}
+            known = _known(link, masters[sentinels.service.value("master")])[servers.name]
+            by_id = {each["runid"]: each for each in known if "disconnected" not in each["flags"]}
+            found = {Member("", each["ip"], int(each["port"])): each.get("slave-priority") for each in by_id.values()}
+            own = [Member(sentinel.name)] if servers.name == sentinels.name else []
+            return own + [one for one in found if found[one] != "0" or any(map(one.is_listed_as, answering))]
+    return []
+
+
+def _known(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str, str]]]:
+    replicas, others = (_asked(link, f"SENTINEL {what}", master["name"]) for what in ("REPLICAS", "SENTINELS"))
+    return {"redis": [master, *replicas], "sentinel": [each for each in others if int(each["port"])]}
+
+
+def _watched(url: Url, host: str, port: int) -> list[Cluster]:
+    said, usual = RedisEntry.from_url(url), variable(*_PASSWORDS) or _PASSWORDS[0]
+    if url.username and not url.password:  # a name alone is a user here, because a password is no argument
+        said |= {"username": url.username, "password": ""}
+    secrets = {usual: url.password or CALLERS.get(usual, ""), _OF_SENTINELS: CALLERS.get(_OF_SENTINELS, "")}
+    found = []
+    link, login = _logged_in(said, host, port, secrets, variable(_OF_SENTINELS) or usual)
+    with link:
+        for master in _masters(link, url.path.strip("/")):
+            servers, others = (
+                [Member("", seen_from_here(each["ip"], host), int(each["port"])) for each in known]
+                for known in _known(link, master).values()
+            )
+            sentinels = {**machines([Member("", host, port), *others]), "master": master["name"], **login}
+            content = {"redis": _entry(said, servers, secrets, usual), "sentinel": sentinels}
+            found.append(Cluster(master["name"], content, {name: value for name, value in secrets.items() if value}))
+    return found
+
+
+def _masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
+    """Return the wanted master, or all. A number is an application's database, unless a master has that name."""
+    try:
+        masters = {each["name"]: each for each in _asked(link, "SENTINEL MASTERS")}
+    except redis.exceptions.NoPermissionError:
+        raise PlatformError("allow the user +sentinel|masters, +sentinel|replicas and +sentinel|sentinels") from None
+    except redis.ResponseError:
+        raise PlatformError("it is no Sentinel; name one, usually at port 26379") from None
+    if wanted in masters:
+        return [masters[wanted]]
+    if not masters or (wanted and not wanted.isdigit()):
+        raise PlatformError(f"the Sentinel watches {', '.join(sorted(masters)) or 'no master'}; correct the address")
+    return [masters[name] for name in sorted(masters)]
+
+
+def _entry(said: Values, servers: list[Member], secrets: Values, source: str) -> dict[str, Any]:
+    """Return the entry of Redis, with the account that its master takes. The rules will name a silent master."""
+    login = _login(said, source) if secrets[source] else {}
+    with suppress(redis.RedisError):
+        link, login = _logged_in(said, servers[0].host, servers[0].port, secrets, source)
+        link.close()
+    if files := {name: f"file:{Path(said[name]).absolute()}" for name in URL_FILES.values() if name in said}:
+        login["account"] = login.get("account", {"password": "file:/dev/null"}) | files
+    return machines(servers) | ({TLS: said[TLS]} if TLS in said else {}) | login
+
+
+def _login(said: Values, source: str) -> dict[str, Any]:
+    user = {"username": said["username"]} if said.get("username", "default") != "default" else {}
+    return {**user, "account": {"password": f"env:{source}"}}
+
+
+def _logged_in(said: Values, host: str, port: int, secrets: Values, source: str) -> tuple[redis.Redis, dict[str, Any]]:
+    """Return a client, and the entry's keys for its account. Often only Redis has a password, or only it has users."""
+    options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), PATIENCE_S)
+    options |= {"decode_responses": True, "protocol": 2, "retry": Retry(NoBackoff(), 0)}
+    if TLS in said:
+        options |= {option: said[name] for option, name in URL_FILES.items() if name in said}
+        options |= {"ssl": True, "ssl_check_hostname": False}  # as for every member: Sentinels announce addresses
+        options |= {"ssl_cert_reqs": "none" if said[TLS] == "unverified" else "required"}
+    logins = [_login(said, source), _login({}, source)] if secrets[source] else []
+    for login in [*logins, {}] if "username" in said else [{}, *logins[:1]]:
+        password = secrets[source] if login else None
+        link = redis.Redis(host, port, username=login.get("username"), password=password, **options)
+        with suppress(redis.AuthenticationError):
+            with suppress(redis.ResponseError):  # the account need not have this right
+                link.ping()
+            return link, login
+        link.close()
+    step = f"export the right one as {source}, and a different one of the Sentinels as {_OF_SENTINELS}"
+    step = step.partition(",")[0] if source == _OF_SENTINELS else step
+    raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {step}")
