@@ -1,4 +1,4 @@
-"""`chaosblink conformance`: applies the rules to the servers of a platform file, without a fault or a write."""
+"""`chaosblink conformance`: applies the rules to each cluster that the user names, without a fault or a write."""
 
 from __future__ import annotations
 
@@ -8,14 +8,17 @@ import shlex
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
+from itertools import pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
-from chaosblink.cli.options import name_option, platform_option, verbose_option
+from chaosblink.cli.options import name_option, verbose_option
+from chaosblink.environment import CALLERS, _keep
 from chaosblink.instances import PlatformError, refuse
 from chaosblink.judgement.rule_results import FAIL
 from chaosblink.locations import RUNS
@@ -24,37 +27,105 @@ from chaosblink.state import unwritable
 
 if TYPE_CHECKING:
     from chaosblink.platforms.platform_file import Parts
+    from chaosblink.report._readiness import Readiness
+
+FROM = "Find the servers from one URL, or env:VARIABLE with one"
 
 
-@click.command()
+class _Withdrawing(click.Command):
+    """A command that first removes the earlier answer from its --output, even if another option is wrong."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        words = [part for word in args for part in (word.split("=", 1) if word.startswith("--") else [word])]
+        try:
+            return super().parse_args(ctx, args)
+        except click.UsageError:
+            _withdraw(dict(pairwise(words)).get("--output"))
+            raise
+
+    def invoke(self, ctx: click.Context) -> Any:
+        _withdraw(ctx.params["output"])
+        return super().invoke(ctx)
+
+
+def _withdraw(folder: Path | str | None) -> None:
+    if folder:
+        from chaosblink.report._clusters import withdraw
+
+        withdraw(Path(folder))
+
+
+@click.command(cls=_Withdrawing)
 @name_option
-@platform_option
+@click.option("--from", "addresses", multiple=True, metavar="ADDRESS", help=f"{FROM} (repeatable).")
+@click.option(
+    "--platform",
+    "platforms",
+    multiple=True,
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="YAML file that describes your servers (repeatable).",
+)
 @click.option(
     "--output",
     type=click.Path(file_okay=False, path_type=Path),
     metavar="FOLDER",
-    help="With --platform: the folder for the page, JUnit and JSON [default: a new one in reports/conformance].",
+    help="For your servers: the folder for the results [default: a new one in reports/conformance].",
 )
-@click.option("--strict", is_flag=True, help="With --platform: also fail if a rule could not be checked.")
+@click.option("--strict", is_flag=True, help="For your servers: also fail if a rule could not be checked.")
 @verbose_option
-def conformance(name: str, file: Path | None, output: Path | None, strict: bool) -> None:
-    """Say whether the servers of a platform file are ready to fail over. It only reads, so it is safe in production.
+def conformance(
+    name: str, platforms: tuple[Path, ...], addresses: tuple[str, ...], output: Path | None, strict: bool
+) -> None:
+    """Say whether your servers are ready to fail over. It only reads, so it is safe in production.
 
     Each finding says what will happen, how to fix it, and which experiment proves it.
-    Exit code 0 when no rule is broken, 1 when one is or a server does not answer, 2 when nothing could be read.
+    Exit code 0 when no rule is broken, 1 when one is or no successor is known, 2 when a cluster could not be read.
     """
-    if not file:
-        raise PlatformError(NAME_A_FILE)
-    from chaosblink.components.conformance import NO_ANSWER, apply_rules
-    from chaosblink.report._readiness import Readiness
+    if not platforms and not addresses:
+        raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS")
+    from chaosblink.report._clusters import METRICS, Clusters
 
-    began, now = time.monotonic(), datetime.datetime.now().astimezone()
-    parts, folder = _with_rules(file), output or RUNS.with_name("conformance") / f"{now:%Y%m%d-%H%M%S}-{os.getpid()}"
+    folder = output or RUNS.with_name("conformance") / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
     if why := unwritable(folder.absolute()):
         raise PlatformError(f"no report can be written to {folder}: {why}; name another folder with --output")
     if (folder / "run.json").exists():
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
-    with _opened(name, file, parts) as (target, options):
+    sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
+    clusters = Clusters([each for source in sources for each in _read(name, source, strict)])
+    if len(clusters.every) == 1 and clusters.worst.error:
+        if (folder / METRICS).exists():  # a job that has worked before must learn of it
+            clusters.write(folder)
+        raise PlatformError(clusters.worst.error)
+    click.echo(clusters.text())
+    click.echo(f"report: {clusters.write(folder)}")
+    sys.exit(clusters.exit_code)
+
+
+def _read(name: str, source: Path | str, strict: bool) -> Iterator[Readiness]:
+    """Yield the readiness of each cluster in a file or behind an address. One that cannot be read has an `error`."""
+    from chaosblink.platforms.hosts import _from_address
+    from chaosblink.report._readiness import Readiness
+
+    shown = str(source) if isinstance(source, Path) else _from_address.shown(source)
+    option, cluster = ("--platform", source.stem) if isinstance(source, Path) else ("--from", shown)
+    unread = Readiness([], [], shlex.join([option, shown]), _now(), 0, strict, cluster, shown)
+    try:
+        if isinstance(source, Path):
+            yield _judged(name, source, _with_rules(source), {}, unread)
+            return
+        for found in _from_address.clusters(source):
+            named = replace(unread, cluster=found.name or shown)
+            yield _judged(name, None, _from_address.parts_of(found), found.variables, named)
+            unread = replace(unread, began=_now())
+    except PlatformError as error:
+        yield replace(unread, error=str(error))
+
+
+def _judged(name: str, file: Path | None, parts: Parts, variables: Mapping[str, str], unread: Readiness) -> Readiness:
+    from chaosblink.components.conformance import NO_ANSWER, apply_rules
+
+    with _own_environment(variables), _opened(name, file, parts) as (target, options):
         results, servers = apply_rules(target), [each.name for each in target.instances()]
     if {each.component for each in results if each.why == NO_ANSWER} == parts.keys():
         refuse(
@@ -62,10 +133,25 @@ def conformance(name: str, file: Path | None, output: Path | None, strict: bool)
             for each in results
             if each.status == FAIL
         )
-    readiness = Readiness(results, servers, shlex.join(options), now, time.monotonic() - began, strict)
-    click.echo(readiness.text())
-    click.echo(f"report: {readiness.write(folder)}")
-    sys.exit(readiness.exit_code)
+    seconds = (_now() - unread.began).total_seconds()
+    return replace(unread, results=results, servers=servers, options=options + unread.options, seconds=seconds)
+
+
+def _now() -> datetime.datetime:
+    return datetime.datetime.now().astimezone()
+
+
+@contextmanager
+def _own_environment(variables: Mapping[str, str]) -> Iterator[None]:
+    """Keep one cluster's passwords and TLS settings from the next."""
+    ours, callers = dict(os.environ), dict(CALLERS)
+    CALLERS.update(variables)
+    try:
+        yield
+    finally:
+        _keep(ours)
+        CALLERS.clear()
+        CALLERS.update(callers)
 
 
 def _with_rules(file: Path) -> Parts:
@@ -74,24 +160,24 @@ def _with_rules(file: Path) -> Parts:
     from chaosblink.components.conformance import RULES_OFF, rules_of
     from chaosblink.platforms import platform_file
 
-    parts = platform_file.read(file)
+    parts = platform_file.read(file, only_read=True)
     if not (kinds := [kind for kind in parts if rules_of(components.KNOWN[kind])]):
         raise PlatformError(f"{file} describes no store, so no rule applies; add an entry")
     return platform_file.Parts({key: entry for key, entry in parts.content.items() if key in (*kinds, RULES_OFF)})
 
 
 @contextmanager
-def _opened(name: str, file: Path, parts: Parts) -> Iterator[tuple[Target, list[str]]]:
-    """Yield the target, and the options that select it for another command."""
+def _opened(name: str, file: Path | None, parts: Parts) -> Iterator[tuple[Target, str]]:
+    """Yield the target, and the option that selects its Kubernetes cluster."""
     with tempfile.TemporaryDirectory(prefix="chaosblink-accounts-") as private:
         if parts.in_cluster:
             from chaosblink.platforms.kubernetes import _read_only as pods  # its client is slow to import
             from chaosblink.platforms.kubernetes.api import context_of
 
             with pods.opened(name, parts, Path(private)) as target:
-                yield target, ["--context", context_of(name), "--platform", str(file)]
+                yield target, f"--context {shlex.quote(context_of(name))} "
         else:
             from chaosblink.platforms.hosts import _read_only as hosts
 
             with hosts.opened(file, parts, Path(private)) as target:
-                yield target, ["--platform", str(file)]
+                yield target, ""

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from chaosblink.cli._conformance import FROM
 from chaosblink.cli.options import name_option, platform_option, progress
 from chaosblink.platforms import CONTEXT, NAME_A_FILE, TARGET, PlatformError
 from chaosblink.platforms.kubernetes import names
@@ -21,8 +22,11 @@ from chaosblink.platforms.kubernetes import names
     "--engine", type=click.Choice(["docker", "podman"]), help="The container engine [default: the first that answers]."
 )
 @click.option("--ssh", default="", metavar="HOST", help="The machine that runs the containers [default: this one].")
-def describe(name: str, project: str, containers: tuple[str, ...], engine: str | None, ssh: str) -> None:
-    """Print a first file for --platform with the servers of a Compose project, of containers or of a cluster.
+@click.option("--from", "address", default="", metavar="ADDRESS", help=f"{FROM}.")
+def describe(
+    name: str, project: str, containers: tuple[str, ...], engine: str | None, ssh: str, address: str = ""
+) -> None:
+    """Print a first file for --platform with the servers behind an address, in containers or in a cluster.
 
     Without an option, it looks for Compose projects and clusters, and says what it has found.
 
@@ -30,6 +34,13 @@ def describe(name: str, project: str, containers: tuple[str, ...], engine: str |
     and services in all namespaces. If it may also list Secrets and EndpointSlices, it guesses less.
     """
     where = {key: value for key, value in (("engine", engine), ("ssh", ssh)) if value}
+    if address:
+        from chaosblink.platforms.hosts import _from_address
+
+        if project or containers or where:
+            raise PlatformError("--from finds the servers by itself; leave out the options for containers")
+        click.echo(_from_address.described(address))
+        return
     if project or containers:
         from chaosblink.platforms.hosts import inventory
 

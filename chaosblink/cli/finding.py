@@ -11,7 +11,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import engine, inventory
 from chaosblink.platforms.kubernetes import kubeconfig
 
-BY_HAND = "machines over ssh and processes on this machine need a file of your own (docs/guides/your-servers.md)"
+BY_HAND = "machines over ssh and processes on this machine need --from ADDRESS (docs/guides/your-servers.md)"
 Choice = tuple[str, tuple[str, ...], dict[str, str]]
 """The arguments of `inventory.described`."""
 

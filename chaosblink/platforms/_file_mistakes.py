@@ -53,7 +53,7 @@ def all_sources(account: Any) -> bool:
     return isinstance(account, dict) and all(re.search(SOURCE["pattern"], str(each)) for each in account.values())
 
 
-def contradictions(parts: Parts) -> Iterator[str]:
+def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
     """Yield a line for each key that does not fit the others."""
     try:
         Description(parts.content)
@@ -67,7 +67,7 @@ def contradictions(parts: Parts) -> Iterator[str]:
     for kind, part in parts.items():
         if part.place == ENDPOINT and kind not in plugins.installed("stores"):
             yield f"{kind}.{ENDPOINT}: only a store can be tested through an endpoint"
-        if part.place in (MACHINES, PROCESSES):
+        if part.place in (MACHINES, PROCESSES) and not only_read:
             yield from _unmanaged(part)
         if "," in part.service and not part.entry.has_data:
             yield f"{kind}.service: only a store takes a list; name one host"

@@ -50,7 +50,7 @@ PATH = path_keys.schema(KEYS)
 PATH_KEYS: dict[str, Schema] = PATH["properties"]
 
 
-def _entry(name: str, place: str = CLUSTER) -> Schema:
+def _entry(name: str, place: str = CLUSTER, only_read: bool = False) -> Schema:
     """Return the schema of a kind's entry in a place."""
     entry, own = components.entry_of(name), PLACES[place].keys
     takes = {
@@ -78,6 +78,8 @@ def _entry(name: str, place: str = CLUSTER) -> Schema:
     else:
         properties[ACCOUNT] = mapping(dict.fromkeys(secrets, SOURCE), "a mapping, as in {password: env:PGPASSWORD}")
     required = [key for key in (*PLACES[place].required, *entry.required()) if key in properties]
+    if only_read and place != CLUSTER and "host" not in entry.settings:  # or else it names the servers' certificates
+        required = [key for key in required if key != "service"]
     return mapping(properties, required=required)
 
 
@@ -113,9 +115,10 @@ BESIDES_SERVERS: dict[str, Schema] = {
 }
 
 
-def schema(content: dict[str, Any]) -> Schema:
+def schema(content: dict[str, Any], only_read: bool = False) -> Schema:
     """Return the schema of a file with these entries. A store that it does not describe is not loaded."""
     entries = {
-        name: _entry(name, place_of(content[name])) if name in content else {} for name in components.describable()
+        name: _entry(name, place_of(content[name]), only_read) if name in content else {}
+        for name in components.describable()
     }
     return {"additionalProperties": False, "properties": entries | BESIDES_SERVERS | server_keys.schemas(content)}

@@ -59,8 +59,11 @@ LARGEST = 2**16
 """Bytes of a file; it travels to the run's pod in a Secret."""
 
 
-def read(path: Path) -> Parts:
-    """Return the file's entries by kind; FileError names the first mistake."""
+def read(path: Path, only_read: bool = False) -> Parts:
+    """Return the file's entries by kind; FileError names the first mistake.
+
+    Servers that are `only_read` need no way to start them, and outside a cluster no `service`.
+    """
     if path.exists() and (not path.is_file() or path.stat().st_size > LARGEST):
         raise FileError(f"{path}: a platform file is a plain file of at most {LARGEST // 1024} KiB")
     content = scalars.as_written(path_keys.with_json_bodies(yaml_files.read_yaml(path, written=True)))
@@ -68,16 +71,19 @@ def read(path: Path) -> Parts:
     entries = [each for name, each in content.items() if name not in plain] if isinstance(content, dict) else []
     if not entries or not all(isinstance(each, dict) for each in entries):
         raise FileError(f"{path} is not a platform file: `chaosblink describe` prints a first one")
-    content, sources = _without_urls(content, path)
+    return _checked(*_without_urls(content, path), path, only_read)
+
+
+def _checked(content: dict[str, Any], sources: dict[str, str], path: Path | str, only_read: bool) -> Parts:
     content = {str(name): _with_types(entry) for name, entry in content.items()}
     if (
         wrong := next(strangers(content), "")
         or next(nested(content), "")
-        or next(schemas.problems(content, schema(content)), "")
+        or next(schemas.problems(content, schema(content, only_read)), "")
     ):
         raise FileError(f"{path}: {wrong}")
     parts = Parts(content | {kind: content[kind] | {urls.FROM_URL: source} for kind, source in sources.items()})
-    if wrong := next(contradictions(parts), ""):
+    if wrong := next(contradictions(parts, only_read), ""):
         raise FileError(f"{path}: {wrong}")
     return parts
 

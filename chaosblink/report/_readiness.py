@@ -1,9 +1,8 @@
-"""The answer of `chaosblink conformance`: for the terminal, and as a page, JUnit and JSON."""
+"""The answer of `chaosblink conformance` for one cluster: for the terminal, and as JUnit and JSON."""
 
 from __future__ import annotations
 
 import datetime
-import json
 import re
 import shutil
 import textwrap
@@ -11,16 +10,14 @@ import xml.etree.ElementTree as ElementTree
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 
 import click
 import msgspec
 
-from chaosblink import __version__, text_files
+from chaosblink import __version__
 from chaosblink.judgement._forecast import WORKS, Forecast, forecasts
-from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, QUESTIONS, UNKNOWN, RuleResult, to_json
-from chaosblink.report.junit import _plain, _write
-from chaosblink.report.publish import write_page
+from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult, to_json
+from chaosblink.report.junit import _plain
 from chaosblink.terminal import is_verbose
 
 FORMAT = 1
@@ -40,9 +37,20 @@ class Readiness:
     began: datetime.datetime
     seconds: float
     strict: bool = False
+    cluster: str = ""
+    source: str = ""
+    """The file, or the address without its account."""
+    error: str = ""
+    """Why the cluster could not be read."""
+
+    @property
+    def title(self) -> str:
+        return self.cluster if self.cluster == self.source else f"{self.cluster} ({self.source})"
 
     @property
     def status(self) -> str:
+        if self.error:
+            return UNKNOWN
         worst = next((status for status in VERDICTS if self._with(status)), NOT_CHECKED)
         return NOT_CHECKED if worst == PASS and any(each.outcome != WORKS for each in self.forecasts) else worst
 
@@ -52,7 +60,7 @@ class Readiness:
 
     @property
     def answer(self) -> str:
-        return " ".join(each.answer for each in self.forecasts)
+        return " ".join(self.error.splitlines()) or " ".join(each.answer for each in self.forecasts)
 
     @property
     def unexamined(self) -> list[str]:
@@ -64,10 +72,12 @@ class Readiness:
 
     @property
     def exit_code(self) -> int:
-        return int(any(map(self._fails, self.results)) or bool(self._without_successor()))
+        return 2 if self.error else int(any(map(self._fails, self.results)) or bool(self._without_successor()))
 
     @property
     def counts(self) -> str:
+        if self.error:
+            return "no rule was applied"
         found = Counter(each.status for each in self.results)
         others = "".join(f", {found[status]} {word}" for status, word in COUNTED.items() if found[status])
         return f"{found[PASS]} of {len(self.results)} rules hold{others}"
@@ -82,14 +92,12 @@ class Readiness:
         rest = _wrapped(f"Not examined: {'; '.join(self.unexamined)}") if self.unexamined else ""
         return "\n\n".join(filter(None, [head, *map(self._finding, self._with(FAIL)), *self._unanswered(), rest, held]))
 
-    def write(self, folder: Path) -> Path:
-        """Write the three files, and return the page."""
-        try:
-            folder.mkdir(parents=True, exist_ok=True)
-        except OSError as error:
-            raise text_files.unwritten(folder, error) from None
-        stored = {
+    def stored(self) -> dict[str, object]:
+        """Return its part of the JSON file."""
+        return {
             "answer": self.answer,
+            "cluster": self.cluster,
+            "source": self.source,
             "format": FORMAT,
             "version": __version__,
             "began": self.began.isoformat(timespec="seconds"),
@@ -101,10 +109,6 @@ class Readiness:
             "not_examined": self.unexamined,
             "rules": to_json(self.results),
         }
-        text_files.write_text(folder / "conformance.json", json.dumps(stored, indent=2) + "\n")
-        _write(self._junit(), folder)
-        questions = dict.fromkeys([*QUESTIONS, *(each.question for each in self.results)])
-        return write_page(folder, "readiness.html.j2", readiness=self, questions=questions, version=__version__)
 
     def _with(self, status: str) -> list[RuleResult]:
         return [each for each in self.results if each.status == status]
@@ -135,9 +139,15 @@ class Readiness:
             lines = [f"{word}: {', '.join(rules)}", f"  Reason: {why}", grant and f"  To check it: {grant}"]
             yield "\n".join(map(_wrapped, filter(None, lines)))
 
-    def _junit(self) -> ElementTree.Element:
-        suites = ElementTree.Element("testsuites", name="chaosblink")
-        suite = ElementTree.SubElement(suites, "testsuite", name="conformance")
+    def suite(self, among_others: bool) -> ElementTree.Element:
+        """Return its part of the JUnit file. CI tells cases apart by their class, so that then names the cluster."""
+        suite = ElementTree.Element("testsuite", name="conformance")
+        ElementTree.SubElement(
+            ElementTree.SubElement(suite, "properties"), "property", name="cluster", value=printable(self.title)
+        )
+        if self.error:
+            case = ElementTree.SubElement(suite, "testcase", classname="cluster", name="can-be-read", time="0")
+            ElementTree.SubElement(case, "error", message=printable(self.answer))
         for each in self.results:
             time, line = f"{self.seconds / len(self.results):.3f}", _plain(f"{each.status}: {each.line()}")
             case = ElementTree.SubElement(suite, "testcase", classname=each.component, name=each.rule, time=time)
@@ -149,13 +159,19 @@ class Readiness:
         for forecast in self._without_successor():
             case = ElementTree.SubElement(suite, "testcase", classname=forecast.store, name="successor", time="0")
             ElementTree.SubElement(case, "failure", type=UNKNOWN, message=_plain(forecast.answer))
-        return suites
+        for case in suite.iter("testcase") if among_others else ():
+            case.set("classname", f"{printable(self.title)}.{case.get('classname')}")
+        return suite
+
+
+def printable(text: str) -> str:
+    """Replace control characters and undecodable bytes, which the names of servers and files may hold."""
+    return re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]", "?", text)
 
 
 def _wrapped(line: str) -> str:
-    """Wrap a line outside its commands, and replace control characters, which a server's names may hold."""
-    printable = re.sub(r"[\x00-\x1f\x7f-\x9f]", "?", line)
-    tied = re.sub("`[^`]*`", lambda command: command[0].replace(" ", "\0"), printable)
+    """Wrap a line outside its commands."""
+    tied = re.sub("`[^`]*`", lambda command: command[0].replace(" ", "\0"), printable(line))
     width = max(40, shutil.get_terminal_size().columns)
     filled = textwrap.fill(tied, width, subsequent_indent="    ", break_long_words=False, break_on_hyphens=False)
     return filled.replace("\0", " ")

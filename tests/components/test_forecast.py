@@ -6,6 +6,7 @@ import json
 import pytest
 
 from chaosblink.judgement.rule_results import FAIL, LOSS, NOT_CHECKED, OFF, PASS, RuleResult, Step, Successor
+from chaosblink.report._clusters import Clusters
 from chaosblink.report._readiness import Readiness
 
 
@@ -41,7 +42,7 @@ WORKS, NOT_KNOWN = "db2 takes over and loses nothing", "it is not known whether 
 def test_the_answer_comes_first(results, answer, verdict, code, tmp_path):
     found, answer = readiness(*results), f"If db1 dies, {answer}."
     assert (found.text().splitlines()[0], found.verdict, found.exit_code) == (answer, verdict, code)
-    assert answer in found.write(tmp_path).read_text()
+    assert answer in Clusters([found]).write(tmp_path).read_text()
     assert next(iter(json.loads((tmp_path / "conformance.json").read_text()).items())) == ("answer", answer)
     assert ("<failure" in (tmp_path / "junit.xml").read_text()) == bool(code)
 
@@ -54,6 +55,6 @@ def test_a_plug_ins_store_needs_no_successor():
 
 def test_no_proof_names_the_file_that_was_checked(tmp_path):
     found = readiness(result(FAIL, why="it is wrong"))
-    for text in (found.text(), found.write(tmp_path).read_text(), (tmp_path / "junit.xml").read_text()):
+    for text in (found.text(), Clusters([found]).write(tmp_path).read_text(), (tmp_path / "junit.xml").read_text()):
         assert "on a test installation" in text
         assert "run --platform live.yaml" not in text

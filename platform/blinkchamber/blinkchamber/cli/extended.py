@@ -148,16 +148,26 @@ def describe(name: str, own: bool, **options: Any) -> None:
 
 
 @_extends(_conformance.conformance, *suite_commands.conformance.params)
-def _both_conformances(name: str, file: Path | None, output: Path | None, strict: bool, **of_suites: Any) -> None:
-    """Without --platform, it runs BlinkChamber's suites, which also write: quorum, roles, policies, separation, TLS,
-    secrets, live bounds. They use the running BlinkChamber, or else start one and remove it at the end.
+def _both_conformances(
+    name: str,
+    platforms: tuple[Path, ...],
+    addresses: tuple[str, ...],
+    output: Path | None,
+    strict: bool,
+    **of_suites: Any,
+) -> None:
+    """Without --platform or --from, it runs BlinkChamber's suites, which also write: quorum, roles, policies,
+    separation, TLS, secrets, live bounds. They use the running BlinkChamber, or start one and remove it afterwards.
     """
-    if file and any(of_suites.values()):
-        raise PlatformError("--platform runs no suites: it takes only --context, --output, --strict and --verbose")
-    if file:
-        _engine(_conformance.conformance, name=name, file=file, output=output, strict=strict)
+    if (platforms or addresses) and any(of_suites.values()):
+        option = "--platform" if platforms else "--from"
+        raise PlatformError(f"{option} runs no suites: it takes only --context, --output, --strict and --verbose")
+    if platforms or addresses:
+        _engine(
+            _conformance.conformance, name=name, platforms=platforms, addresses=addresses, output=output, strict=strict
+        )
     elif output or strict:
-        raise PlatformError(f"{'--output' if output else '--strict'} needs --platform")
+        raise PlatformError(f"{'--output' if output else '--strict'} needs --platform or --from")
     else:
         click.get_current_context().invoke(suite_commands.conformance, name=name, **of_suites)
 

@@ -1,0 +1,82 @@
+"""Turns the address of `--from` into the entries of a platform file. No message quotes more than its hosts."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import yaml
+
+from chaosblink import components, plugins
+from chaosblink.components._discovery import Cluster, Product, product_of
+from chaosblink.components.entry import Entry, Url
+from chaosblink.environment import CALLERS
+from chaosblink.instances import PlatformError, authority
+from chaosblink.platforms import platform_file, urls
+from chaosblink.report._readiness import printable
+
+_FOR_FAULTS = """\
+# `chaosblink conformance` can read these servers as they are. For faults, a machine's name must work with ssh,
+# and each entry needs its systemd `unit`, or a `pid_file` and a `start` command (docs/guides/your-servers.md).
+"""
+
+
+def shown(address: str) -> str:
+    """Return an address without its account and its options."""
+    if urls.SOURCE.fullmatch(address) and "://" not in address:
+        return address
+    with suppress(PlatformError):
+        url = _readings(address)[0][1]
+        return f"{url.scheme}://{','.join(authority(*each) for each in url.hosts)}/{url.path}".rstrip("/")
+    return "--from"
+
+
+def clusters(address: str) -> list[Cluster]:
+    """Return the clusters behind an address. Products that share its scheme are asked at the same time."""
+    readings = _readings(address)
+    if readings[0][1].password and not urls.SOURCE.fullmatch(address):
+        raise PlatformError("other users can see a password in an argument; leave it out, or write --from env:VARIABLE")
+    with ThreadPoolExecutor() as pool:
+        answers = [pool.submit(product.clusters, url) for product, url in readings]
+    for answer in answers:
+        if not isinstance(answer.exception(), ConnectionError):
+            return answer.result()
+    reasons = ", and ".join(str(answer.exception()) for answer in answers)
+    step = "name its CA (docs/guides/conformance.md)" if "verify failed" in reasons else "check the address"
+    raise PlatformError(f"{printable(reasons)}; {step}")
+
+
+def parts_of(cluster: Cluster) -> platform_file.Parts:
+    """Return a cluster's entries, checked like a file's, because servers may announce anything."""
+    return platform_file._checked(cluster.content, {}, "the members that were found", only_read=True)
+
+
+def described(address: str) -> str:
+    """Return the platform file of the only cluster behind an address."""
+    cluster, *others = clusters(address)
+    if others:
+        names = printable(", ".join(each.name for each in (cluster, *others)))
+        raise PlatformError(f"a file describes one cluster, so add /NAME to the address: there are {names}")
+    parts = parts_of(cluster)
+    notes = [f"Export {name} first." for name, value in cluster.variables.items() if CALLERS.get(name) != value]
+    notes += [
+        f"Add {kind}'s `service`: the HOST:PORT that applications use."
+        for kind, part in parts.items()
+        if components.entry_of(kind).has_service and not part.service
+    ]
+    entries = yaml.safe_dump(cluster.content, sort_keys=False)
+    return _FOR_FAULTS + "".join(f"# {note}\n" for note in notes) + entries.rstrip()
+
+
+def _readings(address: str) -> list[tuple[Product, Url]]:
+    """Return the address as each product that knows its scheme reads it."""
+    products = [product for kind in plugins.installed("stores") if (product := product_of(kind))]
+
+    def read(schemes: dict[str, int]) -> Url:
+        return urls._read(type("Address", (Entry,), {"schemes": schemes}), address, ".")
+
+    try:
+        url = read({scheme: port for each in products for scheme, port in each.SCHEMES.items()})
+    except ValueError as error:
+        raise PlatformError(str(error)) from None
+    return [(each, url) for each in products if url.scheme in each.SCHEMES]
