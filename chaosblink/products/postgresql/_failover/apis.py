@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import importlib
 import json
 import ssl
 from contextlib import suppress
 from dataclasses import dataclass
 
-import httpcore  # noqa: F401 - httpx would load it at the first request, which counts as the server's time
 import httpx
 
 from chaosblink.components.rules import NotChecked
@@ -16,6 +16,8 @@ from chaosblink.instances import Instance, PlatformError, Service, one_line
 from chaosblink.products.postgresql import waits
 from chaosblink.products.postgresql._readings import Row
 from chaosblink.products.postgresql.server import Postgresql
+
+importlib.import_module("httpcore")  # httpx would load it at the first request, which counts as the server's time
 
 _TIMEOUT = httpx.Timeout(2.0, connect=waits._CONNECT_S)
 _PAGES = ("/patroni", "/cluster", "/config")
