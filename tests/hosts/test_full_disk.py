@@ -301,3 +301,23 @@ def test_a_postgresql_that_recovers_is_left_alone(disk, tmp_path):
         assert _storage.ask("postgresql", [before], "recover 15") == "recovering"
         (disk / "go").touch()
         assert _storage.ask("postgresql", [before], "recover 60") == "works"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("settings", ["--appendonly yes", "--dbfilename data", "--repl-diskless-load swapdb"])
+def test_a_redis_that_loads_its_masters_data_is_left_alone(settings, disk, tmp_path):
+    slowly, port = "--key-load-delay 100000 --loading-process-events-interval-bytes 1024", free_port()
+    words = f"redis-server --bind 127.0.0.1 --port {port} --repl-diskless-sync-delay 0"
+    with ExitStack() as stack, a_redis(tmp_path, disk, f"{slowly} {settings}") as (target, pid, _):
+        stack.callback(stack.enter_context(subprocess.Popen(words.split(), cwd=tmp_path, **QUIET)).kill)
+        master = stack.enter_context(redis.Redis("127.0.0.1", port))
+        until(lambda: master.mset({str(key): os.urandom(500) for key in range(2000)}), 30, "the master has data")
+        replica, before = stack.enter_context(redis.Redis("127.0.0.1", target.instances()[0].port)), pid()
+        replica.replicaof("127.0.0.1", port)
+        until(lambda: replica.info()["loading"], 30, "the replica loads")
+        fault = {"ended": int(disk.stat().st_mtime) + 1, "hit_pids": before}
+        assert _storage.ask("redis", [before], "recover 14", **fault) == "recovering"
+        assert replica.info()["loading"]
+        replica.config_set("key-load-delay", 0)
+        until(lambda: replica.dbsize() == 2000, 60, "the replica has all keys")
+        assert pid() == before
