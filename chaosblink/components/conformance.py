@@ -106,13 +106,15 @@ def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
 
 def _roles(component: Server, calls: _Calls) -> list[dict[Instance, Answer]]:
     """Return each server's answer, for each set of servers that has its own leader."""
-    asked = {one: calls.start(_answer, component, one) for one in component.instances()}
+    asked = {one: calls.start(_answer, component, one, calls) for one in component.instances()}
     return [{one: asked[one].result() for one in members} for members in component._by_set(list(asked)).values()]
 
 
-def _answer(component: Server, server: Instance) -> Answer:
+def _answer(component: Server, server: Instance, calls: _Calls) -> Answer:
     """Do not ask a stopped container: it has no address, which a client would take for this machine."""
-    return component._answer_or_own_role(server) if server.address else Answer("", trouble="is silent (not running)")
+    if not server.address:
+        return Answer("", trouble="is silent (not running)")
+    return calls.fairly(component._answer_or_own_role, server, is_answer=lambda answer: answer.role)
 
 
 def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
@@ -91,13 +91,43 @@ def rule(
     return lambda check: Rule(name, question, title, effect, fix, experiment, check, step)
 
 
+_TICK_S = 0.05
+_HELD_UP_S = 0.3
+"""A question that fails while this process loses so many seconds may have timed out through no fault of the server."""
+_MOST_EXTRA_S = 30.0
+"""The seconds by which a busy machine may extend the time for all answers."""
+
+
 class _Calls:
-    """Runs each distinct call once, in a daemon thread, so that a hung server cannot hold up the command."""
+    """Runs each distinct call once, in a daemon thread, so that a hung server cannot hold up the command.
+
+    The thread that made it notes how late it wakes while it waits. That time does not count against the servers.
+    """
 
     def __init__(self, within_s: float) -> None:
         self._deadline = time.monotonic() + within_s
         self._lock = threading.Lock()
         self._started: dict[tuple[Any, ...], Future[Any]] = {}
+        self._owner, self._last_tick = threading.get_ident(), (time.monotonic(), 0.0)
+        self._repeated_s = 0.0
+
+    def _lost_s(self) -> float:
+        at, lost = self._last_tick
+        return lost + max(0, time.monotonic() - at - 2 * _TICK_S)
+
+    def fairly(self, function: Callable[..., T], *arguments: Any, is_answer: Callable[[T], object] = lambda _: 1) -> T:
+        """Call a function, and retry it up to twice if it fails while this process is held up."""
+        began = time.monotonic()
+        for _ in range(2):
+            excused_from = self._lost_s() + _HELD_UP_S
+            try:
+                if is_answer(result := function(*arguments)) or self._lost_s() < excused_from:
+                    return result
+            except Exception:  # client libraries raise their own types
+                if self._lost_s() < excused_from:
+                    raise
+            self._repeated_s = max(self._repeated_s, time.monotonic() - began)
+        return function(*arguments)
 
     def start(self, function: Callable[..., T], *arguments: Any) -> Future[T]:
         def call() -> None:
@@ -113,10 +143,15 @@ class _Calls:
         return first
 
     def result(self, future: Future[T], extra_s: float = 0) -> T:
-        try:
-            return future.result(max(0, self._deadline + extra_s - time.monotonic()))
-        except TimeoutError:
-            raise TimeoutError("no answer in time") from None
+        is_owner = threading.get_ident() == self._owner
+        while not future.done():
+            left = self._deadline + extra_s + min(_MOST_EXTRA_S, self._lost_s() + self._repeated_s) - time.monotonic()
+            if left <= 0:
+                raise TimeoutError("no answer in time")
+            wait([future], min(left, _TICK_S) if is_owner else left)
+            if is_owner:
+                self._last_tick = time.monotonic(), self._lost_s()
+        return future.result()
 
 
 @dataclass(eq=False)
@@ -190,7 +225,7 @@ class Servers:
         if server in self.answers and not self.answers[server].role:
             raise ConnectionError(f"{server.name} does not answer")
         try:
-            return self._calls.result(self._calls.start(reader, self.component, server))
+            return self._calls.result(self._calls.start(self._calls.fairly, reader, self.component, server))
         except (NotChecked, NotApplicable):
             raise
         except Exception as error:  # client libraries raise their own types
@@ -200,7 +235,7 @@ class Servers:
         """Ask these servers, by default all, at the same time. Return the answers by name, and note the `gaps`."""
         asked, found = list(self.answers if servers is None else servers), {}
         for server in (one for one in asked if one not in self.answers or self.answers[one].role):
-            self._calls.start(reader, self.component, server)
+            self._calls.start(self._calls.fairly, reader, self.component, server)
         for server in asked:
             try:
                 found[server.name] = self.read(reader, server)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import ssl
+import threading
 from dataclasses import dataclass
-from functools import cache
+from functools import lru_cache
+from pathlib import Path
 from typing import Any, ClassVar, Self
 
 from redis.asyncio import Connection as RedisConnection
@@ -105,9 +107,12 @@ class CommandLink(Link):
 
 def connection(address: str, port: int, password: str, timeout_s: float, username: str = "") -> RedisConnection:
     """Return a client without redis-py's own retries, which would blur an outage and could write twice."""
-    secured = for_redis()
-    kind = SSLConnection if secured.pop("ssl", False) else RedisConnection
-    return kind(**_options(address, port, password, timeout_s, username), **secured)
+    options, secured = _options(address, port, password, timeout_s, username), for_redis()
+    if not secured.pop("ssl", False):
+        return RedisConnection(**options)
+    link = SSLConnection(**options, **secured)
+    link.ssl_context.context = _context("", secured)
+    return link
 
 
 def endpoint_connection(
@@ -118,7 +123,7 @@ def endpoint_connection(
     if not secured.pop("ssl", False):
         return _ToEndpoint(**options, db=db)
     link = _ToEndpointWithTls(**options, **secured, db=db)
-    link.ssl_context.context = _context(address, **secured)
+    link.ssl_context.context = _context(address, secured)
     return link
 
 
@@ -160,14 +165,30 @@ class _ToEndpointWithTls(_ToEndpoint, SSLConnection):
     """The same with TLS."""
 
 
-@cache
-def _context(
-    name: str, ssl_ca_certs: str, ssl_check_hostname: bool, ssl_certfile: str = "", ssl_cert_reqs: str = "required"
+_making_context = threading.Lock()
+
+
+def _context(name: str, secured: dict[str, Any]) -> ssl.SSLContext:
+    """Return a shared context. redis-py would load the machine's CAs for each connection, within its timeout."""
+    files = filter(None, map(secured.get, ("ssl_ca_certs", "ssl_certfile")))
+    with _making_context:
+        return _new_context(name, tuple(Path(file).stat().st_mtime_ns for file in files), **secured)
+
+
+@lru_cache(maxsize=8)
+def _new_context(
+    name: str,
+    _files_written_at: tuple[int, ...],
+    ssl_ca_certs: str,
+    ssl_check_hostname: bool,
+    ssl_certfile: str = "",
+    ssl_cert_reqs: str = "required",
 ) -> ssl.SSLContext:
-    """Return the context that redis-py makes of these arguments, which sends and verifies `name` at every address."""
+    """Return the context that redis-py makes of these arguments. It sends and verifies any `name` at every address."""
     context = ssl.create_default_context()
-    wrap = context.wrap_bio
-    context.wrap_bio = lambda read, written, **_: wrap(read, written, server_hostname=name)  # type: ignore[method-assign]
+    if name:
+        wrap = context.wrap_bio
+        context.wrap_bio = lambda read, written, **_: wrap(read, written, server_hostname=name)  # type: ignore[method-assign]
     context.load_verify_locations(ssl_ca_certs)
     context.check_hostname = ssl_check_hostname
     context.verify_mode = ssl.CERT_NONE if ssl_cert_reqs == "none" else ssl.CERT_REQUIRED
