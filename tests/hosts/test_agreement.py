@@ -93,6 +93,7 @@ class TestRedis:
             f"{kind}: the servers know members that the file does not name: {content[kind]['processes']['r3']}" in said
         )
         send(content, content["redis"]["processes"], "CONFIG SET appendonly yes")
+        send(content, content["redis"]["processes"], "CONFIG REWRITE")
         cache = {"rules_off": {"redis-lone-master": "It is a cache."}}
         assert "warning" not in checked(tmp_path, content | cache | {kind: fewer | {"unlisted": 1}})
 

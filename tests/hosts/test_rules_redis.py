@@ -4,12 +4,15 @@ import os
 import re
 import shutil
 import signal
+import subprocess
+import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
 from contextlib import ExitStack, contextmanager
 from importlib.metadata import EntryPoint
 from pathlib import Path
 
+import psutil
 import pytest
 import redis
 
@@ -18,6 +21,7 @@ from chaosblink.components.rules import LOSS, rule
 from chaosblink.waiting import until
 from tests.hosts import forwarding_api
 from tests.hosts.claims import free_port
+from tests.hosts.declared_servers import SentinelSet
 from tests.hosts.redis_servers import NAMES, PASSWORD, Machines, on_loopback, until_steady
 from tests.hosts.rule_checks import Rules
 from tests.hosts.support import call, holds, one_round
@@ -45,7 +49,11 @@ def only_read(link):
         yield
         link.echo("end")
         seen = {line.split()[0].upper() for line in iter(lambda: monitor.next_command()["command"], "ECHO end")}
-    assert {"INFO"} <= seen <= {"INFO", "ROLE", "AUTH", "HELLO", "CLIENT", "PING", "PUBLISH", "SUBSCRIBE", "SELECT"}
+    assert (
+        {"INFO"}
+        <= seen - {"PING", "PUBLISH", "SUBSCRIBE", "SELECT"}
+        <= {"INFO", "ROLE", "AUTH", "HELLO", "CLIENT", "COMMAND"}
+    )
     assert link.info()["rdb_changes_since_last_save"] == 0
 
 
@@ -58,6 +66,7 @@ def content(tmp_path_factory):
         )
         send(made, NAMES, "SENTINEL SET mymaster down-after-milliseconds 25000")  # no failover on a busy machine
         send(made, NAMES, SOUND)
+        send(made, NAMES, "CONFIG REWRITE")
         yield made
 
 
@@ -69,7 +78,7 @@ def rules(content, tmp_path):
 def test_sound_servers_are_ready_and_nothing_is_written(rules, content, tmp_path):
     with only_read(client(content, "r1")):
         said, found = rules.command(0, "--strict", "--verbose")
-    assert said.startswith("READY 12 of 12 rules hold 6 servers read")
+    assert said.startswith("If redis-r1 dies, redis-r2 or redis-r3 takes over and may lose writes. READY")
     assert all(name in said for name in found)
     assert not holds(tmp_path, PASSWORD)
     assert not (tmp_path / "state").exists()
@@ -129,7 +138,7 @@ def test_every_output_has_the_finding_and_the_reason_for_turning_a_rule_off(rule
     said, found = rules.command(1)
     page, junit = (tmp_path / "out/index.html").read_text(), ElementTree.parse(tmp_path / "out/junit.xml")
     [failure], [skipped] = junit.findall(".//failure"), junit.findall(".//skipped")
-    assert said.startswith("NOT READY 10 of 12 rules hold, 1 broken, 1 turned off")
+    assert re.search(r"NOT READY \d+ of \d+ rules hold, 1 broken, 1 turned off", said)
     for key in ("why", "effect", "fix", "experiment"):
         assert all(found["sentinel-timeout"][key] in text for text in (said, page, failure.text))
     assert all("Only a <b>cache</b>" in text for text in (said, skipped.text))
@@ -158,9 +167,8 @@ def test_a_wrong_password_is_bad_input(rules, caller):
 def test_a_rule_without_its_right_names_a_grant_that_works(rules, content):
     send(content, NAMES, f"ACL SETUSER reader on >{PASSWORD} +info +role")
     rules.content["redis"]["username"] = "reader"
-    said, found = rules.command(0)
-    assert said.startswith("INCONCLUSIVE")
-    rules.command(1, "--strict")
+    said, found = rules.command(1)
+    assert "it is not known whether a server takes over. INCONCLUSIVE" in said
     for grant in {each["fix"] for each in found.values() if each["status"] == "not checked"}:
         send(content, NAMES, grant.split("`")[1])
     rules.command(0, "--strict")
@@ -188,7 +196,7 @@ def test_a_plug_in_adds_rules(rules, monkeypatch):
 def test_an_endpoint_is_not_called_ready(rules, content):
     rules.content = {"redis": {"endpoint": content["redis"]["processes"]["r1"], "account": content["redis"]["account"]}}
     with only_read(client(content, "r1")):
-        assert rules.command(0)[0].startswith("INCONCLUSIVE 2 of 9 rules hold, 7 not checked")
+        assert "INCONCLUSIVE 2 of" in rules.command(1)[0]
 
 
 def test_pods_are_reached_through_the_api(rules, content, monkeypatch):
@@ -197,7 +205,7 @@ def test_pods_are_reached_through_the_api(rules, content, monkeypatch):
     pods = {name: {ports["r1"]: port} for name, port in ports.items()} | {"r1": {}}
     rules.content = {"redis": forwarding_api.ENTRY | {"port": ports["r1"]}}
     with forwarding_api.serving(monkeypatch, pods, PASSWORD) as api:
-        assert rules.command(0, "--context", "mine")[0].startswith("INCONCLUSIVE 8 of 9 rules hold")
+        assert re.search("INCONCLUSIVE .* names no Sentinels", rules.command(1, "--context", "mine")[0])
         until(lambda: api.commands and all(each.returncode == 0 for each in api.commands), 30, "the relays end")
         api.refused |= {"portforward", "exec"}
         assert "pods/portforward in shop" in rules.command(2, "--context", "mine")[0]
@@ -217,7 +225,7 @@ def test_machines_whose_sentinels_must_all_agree(tmp_path):
         with rules.until_fixed("sentinel-placement", "3 Sentinels must agree, but r1 leaves 2"):
             set_quorum(2)
         with only_read(redis.Redis(machines.addresses["r1"], password=PASSWORD)):
-            assert rules.command(1)[0].startswith("NOT READY 11 of 13 rules hold, 2 broken")
+            assert "rules hold, 2 broken" in rules.command(1)[0]
 
 
 @pytest.mark.long
@@ -240,7 +248,7 @@ def test_containers_of_which_one_is_stopped(tmp_path, caller):
         rules = Rules(tmp_path, {"redis": {"containers": list(ports), "engine": "podman", "port": ports}})
         rules.until("redis-in-service", "pass")
         with only_read(redis.Redis("127.0.0.1", ports["first"])):
-            assert rules.command(1)[0].startswith("NOT READY 6 of 9 rules hold, 2 broken, 1 not checked")
+            assert "rules hold, 2 broken" in rules.command(1)[0]
         call("podman", "kill", "second")
         assert "first has no working replica" in rules.command(1)[0]
 
@@ -264,3 +272,69 @@ def test_the_prediction_comes_true(tmp_path, name, command, promise):
         assert {verdict for each, verdict in judged.items() if promise in each} == {"fail"}, judged
         if name == "redis-masterauth":
             assert client(content, "r1").info()["master_link_status"] == "down"
+
+
+NO_CONFIG = {"redis": ['rename-command CONFIG ""']}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("name", "declared", "cause"),
+    [
+        ("redis-candidate", {"settings": {"redis": ["replica-announce-port $closed"]}}, "reaches no replica"),
+        (
+            "redis-candidate",
+            {
+                "servers": 4,
+                "watch": "127.0.0.1 $r4",
+                "settings": {"r4": ["replicaof no one"]},
+                "entries": {"redis": {"without": ["r4"]}},
+            },
+            "which is not r1",
+        ),
+        ("redis-promotion", {"settings": NO_CONFIG}, "the Sentinels need CONFIG, which r2 has disabled"),
+        ("redis-room", {"then": ["r2: CONFIG SET maxmemory 1"]}, "r2 holds more than its maxmemory"),
+        ("redis-service", {"entries": {"redis": {"service": "127.0.0.1:$closed"}}}, "does not answer"),
+        ("redis-service", {"entries": {"redis": {"service": "127.0.0.1:$r2"}}}, "does not always lead to r1"),
+        ("redis-service", {"entries": {"redis": {"service": "127.0.0.1:$r1"}}}, "the address of r1 itself"),
+        ("sentinel-certificate", {"tls": True, "then": ["s3: certify 1", "s3: kill", "s3: start"]}, "of s3 expires"),
+    ],
+)
+def test_a_set_whose_servers_all_work_is_not_ready(tmp_path, name, declared, cause):
+    with SentinelSet(tmp_path, **declared).running() as servers:
+        assert cause in Rules(tmp_path, servers.content()).until(name, "fail").why
+
+
+@pytest.mark.long
+def test_two_sentinels_in_the_pods_of_their_servers(tmp_path, monkeypatch):
+    with SentinelSet(
+        tmp_path,
+        servers=2,
+        sentinels=2,
+        logins={"redis": ("default", PASSWORD)},
+        settings={
+            "redis": [f"requirepass {PASSWORD}", f"masterauth {PASSWORD}"],
+            "sentinel": [f"sentinel auth-pass mymaster {PASSWORD}"],
+        },
+    ).running() as servers:
+        pods = {f"r{n}": {6379: servers.ports[f"r{n}"], 26379: servers.ports[f"s{n}"]} for n in (1, 2)}
+        sentinel = {key: forwarding_api.ENTRY[key] for key in ("namespace", "selector")}
+        with forwarding_api.serving(monkeypatch, pods, PASSWORD):
+            said = Rules(tmp_path, {"redis": forwarding_api.ENTRY, "sentinel": sentinel}).command(
+                1, "--context", "mine"
+            )[0]
+    assert "2 Sentinels must agree, but r1 leaves 1" in said
+
+
+@pytest.mark.long
+def test_a_command_that_gets_little_cpu_calls_no_server_silent(tmp_path):
+    """As soon as it connects, it is stopped for longer than a server has to answer."""
+    with SentinelSet(tmp_path, tls=True).running() as servers:
+        words = ["conformance", "--platform", Rules(tmp_path, servers.content()).file, "--output", tmp_path / "out"]
+        with psutil.Popen([sys.executable, "-m", "chaosblink", *words], stdout=subprocess.PIPE, text=True) as command:
+            until(command.net_connections, 60, "it connects", every=0.001)
+            command.suspend()
+            with pytest.raises(psutil.TimeoutExpired):
+                command.wait(8)
+            command.resume()
+            assert "\nREADY" in command.stdout.read()

@@ -10,6 +10,7 @@ from chaosblink.components._disk import Disk
 from chaosblink.components.server import Library
 
 redis = Library("redis")
+_APPENDS = "`appendonly yes` (set it while the server runs: a restart with it can lose all data)"
 
 
 class RedisDisk(Disk):
@@ -22,9 +23,9 @@ class RedisDisk(Disk):
             if (info := client.info())["aof_enabled"]:
                 return ""
             if int(info["redis_version"].partition(".")[0]) < 7:
-                return "`appendonly yes`, or Redis 7 for a server that only takes snapshots"
+                return f"{_APPENDS}, or Redis 7 for a server that only takes snapshots"
             if not _needs_snapshots(client):
-                return "`appendonly yes`, or `save` with `stop-writes-on-bgsave-error yes`"
+                return f"{_APPENDS}, or `save` with `stop-writes-on-bgsave-error yes`"
         return ""
 
     def prompt(self, is_full: bool) -> bool:

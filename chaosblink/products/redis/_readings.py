@@ -2,15 +2,38 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import shlex
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any
 
 import redis
 
+from chaosblink.components import _certificates
 from chaosblink.components.rules import NotChecked
-from chaosblink.instances import Instance
+from chaosblink.components.server import Server
+from chaosblink.instances import Instance, PlatformError, one_line
+from chaosblink.products.redis._replies import _asked
 from chaosblink.products.redis.check import Told, no_quorum
-from chaosblink.products.redis.server import Redis, Sentinel, _asked, connection
+from chaosblink.products.redis.server import Commands, Redis, Sentinel, connection, for_redis
+
+PROMOTION = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal", "EXEC")
+"""The transaction with which a Sentinel promotes or redirects a server (sentinelSendSlaveOf). One refusal aborts it."""
+COPYING = ("PSYNC ? -1", "REPLCONF ACK 0")
+"""What a replica sends to its master."""
+_NAMES = tuple(each.split()[0] for each in (*PROMOTION, *COPYING))
+_RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
+"""All that the rules ask. CONFIG GET shows passwords."""
+DEFAULTS = {
+    "appendonly": "no",
+    "min-replicas-to-write": "0",
+    "min-replicas-max-lag": "10",
+    "replica-priority": "100",
+    "masteruser": "",
+    "masterauth": "",
+}
+"""The settings that a failover needs after a restart too, with their values if the file lacks them."""
 
 
 @dataclass(frozen=True, repr=False)
@@ -33,52 +56,156 @@ class State:
         return dict(self._reply("CONFIG GET"))
 
     @property
+    def acl(self) -> dict[str, list[str]]:
+        """Each enabled user's rules."""
+        lines = [line.split() for line in self._reply("ACL LIST")]
+        return {name: words for _, name, *words in lines if "on" in words}
+
+    @property
     def users(self) -> dict[str, frozenset[str]]:
         """Each enabled user's password hashes, or `nopass`."""
-        lines = [line.split() for line in self._reply("ACL LIST")]
-        enabled = {name: words for _, name, *words in lines if "on" in words}
-        return {name: frozenset(x for x in words if x == "nopass" or x[0] == "#") for name, words in enabled.items()}
+        return {name: frozenset(x for x in words if x == "nopass" or x[0] == "#") for name, words in self.acl.items()}
+
+    @property
+    def restricted(self) -> list[str]:
+        """The users that may not run every command."""
+        if int(self.info["redis_version"].partition(".")[0]) < 6:
+            return []
+        return [name for name, words in self.acl.items() if "+@all" not in words or any(x[0] == "-" for x in words)]
+
+    @property
+    def was_changed(self) -> bool:
+        """Whether CONFIG SET may have run since its start. Redis 6 counts all of CONFIG together."""
+        return bool({"cmdstat_config|set", "cmdstat_config"} & self._reply("calls").keys())
+
+    @property
+    def replicas(self) -> int:
+        """How many replicas follow it closely."""
+        links = [each for each in self.info.values() if isinstance(each, dict) and each.get("state") == "online"]
+        return sum(each["lag"] <= 1 for each in links)
+
+    @property
+    def sentinel_users(self) -> set[str]:
+        """The users as which Sentinels are connected."""
+        clients = self._reply("CLIENT LIST")
+        named = [each for each in clients if each["name"].startswith("sentinel-")]
+        unnamed = [each for each in clients if not each["name"] and each["sub"] == "1"]  # without CLIENT SETNAME
+        users = {each.get("user", "default") for each in named or unnamed}
+        if not named and len(users) > 1:
+            raise NotChecked("the Sentinels' connections have no names", "allow their user CLIENT SETNAME")
+        return users
+
+    def hidden(self, commands: Iterable[str]) -> list[str]:
+        """Return the names of those commands that `rename-command` has renamed or disabled."""
+        known = dict(zip(_NAMES, self._reply("COMMAND INFO"), strict=True))
+        return [name for each in commands if not known[name := each.split()[0]]]
+
+    def is_disabled(self, hidden: str) -> bool:
+        """Return whether a command is known to have no name. COMMAND LIST shows a renamed one under its old name."""
+        with suppress(NotChecked):
+            return hidden.lower() not in self._reply("COMMAND LIST")
+        return False
+
+    def denied(self, user: str, commands: Iterable[str]) -> list[str]:
+        """Return the rights that a user lacks for these commands, as ACL SETUSER takes them."""
+        if user not in self.restricted:
+            return []
+        refused = [each.lower().split() for each in commands if self._reply(f"{user} {each}") != "OK"]
+        return ["+" + "|".join(words[: 2 if words[0] in ("config", "client") else 1]) for words in refused]
 
 
 def _refusal(command: str, error: redis.ResponseError, user: str) -> Exception:
     if isinstance(error, redis.exceptions.NoPermissionError):
-        grant = f"run `ACL SETUSER {user or 'default'} +{command.lower().replace(' ', '|')}` on every server"
-        return NotChecked(f"the account may not run {command}", grant)
+        grant = f"run `ACL SETUSER {shlex.quote(user or 'default')} {_RIGHTS}` on every server and save it"
+        return NotChecked(f"the account may not run {command}", f"if no application uses this account, {grant}")
     if str(error).startswith(("BUSY", "MASTERDOWN")):
         return error
-    return NotChecked(f"the server does not offer {command}", "enable that command, if you can")
+    return NotChecked(f"the server does not offer {command}", "try a real fault on a test installation")
 
 
 def state(servers: Redis, server: Instance) -> State:
     """Return a server's state. It speaks the older protocol, because some providers have no HELLO."""
-    user, replies = servers.service.value("username"), dict[str, Any]()
-    with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
-        for command, *arguments in (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",)):
+    user, found = servers.service.value("username"), State({})
+
+    def ask(questions: dict[str, tuple[str, ...]]) -> None:
+        for key, words in questions.items():
             try:
-                replies[command] = link.execute_command(command, *arguments)
+                found.replies[key] = link.execute_command(*words)
             except redis.ResponseError as error:
-                replies[command] = _refusal(command, error, user)
-    return State(replies)
+                found.replies[key] = _refusal(words[0], error, user)
+
+    with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
+        first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_NAMES))
+        ask({words[0]: words for words in first} | {"calls": ("INFO", "commandstats")})
+        with suppress(NotChecked):
+            ask({"COMMAND LIST": ("COMMAND LIST",)} if found.hidden(_NAMES) else {})
+        with suppress(NotChecked, KeyError):  # only a hardened server gets the costlier questions
+            if found.info.get("replica_announced") == 0 or found.restricted:
+                ask({"CLIENT LIST": ("CLIENT LIST",)})
+            tried = [(name, each) for name in found.restricted for each in COPYING]
+            with suppress(NotChecked):
+                tried += [(name, x) for name in found.restricted if name in found.sentinel_users for x in PROMOTION]
+            ask({f"{name} {each}": ("ACL DRYRUN", name, *each.split()) for name, each in tried})  # it runs nothing
+    return found
 
 
-def watched(sentinels: Sentinel, server: Instance) -> dict[str, Told]:
-    """Return a Sentinel's entry for each of the platform's masters; it is empty for one that is not watched."""
+def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] | None:
+    """Return the `DEFAULTS` as a server's file has them; None if that is out of reach, or includes other files."""
+    pattern = "^[[:space:]]*(include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user))"
+    words = ["sh", "-c", 'grep -iE "$1" -- "$2" || [ $? = 1 ]', "sh", pattern, file]
+    try:
+        lines = [shlex.split(line) for line in servers._target.output_of(server, words, 2).splitlines()]
+        found = {key.lower().replace("slave", "replica").replace("primary", "master"): value for key, value in lines}
+    except (PlatformError, ValueError):
+        return None
+    return None if "include" in found else DEFAULTS | found
+
+
+@dataclass(frozen=True)
+class View:
+    """What one Sentinel knows of one master; `master` is empty if it does not watch that."""
+
+    master: Told = field(default_factory=dict)
+    replicas: list[Told] = field(default_factory=list)
+    peers: list[Told] = field(default_factory=list)
+    no_quorum: str = ""
+    own: Told = field(default_factory=dict)
+    """Its own INFO."""
+
+
+def watched(component: Server, server: Instance) -> dict[str, View]:
+    """Return a Sentinel's view of each of the platform's masters, by name."""
+    sentinels: Sentinel = component.neighbour("sentinel")
+    names = [words[-1] for words in sentinels.asks(sentinels.known).commands] or [sentinels.service.value("master")]
+    views = dict.fromkeys(names, View())
     with sentinels.client(server) as link:
         try:
-            entries = {each["name"]: each for each in _asked(link, "SENTINEL MASTERS")}
-        except redis.ResponseError as error:
-            raise _refusal("SENTINEL MASTERS", error, sentinels.service.value("username")) from None
-    return {name: entries.get(name, {}) for name in _masters(sentinels)}
+            own = link.info()
+            for master in (each for each in _asked(link, "SENTINEL MASTERS") if each["name"] in names):
+                name = master["name"]
+                replicas, peers = _asked(link, "SENTINEL REPLICAS", name), _asked(link, "SENTINEL SENTINELS", name)
+                views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own)
+        except redis.exceptions.NoPermissionError:
+            rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
+            user = shlex.quote(sentinels.service.value("username") or "default")
+            grant = f"run `ACL SETUSER {user} +info {rights}` and `SENTINEL FLUSHCONFIG` on every Sentinel"
+            raise NotChecked("the account may not read a Sentinel's view", grant) from None
+    return views
 
 
-def quorums(sentinels: Sentinel, server: Instance) -> list[str]:
-    """Return a Sentinel's words about each master for which it could not start a failover now."""
-    with sentinels.client(server) as link:
-        try:
-            return [said for name in _masters(sentinels) if (said := no_quorum(link, name, must_answer=True))]
-        except redis.ResponseError as error:
-            raise _refusal("SENTINEL CKQUORUM", error, sentinels.service.value("username")) from None
+def behind(servers: Redis, entrance: Instance) -> set[str] | str:
+    """Return the run ids that a proxy leads to, which may take the servers in turn, or else its error."""
+    try:
+        asked = [servers.ask(entrance, Commands((("INFO", "server"),))) for _ in servers.instances()]
+    except redis.ResponseError:
+        raise NotChecked("the service does not pass INFO on") from None
+    except (redis.RedisError, ConnectionError) as error:
+        return one_line(error)
+    return {text.partition("run_id:")[2].split()[0] for [text] in asked}
 
 
-def _masters(sentinels: Sentinel) -> list[str]:
-    return [words[-1] for words in sentinels.asks(sentinels.known).commands] or [sentinels.service.value("master")]
+def certificate(_servers: Server, server: Instance) -> _certificates.Presented | None:
+    """Return the certificate of a server or Sentinel; None without TLS."""
+    if not (tls := for_redis()):
+        return None
+    return _certificates.presented(server, tls["ssl_ca_certs"], own=tls.get("ssl_certfile", ""))

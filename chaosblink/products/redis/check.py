@@ -13,6 +13,7 @@ import redis
 
 from chaosblink.clients.stores.store import Concern, Obstacle
 from chaosblink.history import Operation
+from chaosblink.products.redis.description import _TO_ALLOW
 
 Told = dict[str, Any]
 """The fields of INFO, or of a Sentinel's entry for a master."""
@@ -29,8 +30,9 @@ def of_server(name: str, told: Told) -> Iterator[Concern]:
         yield Obstacle(f"{name} runs in cluster mode; only a master with replicas and Sentinels can be tested")
     if "maxclients" in told and (free := told["maxclients"] - told["connected_clients"]) < CONNECTIONS:
         need = f"the clients need {CONNECTIONS} and would lock your applications out"
+        step = f"run `CONFIG SET maxclients {told['maxclients'] + 2 * CONNECTIONS}` and {_saved(told)}"
         yield Obstacle(
-            f"maxclients of {name} is {told['maxclients']}, which leaves {free} connections; {need}, so raise it"
+            f"maxclients of {name} is {told['maxclients']}, which leaves {free} connections; {need}, so {step}"
         )
     limit, policy = told.get("maxmemory", 0), told.get("maxmemory_policy", "")
     free = max(0, limit - told.get("used_memory", 0) + told.get("mem_not_counted_for_evict", 0))
@@ -40,6 +42,12 @@ def of_server(name: str, told: Told) -> Iterator[Concern]:
         yield Obstacle(f"{full}, so the scratch data could {effect}; free or add {ROOM // 2**20} MiB")
     elif evicts_any_key(told) and told["role"] == "master":
         yield Concern(f"maxmemory-policy is {policy}: if Redis fills up and evicts the scratch data, loss is unknown")
+
+
+def _saved(*servers: Told) -> str:
+    """Return the step that makes a changed setting outlast a restart."""
+    has_file = all(each.get("config_file") for each in servers)
+    return "`CONFIG REWRITE`" if has_file else "add that to the start command"
 
 
 def of_provider(told: Told) -> Iterator[Concern]:
@@ -64,9 +72,9 @@ def of_commands(name: str, link: redis.Redis, key: str) -> Iterator[Concern]:
         except redis.ResponseError as error:
             said = str(error).partition(", with args beginning")[0]
             if isinstance(error, redis.exceptions.NoPermissionError):
-                yield Obstacle(f"{name} answers: {said}; allow the user INFO, RPUSH, LRANGE and DEL on chaos:*")
+                yield Obstacle(f"{name} answers: {said}; {_TO_ALLOW}")
             elif "unknown command" in said:
-                yield Obstacle(f"{name} answers: {said}; the clients need it under this name, so undo rename-command")
+                yield Obstacle(f"{name} answers: {said}; the clients need it, so test on servers that do not rename it")
             elif "wrong number of arguments" in said:
                 continue
             else:

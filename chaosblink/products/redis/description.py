@@ -180,8 +180,9 @@ SENTINEL = SentinelSigns(
 )
 
 
-_TO_PERSIST = "set `appendonly yes`, or keep a dead master down until it is replaced"
-_TO_REGAIN_QUORUM = "start the missing Sentinels; if they are gone for good, run `SENTINEL RESET *` on each other one"
+_FOR_COMMANDS = "`chaosblink conformance` gives the commands, if the servers' state makes them safe"
+"""A report is read long after its run, so it cannot know whether a command is safe."""
+_TO_ALLOW = "allow the user INFO, RPUSH, LRANGE and DEL on chaos:* on every server, and save that in their files"
 RETURNS_AS_MASTER = re.compile("-(master-restart|all-kill)$")
 """The experiments in which a killed master starts again at once."""
 
@@ -196,23 +197,30 @@ class RedisAdvice(Advice):
             yield (
                 "Redis probably lost writes because its master restarted without them before any failover, and the "
                 "replicas copied it: appendonly is no. "
-                f"{_TO_PERSIST.capitalize()}."
+                "Keep a dead master down until it is replaced, or turn appendonly on while the servers run: "
+                f"a restart with the new setting can lose all data. {_FOR_COMMANDS}."
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
             yield (
                 "Redis probably lost writes because its master acknowledges them before a replica has them. "
                 "Let applications send `WAIT` after writes that must survive. "
-                f"Raising `min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss."
+                f"`min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss to about "
+                "`min-replicas-max-lag` seconds, and stops all writes while too few replicas follow."
             )
         if "NOQUORUM" in failure.why and not failure.lost_writes:
-            yield f"The Sentinels had no majority for a failover. To restore it, {_TO_REGAIN_QUORUM}."
+            yield (
+                "The Sentinels had no majority for a failover. Start the missing ones. "
+                f"If they are gone for good, {_FOR_COMMANDS}."
+            )
 
 
 ADVICE = RedisAdvice(
     {
         "WRONGPASS|invalid username-password|NOAUTH|Authentication required": WRONG_ACCOUNT,
         "unknown command .INFO": "only INFO tells which server answers, so allow it",
-        "NOPERM|no permissions to": "allow the user INFO, RPUSH, LRANGE and DEL on chaos:*",
+        "NOPERM|no permissions to": _TO_ALLOW,
+        "certificate has expired": "renew the server's certificate",
+        "loading the dataset": "wait until it has loaded its data; a restart would begin that again",
     },
     "Redis closes a connection without a reason if it expects TLS: check ca.crt, tls.crt and tls.key",
 )

@@ -2,107 +2,41 @@
 
 from __future__ import annotations
 
-from hashlib import sha256
+import shlex
+from dataclasses import replace
 
+from chaosblink.components._certificates import certificate_rule
 from chaosblink.components.rules import (
     LOSS,
     SILENT,
     SUCCESSOR,
-    TAKEOVER,
     Finding,
     Found,
     NotApplicable,
     NotChecked,
     Servers,
+    Step,
+    Unexamined,
     differences,
     rule,
 )
-from chaosblink.platforms.place_keys import MACHINES
-from chaosblink.platforms.platform_file import seconds
-from chaosblink.products.redis._readings import State, quorums, state, watched
-from chaosblink.products.redis.description import _TO_PERSIST, _TO_REGAIN_QUORUM
-from chaosblink.products.redis.server import _down_after
+from chaosblink.products.redis import _fixes, _sentinel_rules, _successor_rules
+from chaosblink.products.redis._failover import admits, copier
+from chaosblink.products.redis._fixes import MAX_LAG, MIN_REPLICAS, SAVES
+from chaosblink.products.redis._readings import COPYING, DEFAULTS, State, certificate, saved_settings, state
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
-_MIN_REPLICAS = "min-replicas-to-write"
-_SAVES = ("rdb_last_bgsave_status", "aof_last_write_status", "aof_last_bgrewrite_status")
 _PROVIDERS = "the provider decides how a master is stopped and replaced"
 
-
-@rule(
-    "redis-candidate",
-    TAKEOVER,
-    "A replica may be promoted",
-    effect="no replica will take over",
-    fix="keep a replica whose replica-priority is above 0",
-    experiment=_KILL,
+quorum, placement, timeout = _sentinel_rules.quorum, _sentinel_rules.placement, _sentinel_rules.timeout
+candidate, _promotion = _successor_rules.candidate, _successor_rules.promotion
+spare_replica, _room, _service = _successor_rules.spare_replica, _successor_rules.room, _successor_rules.service
+_certificate = certificate_rule(
+    "redis", _KILL, certificate, "run `CONFIG SET tls-cert-file FILE` with its present path, which needs no restart"
 )
-def candidate(servers: Servers) -> Found:
-    replicas = [one for one in servers.followers if not servers.answers[one].trouble]
-    if all(servers.read(state, one).info.get("slave_priority") == 0 for one in replicas):
-        servers.need_all_listed()
-        yield "replica-priority is 0 on every replica" if replicas else f"{servers.leader.name} has no working replica"
-    if not servers.component.neighbour("sentinel").instances():
-        raise NotChecked("the platform file names no Sentinels", "add the entry `sentinel`")
-
-
-@rule(
-    "sentinel-quorum",
-    TAKEOVER,
-    "Enough Sentinels watch the master to replace it",
-    effect="no failover is possible",
-    fix="start more Sentinels, or lower the quorum",
-    experiment=_KILL,
+_sentinel_certificate = certificate_rule(
+    "sentinel", _KILL, certificate, "restart one Sentinel at a time, while the master is up"
 )
-def quorum(servers: Servers) -> Found:
-    forgotten = 0
-    for one, masters in servers.each(watched).items():
-        for name, seen in masters.items():
-            if not seen:
-                yield Finding(f"{one} does not watch {name}", "correct sentinel.master, or run SENTINEL MONITOR")
-                continue
-            if "s_down" in seen["flags"]:
-                yield Finding(f"{one} cannot reach the master {name}", "check its auth-pass and the network")
-            forgotten = max(forgotten, int(seen["num-other-sentinels"]) + 1 - len(servers.answers) - servers.unlisted)
-    reset = f"they count {forgotten} more than the file, so {_TO_REGAIN_QUORUM}"
-    yield from (Finding(said, reset if forgotten else "") for each in servers.each(quorums).values() for said in each)
-
-
-@rule(
-    "sentinel-placement",
-    TAKEOVER,
-    "The Sentinels keep their quorum without the master's machine",
-    effect="no failover is possible when that machine fails",
-    fix="run Sentinels on three machines, with a quorum of 2",
-    experiment=_ISOLATE,
-)
-def placement(servers: Servers) -> Found:
-    if MACHINES not in servers.entry:
-        raise NotApplicable
-    for seen in filter(None, (seen for masters in servers.each(watched).values() for seen in masters.values())):
-        known = int(seen["num-other-sentinels"]) + 1
-        needed = max(int(seen["quorum"]), known // 2 + 1)
-        for machine in (one.node for one in servers.component.neighbour("redis").instances()):
-            if (left := known - sum(one.node == machine for one in servers.answers)) < needed <= known:
-                yield f"{needed} Sentinels must agree, but {machine} leaves {left}"
-
-
-@rule(
-    "sentinel-timeout",
-    TAKEOVER,
-    "The Sentinels miss a dead master in time",
-    effect="the outage will be longer than you accept",
-    fix="lower it, or raise back_within",
-    experiment=_KILL,
-)
-def timeout(servers: Servers) -> Found:
-    if "redis" not in servers.parts:
-        raise NotApplicable
-    views = [seen for masters in servers.each(watched).values() for seen in masters.values() if seen]
-    if not views and not servers.gaps:
-        raise LookupError("no Sentinel watches the master")
-    if views and (waited := _down_after(views)) >= 1000 * (limit := seconds(servers.parts["redis"].back_within)):
-        yield f"down-after-milliseconds is {waited:.0f}, and back_within is {limit} s"
 
 
 @rule(
@@ -110,7 +44,7 @@ def timeout(servers: Servers) -> Found:
     LOSS,
     "A master without replicas stops taking writes",
     effect="a master that is cut off will confirm writes, and then lose them all",
-    fix="set it to 1 and keep two replicas, or accept the loss with may_lose",
+    fix="accept the loss with may_lose",
     experiment=_ISOLATE,
 )
 def lone_master(servers: Servers) -> Found:
@@ -118,9 +52,10 @@ def lone_master(servers: Servers) -> Found:
         raise NotApplicable
     if servers.is_endpoint:
         raise NotChecked(_PROVIDERS)
-    for name in (_MIN_REPLICAS, "min-replicas-max-lag"):
-        if unlimited := [one for one, its in servers.each(state).items() if its.settings[name] == "0"]:
-            yield f"{name} is 0 on {', '.join(unlimited)}"
+    states = servers.each(state)
+    for name in (MIN_REPLICAS, MAX_LAG):
+        if unlimited := [one for one, its in states.items() if its.settings[name] == "0"]:
+            yield Finding(f"{name} is 0 on {', '.join(unlimited)}", _fixes.to_need_a_replica(servers, states))
 
 
 @rule(
@@ -128,54 +63,79 @@ def lone_master(servers: Servers) -> Found:
     LOSS,
     "A server that restarts still has its data",
     effect="a master that restarts before a failover will lose writes, and its replicas will copy that",
-    fix=f"{_TO_PERSIST}; change it with CONFIG SET first, because a restart alone can lose the data",
+    fix="keep a dead master down until it is replaced",
     experiment="redis-master-restart",
 )
 def persistence(servers: Servers) -> Found:
     if servers.is_endpoint:
         raise NotChecked(_PROVIDERS)
-    if forgetful := [one for one, its in servers.each(state).items() if not its.info["aof_enabled"]]:
-        yield f"appendonly is no on {', '.join(forgetful)}"
+    if forgetful := {one: its for one, its in servers.each(state).items() if not its.info["aof_enabled"]}:
+        yield Finding(f"appendonly is no on {', '.join(forgetful)}", _fixes.to_append(servers, forgetful))
 
 
 @rule(
     "redis-masterauth",
     SUCCESSOR,
     "Every server can log in to every other",
-    effect="that server cannot follow the next master",
-    fix="set masterauth on every server, also on the master",
+    effect="a server cannot follow the next master",
+    fix="give every server the same users and passwords, once all of its clients send them",
     experiment=_KILL,
+    step=Step.REJOIN,
 )
 def masterauth(servers: Servers) -> Found:
     states = servers.compared(state)
     for one, its in states.items():
-        user, password = its.settings.get("masteruser") or "default", its.settings["masterauth"]
-        if refusing := [other for other in states if other != one and not _admits(states[other], user, password)]:
-            yield f"masterauth of {one} is {'wrong for ' + ', '.join(refusing) if password else 'empty'}"
+        others = {name: other for name, other in states.items() if name != one}
+        if refusing := [name for name, other in others.items() if not admits(other, its)]:
+            what = f"wrong for {', '.join(refusing)}" if its.settings["masterauth"] else "empty"
+            # If one server accepts the present password, another would break that link.
+            yield Finding(
+                f"masterauth of {one} is {what}", _to_log_in(one, states) if len(refusing) == len(others) else ""
+            )
+    for one, its in states.items():
+        for user in sorted({copier(other) for name, other in states.items() if name != one}):
+            if hidden := its.hidden(COPYING):
+                fix = f"protect it with an ACL in place of rename-command; {_fixes.RESTARTS}"
+                yield Finding(f"{one} does not offer {' and '.join(hidden)}", servers.if_healthy(fix))
+            elif rights := its.denied(user, COPYING):
+                own = f"if only replicas use it, {_fixes.to_grant(one, its, user, rights)}"
+                fix = "give the replicas a user of their own, as their masteruser" if user == "default" else own
+                yield Finding(f"the user {user} lacks {' '.join(rights)} on {one}", fix)
 
 
-def _admits(server: State, user: str, password: str) -> bool:
-    try:
-        return bool(server.users.get(user, frozenset()) & {"nopass", f"#{sha256(password.encode()).hexdigest()}"})
-    except NotChecked:
-        if user != "default" or not server.settings["requirepass"]:
-            raise
-        return server.settings["requirepass"] == password
+def _to_log_in(one: str, states: dict[str, State]) -> str:
+    """Return how to copy the login of a server that all accept."""
+    for name, model in states.items():
+        if model.settings["masterauth"] and all(admits(other, model) for other in states.values()):
+            user = [] if copier(model) == copier(states[one]) else [f"masteruser {shlex.quote(copier(model))}"]
+            return f"{_fixes.to_set({one: states[one]}, *user, 'masterauth PASSWORD')}, with the masterauth of {name}"
+    return ""
 
 
 @rule(
-    "redis-spare-replica",
-    SUCCESSOR,
-    "A new master has enough replicas to take writes",
-    effect="it will refuse writes until the old master is back",
-    fix=f"add a replica, or lower {_MIN_REPLICAS}",
-    experiment=_KILL,
+    "redis-saved-settings",
+    SILENT,
+    "A server that restarts keeps its settings",
+    effect="a restart will undo that change",
+    fix="add the setting to the server's start command",
+    experiment="redis-master-restart",
 )
-def spare_replica(servers: Servers) -> Found:
-    left = len(servers.followers) + servers.unlisted - 1
-    for its in servers.compared(state).values():
-        if (needed := int(its.settings[_MIN_REPLICAS])) > left:
-            yield f"{_MIN_REPLICAS} is {needed}, but a new master has {left} {'replica' if left == 1 else 'replicas'}"
+def _saved_settings(servers: Servers) -> Found:
+    if not servers.parts or servers.is_endpoint:
+        raise NotApplicable
+    changed = {name: its for name, its in servers.each(state).items() if its.was_changed}
+    files = {name: its.info["config_file"] for name, its in changed.items() if "selector" not in servers.entry}
+    asked = [one for one in servers.answers if files.get(one.name)]
+    saved = replace(servers, gaps=[]).each(lambda kind, one: saved_settings(kind, one, files[one.name]), asked)
+    for name, its in changed.items():
+        if (file := saved.get(name)) is None:
+            yield Unexamined("whether Redis's changed settings were saved")
+        elif unsaved := [key for key in DEFAULTS if its.settings.get(key, "") != file[key]]:
+            is_busy = its.info["aof_rewrite_in_progress"] or its.info["aof_rewrite_scheduled"]
+            fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
+            if is_busy or its.info["aof_last_bgrewrite_status"] != "ok":  # a restart would load an unfinished file
+                fix = "first let it finish its append-only file, then ask again"
+            yield Finding(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
 
 
 @rule(
@@ -183,15 +143,24 @@ def spare_replica(servers: Servers) -> Found:
     SUCCESSOR,
     "All servers have the same version, modules and limits",
     effect="applications will meet other limits or behaviour after a failover",
-    fix="give all servers the same value",
+    fix="give the replicas the master's value, also in their files",
     experiment=_KILL,
 )
 def same_settings(servers: Servers) -> Found:
     states = servers.compared(state)
     told = {one: its.info | {"modules": _modules(its)} for one, its in states.items()}
-    yield from differences(told, ("redis_version", "valkey_version", "modules", "maxmemory", "maxmemory_policy"))
-    names = ("databases", "maxclients", "notify-keyspace-events")
-    yield from differences({one: its.settings for one, its in states.items()}, names)
+    restart = servers.if_healthy(f"give every server the highest version or number, and all modules; {_fixes.RESTARTS}")
+    yield from (Finding(str(why), restart) for why in differences(told, ("redis_version", "valkey_version", "modules")))
+    try:
+        settings = {one: its.settings for one, its in states.items()}
+    except NotChecked:
+        yield from differences(told, ("maxmemory", "maxmemory_policy"))
+        raise
+    yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
+    secure = "turn it on everywhere, once every server has a TLS port that the Sentinels use"
+    yield from (Finding(str(why), secure) for why in differences(settings, ["tls-replication"]))
+    for name in ("maxmemory", "maxmemory-policy", "maxclients", "notify-keyspace-events"):
+        yield from (Finding(str(why), _fixes.to_align(servers, states, name)) for why in differences(settings, [name]))
 
 
 def _modules(server: State) -> str:
@@ -203,16 +172,37 @@ def _modules(server: State) -> str:
     SUCCESSOR,
     "All servers have the same users and passwords",
     effect="that user cannot log in after a failover",
-    fix="run ACL SETUSER on every server, because users are not replicated",
+    fix="users are not replicated, so define them alike on every server; remove only what no client uses",
     experiment=_KILL,
 )
 def users(servers: Servers) -> Found:
-    known = {one: its.users for one, its in servers.compared(state).items()}
+    states = servers.compared(state)
+    known = {one: its.users for one, its in states.items()}
     for user in sorted(set().union(*known.values())):
+        leads = [one.name for one in servers.leaders if user in known.get(one.name, ())]
+        fix = _to_copy_user(user, leads[0], states) if leads and servers.is_healthy else ""
         if lacking := [one for one in known if user not in known[one]]:
-            yield f"the user {user} is missing on {', '.join(lacking)}"
+            yield Finding(f"the user {user} is missing on {', '.join(lacking)}", fix)
         elif len({each[user] for each in known.values()}) > 1:
-            yield f"the passwords of the user {user} differ between the servers"
+            yield Finding(f"the passwords of the user {user} differ between the servers", fix)
+        elif len({frozenset(its.acl[user]) - _IRRELEVANT for its in states.values()}) > 1:
+            yield f"the rights of the user {user} differ between the servers"
+
+
+_IRRELEVANT = {"-slaveof", "-replicaof", "+slaveof", "+replicaof", "sanitize-payload", "resetchannels"}
+"""Words of ACL LIST that do not affect applications."""
+
+
+def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
+    """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
+    passwords = {one: its.users.get(user, frozenset()) for one, its in states.items()}
+    lacking = [one for one, its in passwords.items() if its < passwords[master]]
+    if not lacking or any("nopass" in its for its in passwords.values()):
+        return ""
+    return (
+        f"on {', '.join(lacking)}, run `ACL SETUSER {shlex.quote(user)} RULES` and "
+        f"{_fixes.users_saved(states[lacking[0]])}, with the rules that ACL LIST shows on {master}"
+    )
 
 
 @rule(
@@ -220,11 +210,11 @@ def users(servers: Servers) -> Found:
     SILENT,
     "The last snapshot and log were saved",
     effect="its data on disk is out of date, and as master it may refuse writes",
-    fix="check the space and the permissions of its `dir`; the server's log has the error",
+    fix="check the space and the permissions of its `dir`, and do not restart it until it has saved",
     experiment="redis-all-kill",
 )
 def saving(servers: Servers) -> Found:
     for one, its in servers.each(state).items():
-        if not its.info.keys() & _SAVES:
+        if not its.info.keys() & SAVES:
             raise NotChecked("INFO does not tell whether saving works")
-        yield from (f"{name} of {one} is {its.info[name]}" for name in _SAVES if its.info.get(name, "ok") != "ok")
+        yield from (f"{name} of {one} is {its.info[name]}" for name in SAVES if its.info.get(name, "ok") != "ok")

@@ -1,4 +1,4 @@
-"""Appends to lists on the master of a Redis set, and decides which failures prove that nothing was appended."""
+"""Appends to lists on the master of a Redis set, and reads their length from any of its servers."""
 
 from __future__ import annotations
 
@@ -19,67 +19,9 @@ from chaosblink.clients.spec import PathSpec, Spec, secret
 from chaosblink.components import names
 from chaosblink.history import DIRECT, PLAIN, Outcome, kind_of
 from chaosblink.instances import Instance, entrances, reached_at
+from chaosblink.products.redis._errors import CODES as CODES
+from chaosblink.products.redis._errors import code, is_certain, reason
 from chaosblink.products.redis.link import RedisRoute, _log_in, command, connection, endpoint_connection
-
-CODES = {
-    "READONLY": "a replica took no write: the client holds a stale master",
-    "NOREPLICAS": "fewer replicas than min-replicas-to-write: refused before it ran",
-    "LOADING": "the dataset is still being loaded: refused",
-    "MASTERDOWN": "a replica without its master and replica-serve-stale-data off: refused",
-    "CLUSTERDOWN": "no cluster to write to: refused",
-    "EXECABORT": "the transaction was discarded",
-    "NOAUTH": "not authenticated: refused",
-    "WRONGPASS": "wrong password: refused",
-    "OOM": "memory limit with noeviction: refused before it ran",
-    "MISCONF": "persistence fails and stop-writes-on-bgsave-error is on: refused before it ran",
-    "BUSY": "a script runs: refused",
-    "TRYAGAIN": "a slot is being moved: refused",
-}
-"""First word of the error reply and why the command had no effect (Redis source, `processCommand` in server.c)."""
-
-
-def code(error: BaseException) -> str:
-    """Return the first word of an error reply; empty for other errors.
-
-    The type is checked too, because redis-py turns known replies into exception types and may remove that word.
-    """
-    by_type = {
-        "ReadOnlyError": "READONLY",
-        "BusyLoadingError": "LOADING",
-        "MasterDownError": "MASTERDOWN",
-        "ClusterDownError": "CLUSTERDOWN",
-        "ExecAbortError": "EXECABORT",
-        "AuthenticationRequiredError": "NOAUTH",
-        "AuthenticationError": "WRONGPASS",
-        "OutOfMemoryError": "OOM",
-        "TryAgainError": "TRYAGAIN",
-    }
-    known = by_type.get(type(error).__name__)
-    if known:
-        return known
-    if not isinstance(error, ResponseError):
-        return ""
-    words = str(error).split(maxsplit=1)
-    return words[0].rstrip(":") if words and words[0].rstrip(":").isupper() else ""
-
-
-def is_certain(error: BaseException) -> bool:
-    """Whether an error proves that the write did not and will not happen."""
-    return code(error) in CODES
-
-
-def reason(error: BaseException) -> str:
-    """Return a short name: the reply's first word, or what happened to the connection."""
-    if code(error):
-        return code(error)
-    if isinstance(error, TimeoutError):
-        return "deadline"
-    text = str(error)
-    for word in ("refused", "reset by peer", "closed by server", "timeout", "unreachable"):
-        if word in text.lower():
-            return {"reset by peer": "connection-lost", "closed by server": "connection-lost"}.get(word, word)
-    return f"{type(error).__name__}: {text[:80]}"
-
 
 ASK_EVERY_S = 0.05
 """The minimum interval between Sentinel queries for one set, so that a failing path does not overload them."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import Advice, Failure
 from chaosblink.components.entry import (
@@ -88,7 +88,15 @@ SIGNS = VaultSigns(
         Product("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
     ),
 )
-_TO_UNSEAL_ITSELF = "use auto-unseal; outside a cluster, after_start can name a command that unseals it"
+_TO_UNSEAL_ITSELF = (
+    "plan a migration to auto-unseal, which needs the unseal keys, a restart of every server and a short outage; "
+    "outside a cluster, after_start can name a command that unseals it"
+)
+
+
+def _seal_type(status: Mapping[str, Any]) -> str:
+    """Return the seal in `sys/seal-status`. Older servers report the type of their recovery keys, which is shamir."""
+    return "auto-unseal" if status["type"] == "shamir" and status.get("recovery_seal") else str(status["type"])
 
 
 class VaultAdvice(Advice):
@@ -104,6 +112,10 @@ class VaultAdvice(Advice):
 
 
 ADVICE = VaultAdvice(
-    {"certificate verify failed": "check ca.crt and the host", r"\bis sealed": "unseal it"},
+    {
+        "certificate has expired": "renew the server's certificate",
+        "certificate verify failed": "check ca.crt and the host",
+        r"\bis sealed": "unseal it",
+    },
     helps={r"\bis sealed": "unseal it now; outside a cluster, vault.after_start can name a command for that"},
 )

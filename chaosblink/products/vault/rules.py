@@ -2,14 +2,31 @@
 
 from __future__ import annotations
 
-from typing import Any
+import shlex
+from dataclasses import replace
+from functools import partial
 
-from chaosblink.components.rules import SILENT, TAKEOVER, Found, NotApplicable, NotChecked, Present, Servers, rule
-from chaosblink.instances import Instance
+from chaosblink.components._certificates import certificate_rule
+from chaosblink.components.rules import (
+    SILENT,
+    SUCCESSOR,
+    TAKEOVER,
+    Finding,
+    Found,
+    NotApplicable,
+    NotChecked,
+    Present,
+    Servers,
+    Step,
+    Successor,
+    Unexamined,
+    rule,
+)
+from chaosblink.instances import authority
 from chaosblink.platforms.place_keys import AFTER_START
-from chaosblink.products.vault.description import _TO_UNSEAL_ITSELF, ADMIN_TOKEN
-from chaosblink.products.vault.server import Vault
-from chaosblink.products.vault.survey import RAFT
+from chaosblink.products.vault import _readings
+from chaosblink.products.vault._readings import AUTOPILOT, Member, seal
+from chaosblink.products.vault.description import _TO_UNSEAL_ITSELF, _seal_type
 
 _KILL = "vault-leader-kill"
 
@@ -19,20 +36,70 @@ _KILL = "vault-leader-kill"
     TAKEOVER,
     "The other servers can elect a new leader",
     effect="no server will take over",
-    fix="run three or five voters, and remove dead ones with `vault operator raft remove-peer`",
+    fix="keep three or five voters running, unsealed and in reach of each other",
     experiment=_KILL,
+    step=Step.CHOOSE,
 )
 def quorum(servers: Servers) -> Found:
-    others = sum(not servers.answers[one].trouble for one in servers.followers) + servers.unlisted
-    if not others:
-        yield f"{servers.leader.name} has no working standby"
-    elif servers.read(_seal, servers.leader).get("storage_type") == "raft":
-        if others == 1:  # this needs no token
+    standbys = [one for one in servers.followers if not servers.answers[one].trouble]
+    leader, seals = servers.leader, servers.each(seal, standbys)
+    if not servers.followers and not servers.unlisted:
+        yield f"{leader.name} has no working standby"
+        return
+    if (storage := (own := servers.read(seal, leader)).get("storage_type")) != "raft":
+        why = f"its storage ({storage}) decides who takes over, and only Raft can be read"
+        raise NotChecked(why, "try a real fault on a test installation")
+    standbys = [one for one in standbys if seals.get(one.name, {}).get("cluster_id") == own.get("cluster_id")]
+    try:
+        members = servers.read(_readings.members, leader)
+    except NotChecked:
+        if len(servers.followers) + servers.unlisted == 1:  # this needs no token
             yield "one standby alone is no quorum"
-            return
-        voters = sum(each["voter"] for each in servers.read(_raft, servers.leader)["config"]["servers"])
-        if (left := min(others, voters - 1)) <= voters // 2:
-            yield f"the leader's failure would leave {left} of {voters} voters, which is no quorum"
+        raise
+    current = servers.each(partial(_readings.reaches, servers.read(_readings.applied, leader)), standbys)
+    if not servers.gaps:
+        yield from _election(servers, members, {name for name, has_log in current.items() if has_log})
+
+
+def _election(servers: Servers, members: list[Member], working: set[str]) -> Found:
+    """Count the voters that outlive the leader. Raft needs a majority of all voters, dead ones included."""
+    voters = [each for each in members if each.votes]
+    sure = {each.name for each in voters if each.name in working and not each.is_lost}
+    unnamed = [each for each in voters if not each.name and not each.is_lost]
+    unplaced = working - {each.name for each in members}
+    if len(unplaced) <= len(unnamed) and all(each.name or each in unnamed for each in members):
+        sure |= unplaced  # whichever members they are, they vote
+        unnamed = unnamed if len(unnamed) > len(unplaced) else []
+        others = max(0, sum(each.is_healthy for each in unnamed) - len(unplaced))
+    else:
+        others = sum(each.is_healthy for each in unnamed)
+    troubled = {one.name for one in servers.followers} - working - {each.name for each in members}
+    left, needed = len(sure) + max(0, others - len(troubled)), (len(voters) + 1) // 2 + 1
+    refused = {one.name for one, answer in servers.answers.items() if "certificate" in answer.trouble}
+    if left >= needed:
+        ids = [each.id for each in unnamed if each.is_healthy and others]
+        yield Successor(servers.leader.name, (*sorted(sure), *ids), lossless=True)
+        yield Unexamined("whether Vault's standbys reach each other")
+    elif left + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
+        raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
+    elif left + sum(not each.is_healthy for each in unnamed) >= needed:
+        grant = f'name them all, or allow `path "{AUTOPILOT}" {{ capabilities = ["read"] }}`'
+        raise NotChecked("it depends on voters that the platform file does not name", grant)
+    else:
+        why = f"the leader's failure would leave {left} of {len(voters) + 1} voters, which is no quorum"
+        idle = ", ".join(each.name or each.id for each in members if not each.votes)
+        yield Finding(why + (idle and f" (without a vote: {idle})"), _to_remove(servers, voters, left))
+
+
+def _to_remove(servers: Servers, voters: list[Member], left: int) -> str:
+    """Return commands only for voters that both the file and the leader have given up, and only if three remain."""
+    gone = [each.id for each in voters if each.is_lost and not each.name]
+    if not gone or left < 2 or not servers.is_healthy:
+        return ""
+    commands = " and ".join(f"`vault operator raft remove-peer {shlex.quote(each)}`" for each in gone)
+    return (
+        f"start {', '.join(gone)}; if gone for good, run {commands}; a removed server can rejoin only without its data"
+    )
 
 
 @rule(
@@ -42,10 +109,39 @@ def quorum(servers: Servers) -> Found:
     effect="a killed server stays sealed until you unseal it",
     fix=_TO_UNSEAL_ITSELF,
     experiment=_KILL,
+    step=Step.REJOIN,
 )
 def auto_unseal(servers: Servers) -> Found:
-    if any(seal["type"] == "shamir" for seal in servers.each(_seal).values()) and AFTER_START not in servers.entry:
+    if "shamir" not in map(_seal_type, servers.each(seal).values()):
+        yield Unexamined("whether a restarted Vault server reaches its seal's key")
+    elif AFTER_START not in servers.entry:
         yield "the seal is shamir"
+
+
+@rule(
+    "vault-service",
+    SUCCESSOR,
+    "The clients' address leads to these servers",
+    effect="clients will not reach it",
+    fix="name a load balancer that checks /v1/sys/health, or list every server in `service`",
+    experiment=_KILL,
+    step=Step.REACH,
+)
+def service(servers: Servers) -> Found:
+    if not servers.parts or servers.is_endpoint:
+        raise NotApplicable
+    leader, entrances = servers.leader, servers.component.service.entrances
+    own = {(one.address, one.port) for one in servers.answers}
+    doors = [replace(leader, name=authority(*at), address=at[0], port=at[1]) for at in entrances if at not in own]
+    if doors or not entrances:
+        yield Unexamined(f"whether Vault's service {'follows a new' if entrances else 'leads to the'} leader")
+    if entrances == [(leader.address, leader.port)]:
+        yield f"the service is the address of {leader.name} itself"
+    for door, found in servers.each(_readings.behind, doors).items():
+        if isinstance(found, str):
+            yield f"the service {door} does not answer ({found})"
+        elif found.get("cluster_id") != servers.read(seal, leader).get("cluster_id"):
+            yield f"the service {door} leads to {'a sealed server' if found['sealed'] else 'another cluster'}"
 
 
 @rule(
@@ -57,32 +153,19 @@ def auto_unseal(servers: Servers) -> Found:
     experiment="vault-leader-full-disk",
 )
 def audit(servers: Servers) -> Found:
-    if not (devices := list(servers.read(_audit_devices, servers.leader))):
+    if not (devices := list(servers.read(_readings.audit_devices, servers.leader))):
         raise NotApplicable
     yield Present("auditing")
+    yield Unexamined("whether Vault's standbys can open the audit devices")
     if len(devices) == 1:
-        yield f"{devices[0]} is the only audit device"
+        fix = (
+            "choose a FILE on another disk that every server can write, because a standby that cannot may fail to take "
+            "over; then run `vault audit enable -path=spare file file_path=FILE`, or with OpenBao 2.4 and later, "
+            "add the same audit block to every server's configuration and send SIGHUP"
+        )
+        yield Finding(f"{devices[0]} is the only audit device", servers.if_healthy(fix))
 
 
-def _seal(vault: Vault, server: Instance) -> Any:
-    return vault._request(server, "sys/seal-status")
-
-
-def _raft(vault: Vault, leader: Instance) -> Any:
-    return _with_token(vault, leader, RAFT, '"read"')
-
-
-def _audit_devices(vault: Vault, leader: Instance) -> Any:
-    return _with_token(vault, leader, "sys/audit", '"read", "sudo"')
-
-
-def _with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:
-    has_own = vault.service.has(ADMIN_TOKEN) or vault.service.has("role_id")
-    token = vault._admin_token(leader) if has_own else vault.service.value("token")
-    try:
-        return vault._request(leader, path, token)["data"]
-    except ValueError as error:
-        if str(error) != "status:403":
-            raise
-        grant = f'use a valid token or {ADMIN_TOKEN} with `path "{path}" {{ capabilities = [{capabilities}] }}`'
-        raise NotChecked(f"the token may not read {path}", grant) from None
+_certificate = certificate_rule(
+    "vault", _KILL, _readings.certificate, "send the server SIGHUP; a restart would seal it"
+)

@@ -14,7 +14,7 @@ from chaosblink.components.questions import Http
 from chaosblink.components.server import Server
 from chaosblink.components.signs import ASKS_WITHIN_S, Door, Guess, Members, Told
 from chaosblink.instances import Instance, authority, instance_at
-from chaosblink.products.vault.description import ADMIN_TOKEN
+from chaosblink.products.vault.description import ADMIN_TOKEN, _seal_type
 
 RAFT = "sys/storage/raft/configuration"
 NO_FAILOVER = "its storage ({storage}) has no high availability, so no other server can take over; use Raft"
@@ -46,7 +46,7 @@ def _from_answers(seal: dict[str, Any], leader: dict[str, Any]) -> Told:
         leads=not seal["sealed"],  # a standby passes writes on
         settings={"host": Guess(host, "a guess: a name that is in every server's certificate")} if host else {},
         unsupported=_mode(seal, leader),
-        line=UNSEAL if seal["type"] == "shamir" else "",
+        line=UNSEAL if _seal_type(seal) == "shamir" else "",
         note="it is sealed: unseal it" if seal["sealed"] else "",
     )
 
@@ -81,7 +81,7 @@ def members(servers: Server) -> Members:
     idle = [name for each in known if not each["voter"] and (name := _listed_as(each, instances))]
     if idle or len(voters) < len(instances):
         count = f"only {len(voters)} of {len(known)} servers vote" + (f", not {', '.join(idle)}" if idle else "")
-        remedy = "a non-voter never takes over, so promote it (`raft list-peers` shows it), or leave it out of the file"
+        remedy = "a non-voter never takes over, so promote it once it is healthy, or leave it out of the file"
         return Members(problems=[f"{count}; {remedy}"])
     unnamed = [each["node_id"] for each in voters if not _listed_as(each, instances)]
     return Members(unnamed[: len(voters) - len(instances)])

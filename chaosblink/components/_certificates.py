@@ -1,0 +1,89 @@
+"""The rule that every product with TLS has: no certificate has expired, or is about to."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import NamedTuple
+
+from cryptography import x509
+
+from chaosblink.components.questions import PATIENCE_S
+from chaosblink.components.rules import SILENT, Finding, Found, NotApplicable, Reader, Risk, Rule, Servers, Step
+from chaosblink.instances import Instance
+
+_MOST_NOTICE = timedelta(days=14)
+_LAST_SHARE = 0.1
+"""The share of its life in which a certificate is overdue. Automatic renewals come earlier, also for short lives."""
+_MOST_OWN_CAS = 20
+"""A file with more CAs is a system's bundle, which its distribution renews."""
+
+
+class Presented(NamedTuple):
+    """A server's certificate, and the trusted CA that has signed it, if that is the user's own."""
+
+    own: x509.Certificate
+    issuer: x509.Certificate | None
+
+
+def presented(
+    server: Instance,
+    ca_file: str,
+    host: str = "",
+    own: str = "",
+    begin: Callable[[socket.socket], bool] = lambda _: True,
+) -> Presented | None:
+    """Return a server's certificate, valid or not; no secret is sent. None if `begin` finds that it has no TLS."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    if own:
+        context.load_cert_chain(own)
+    with socket.create_connection((server.address, server.port), PATIENCE_S) as plain:
+        if not begin(plain):
+            return None
+        with context.wrap_socket(plain, server_hostname=host or server.address) as secured:
+            found = x509.load_der_x509_certificate(secured.getpeercert(binary_form=True) or b"")
+            with suppress(OSError):  # a server logs an error if the connection just ends
+                secured.unwrap()
+    trusted = Path(ca_file).read_bytes() if ca_file else b""
+    cas = x509.load_pem_x509_certificates(trusted) if 0 < trusted.count(b"BEGIN CERT") <= _MOST_OWN_CAS else []
+    issuers = [each for each in cas if each.subject == found.issuer and each != found]
+    return Presented(found, max(issuers, key=lambda each: each.not_valid_after_utc, default=None))
+
+
+def certificate_rule(kind: str, experiment: str, reader: Reader[Presented | None], reload: str) -> Rule:
+    """Return a component's rule; `reload` says how a running server gets its new certificate."""
+    title, effect = "No certificate is about to expire", "clients will refuse a server whose certificate has expired"
+    texts = title, effect, f"renew it, then {reload}", experiment
+    return Rule(f"{kind}-certificate", SILENT, *texts, lambda servers: _expiring(servers, reader), Step.REACH)
+
+
+def _expiring(servers: Servers, reader: Reader[Presented | None]) -> Found:
+    asked = [one for one, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
+    found = {name: its for name, its in replace(servers, answers={}).each(reader, asked).items() if its}
+    if not found and not servers.gaps:
+        raise NotApplicable
+    for name, (own, issuer) in found.items():
+        # A short life is deliberate only if the other servers have it too.
+        usual = max(_life(each.own) for each in found.values() if each.own.issuer == own.issuer)
+        yield from _if_overdue(f"the certificate of {name}", own, usual)
+        if issuer:
+            fix = "let every client and server trust a new CA beside the old one, and only then renew the certificates"
+            yield from _if_overdue("the CA's certificate", issuer, _life(issuer), fix)
+
+
+def _life(certificate: x509.Certificate) -> timedelta:
+    return certificate.not_valid_after_utc - certificate.not_valid_before_utc
+
+
+def _if_overdue(what: str, certificate: x509.Certificate, life: timedelta, fix: str = "") -> Found:
+    end, now = certificate.not_valid_after_utc, datetime.now(UTC)
+    if end <= now:
+        yield Finding(f"{what} expired on {end:%Y-%m-%d at %H:%M} UTC", fix)
+    elif end - now < min(_MOST_NOTICE, _LAST_SHARE * life):
+        yield Risk(f"{what} expires on {end:%Y-%m-%d at %H:%M} UTC", fix)

@@ -1,0 +1,101 @@
+"""Reads what Vault's conformance rules judge: the seals, Raft's members and the audit devices."""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+import aiohttp
+
+from chaosblink.components import _certificates
+from chaosblink.components.rules import NotChecked
+from chaosblink.instances import Instance, instance_at, one_line
+from chaosblink.products.vault.description import ADMIN_TOKEN
+from chaosblink.products.vault.server import Vault, _place
+from chaosblink.products.vault.survey import RAFT
+from chaosblink.waiting import Timeout, until
+
+AUTOPILOT = "sys/storage/raft/autopilot/state"
+_RECENT = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
+"""One of Go's durations below 10 s, which is autopilot's usual limit for a server's silence."""
+_CATCHES_UP_S = 2.0
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """A follower in Raft's configuration."""
+
+    id: str
+    name: str
+    """Its name in the platform file; empty if neither its id nor its address tells."""
+    votes: bool
+    is_healthy: bool
+    is_lost: bool
+    """Whether the leader no longer hears from it. Without autopilot's state, a member is neither healthy nor lost."""
+
+
+def seal(vault: Vault, server: Instance) -> Any:
+    return vault._request(server, "sys/seal-status")
+
+
+def members(vault: Vault, leader: Instance) -> list[Member]:
+    """Return Raft's members except the leader."""
+    configured, health, found = _with_token(vault, leader, RAFT, '"read"')["config"]["servers"], {}, []
+    with suppress(NotChecked, ValueError):  # autopilot may be turned off
+        health = _with_token(vault, leader, AUTOPILOT, '"read"')["servers"]
+    others = [one for one in vault.instances() if one != leader]
+    for each in (each for each in configured if not each["leader"]):
+        listed = instance_at(others, each["node_id"]) or instance_at(vault.instances(), *_place(each))
+        its = health.get(each["node_id"], {})
+        is_lost = bool(its) and not its["healthy"] and not _RECENT.fullmatch(its["last_contact"])
+        name = listed.name if listed and listed != leader else ""
+        found.append(Member(each["node_id"], name, each["voter"], its.get("healthy", False), is_lost))
+    return found
+
+
+def applied(vault: Vault, server: Instance) -> int:
+    position = vault.position(partial(vault.ask, server), vault.known)
+    return position.offset if position else 0
+
+
+def reaches(index: int, vault: Vault, standby: Instance) -> bool:
+    """Return whether Raft's log arrives. A standby that the leader cannot connect to still sends its heartbeats."""
+
+    def has_it() -> bool:
+        return bool(vault._request(standby, "sys/leader").get("raft_committed_index", 0) >= index)
+
+    with suppress(Timeout):
+        return until(has_it, _CATCHES_UP_S, f"{standby.name} has the leader's log", every=0.2)
+    return has_it()
+
+
+def audit_devices(vault: Vault, leader: Instance) -> Any:
+    return _with_token(vault, leader, "sys/audit", '"read", "sudo"')
+
+
+def behind(vault: Vault, entrance: Instance) -> Any:
+    """Return the seal of the server that an address leads to, or else the error as a text."""
+    try:
+        return seal(vault, entrance)
+    except (aiohttp.ClientError, ValueError) as error:
+        return one_line(error)
+
+
+def certificate(vault: Vault, server: Instance) -> _certificates.Presented | None:
+    host = vault.asks(vault.known).host
+    return _certificates.presented(server, vault.service.ca_file, host) if host else None
+
+
+def _with_token(vault: Vault, leader: Instance, path: str, capabilities: str) -> Any:
+    has_own = vault.service.has(ADMIN_TOKEN) or vault.service.has("role_id")
+    token = vault._admin_token(leader) if has_own else vault.service.value("token")
+    try:
+        return vault._request(leader, path, token)["data"]
+    except ValueError as error:
+        if str(error) != "status:403":
+            raise
+        grant = f'use a valid token or {ADMIN_TOKEN} with `path "{path}" {{ capabilities = [{capabilities}] }}`'
+        raise NotChecked(f"the token may not read {path}", grant) from None

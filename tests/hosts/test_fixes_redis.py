@@ -1,0 +1,146 @@
+"""Each command in a fix for Redis or Sentinel is pasted while a client writes, and is withheld if it would harm."""
+
+import re
+import shutil
+
+import pytest
+
+from chaosblink.components.advice import Failure
+from chaosblink.products.redis import check
+from chaosblink.products.redis.description import ADVICE
+from chaosblink.waiting import until
+from tests.hosts.declared_servers import SentinelSet, undisturbed
+from tests.hosts.rule_checks import Rules
+
+pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server")]
+PATIENT = "sentinel down-after-milliseconds mymaster 25000"
+HARDENED = {
+    "logins": {"redis": ("default", "example")},
+    "settings": {
+        "redis": [
+            "requirepass example\nmasteruser copier\nmasterauth copies\nuser copier on >copies +psync +replconf +ping",
+            "user watcher on >watches &* +multi +slaveof +ping +exec +subscribe +config|rewrite +publish +info +client",
+        ],
+        "sentinel": ["sentinel auth-user mymaster watcher", "sentinel auth-pass mymaster watches", PATIENT],
+    },
+}
+GHOSTS = [f"sentinel known-sentinel mymaster 127.0.0.{n} $closed {str(n) * 40}" for n in (1, 2, 3)]
+
+
+def commands(fix):
+    """Yield each command of a fix with a server that it is for."""
+    for clause in fix.split("; "):
+        where = re.search(r"on ((r\d(, )?)+|every Sentinel)", clause)
+        for name in re.findall(r"r\d", where[1]) or ["s1", "s2", "s3"] if where else ():
+            yield from ((name, each) for each in re.findall("`(.+?)`", clause))
+
+
+def paste(servers, fix, between=lambda _name: True):
+    pasted = list(commands(fix.replace("PASSWORD", "copies").replace("RULES", "on >x +get")))
+    assert pasted, fix
+    with undisturbed(servers):
+        for name, command in pasted:
+            servers.do(f"{name}: {command}")
+            until(lambda: between(name), 60, "the next command may follow")  # noqa: B023
+
+
+@pytest.fixture(scope="module")
+def hardened(tmp_path_factory):
+    with SentinelSet(tmp_path_factory.mktemp("set"), **HARDENED).running() as servers:
+        yield servers
+
+
+@pytest.mark.parametrize(
+    ("rule", "mistake"),
+    [
+        ("redis-candidate", "r2 r3: CONFIG SET replica-priority 0"),
+        ("redis-promotion", "redis: ACL SETUSER watcher -client|kill"),
+        ("redis-lone-master", "redis: CONFIG SET min-replicas-to-write 0"),
+        ("redis-lone-master", "redis: CONFIG SET min-replicas-max-lag 0 min-replicas-to-write 5"),
+        ("redis-persistence", "redis: CONFIG SET appendonly no"),
+        ("redis-masterauth", "r1: CONFIG SET masterauth '' masteruser ''"),
+        ("redis-masterauth", "r2: CONFIG SET masterauth old"),
+        ("redis-masterauth", "r2: ACL SETUSER copier -psync"),
+        ("redis-spare-replica", "redis: CONFIG SET min-replicas-to-write 2"),
+        ("redis-same-settings", "r3: CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru notify-keyspace-events KEA"),
+        ("redis-same-settings", "r1: CONFIG SET maxclients 200"),
+        ("redis-users", "r1: ACL SETUSER shop on >x +get"),
+        ("sentinel-quorum", "sentinel: SENTINEL SET mymaster quorum 4"),
+        ("sentinel-timeout", "sentinel: SENTINEL SET mymaster down-after-milliseconds 60000"),
+    ],
+)
+def test_a_pasted_fix_cures_lasts_and_fails_no_write(hardened, tmp_path, rule, mistake):
+    def files():
+        return [(hardened.folder / f"{name}.conf").read_text() for name in hardened.names]
+
+    hardened.do(mistake, "redis: CONFIG REWRITE")
+    rules = Rules(tmp_path, hardened.content())
+    paste(hardened, rules.until(rule, "fail").fix, lambda x: not hardened.answers(x).get("aof_rewrite_in_progress"))
+    rules.until(rule, "pass")
+    saved = files()
+    hardened.do("redis: CONFIG REWRITE", "sentinel: SENTINEL FLUSHCONFIG")
+    assert [set(text.splitlines()) for text in files()] == [set(text.splitlines()) for text in saved]
+
+
+def test_a_setting_that_was_not_saved(hardened, tmp_path):
+    hardened.do("r2: CONFIG SET replica-priority 50")
+    rules = Rules(tmp_path, hardened.content())
+    paste(hardened, rules.until("redis-saved-settings", "fail").fix)
+    assert "If r1 dies, r2 takes over" in rules.command(0)[0]
+
+
+def test_the_advice_of_check_makes_room_for_the_clients(hardened):
+    usual = hardened.answers("r1")["maxclients"]
+    hardened.do("r1: CONFIG SET maxclients 20")
+    [obstacle] = check.of_server("r1", hardened.answers("r1"))
+    paste(hardened, str(obstacle).replace("so run", "on r1, run"))
+    assert not list(check.of_server("r1", hardened.answers("r1")))
+    hardened.do(f"r1: CONFIG SET maxclients {usual}")
+
+
+def test_a_renewed_certificate_is_loaded_without_a_restart(tmp_path):
+    short = ["r1: certify 1", "r1: CONFIG SET tls-cert-file $folder/r1.crt"]
+    with SentinelSet(tmp_path, tls=True, settings={"sentinel": [PATIENT]}, then=short).running() as servers:
+        rules = Rules(tmp_path, servers.content())
+        fix = rules.until("redis-certificate", "fail").fix
+        servers.do("r1: certify 365")
+        paste(servers, "on r1, " + fix.replace("FILE", "$folder/r1.crt"))
+        rules.until("redis-certificate", "pass")
+
+
+def test_sentinels_are_reset_only_while_the_master_is_up(tmp_path):
+    with SentinelSet(tmp_path, settings={"sentinel": GHOSTS}, then=["r1: kill"]).running() as servers:
+        rules = Rules(tmp_path, servers.content())
+        assert "`" not in rules.until("sentinel-quorum", "fail").fix
+        servers.do("r1: start")
+        fix = until(lambda: "RESET" in (fix := rules.results()["sentinel-quorum"].fix) and fix, 60, "it is safe", 1)
+        paste(
+            servers, fix, lambda name: {"slaves": 2, "sentinels": 3}.items() <= servers.answers(name)["master0"].items()
+        )
+        rules.until("sentinel-quorum", "pass")
+        servers.do("r1: kill")
+        until(servers.write, 60, "a replica takes over", every=0.5)
+
+
+@pytest.mark.parametrize(
+    ("rule", "declared"),
+    [
+        ("redis-lone-master", {"servers": 1}),
+        ("redis-lone-master", {"servers": 2}),
+        ("redis-lone-master", {"then": ["r2 r3: kill"]}),
+        ("redis-persistence", {"then": ["r1: sh 'mkdir dump.rdb'", "r1: BGSAVE"]}),
+        ("redis-users", {"then": ["r1: ACL SETUSER guest on nopass"]}),
+        ("sentinel-timeout", {"sentinels": 1, "entries": {"redis": {"back_within": "2s"}}}),
+    ],
+)
+def test_no_command_is_offered_that_would_harm(tmp_path, rule, declared):
+    usual = {"sentinels": 0, "settings": {"redis": ["min-replicas-to-write 0", "appendonly no"]}}
+    with SentinelSet(tmp_path, **usual | declared).running() as servers:
+        until(lambda: not servers.answers("r1")["rdb_bgsave_in_progress"], 30, "no snapshot is under way")
+        assert "`" not in Rules(tmp_path, servers.content()).until(rule, "fail").fix
+
+
+@pytest.mark.parametrize("why", ["NOQUORUM", "3 lost"])
+def test_a_red_run_leaves_the_commands_to_a_fresh_reading(why):
+    [said] = ADVICE.likely_settings({"appendonly": "no"}, Failure("", why, {}, 0, restarted=True))
+    assert re.findall("`(.+?)`", said) == ["chaosblink conformance"]
