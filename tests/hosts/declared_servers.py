@@ -31,6 +31,8 @@ class _Declared:
     def __init__(self, folder, kinds, settings=None, then=(), entries=None, tls=False):
         self.folder, self.kinds, self.tls, self.processes = folder, kinds, tls, {}
         self.settings, self.then, self.entries = settings or {}, then, entries or {}
+        self.harmless = {}
+        """Settings that the declared ones override."""
         self.names = [name for names in kinds.values() for name in names]
         self.ports = {name: free_port() for name in (*self.names, "closed")}
 
@@ -41,7 +43,7 @@ class _Declared:
         return Template(text).safe_substitute(self.ports, folder=self.folder, name=name)
 
     def settings_of(self, name):
-        return [more for words, more in self.settings.items() if name in self.named(words)]
+        return [more for words, more in (*self.harmless.items(), *self.settings.items()) if name in self.named(words)]
 
     def entry(self, kind, **more):
         own = json.loads(self.filled(json.dumps(self.entries.get(kind, {}))))
@@ -108,18 +110,25 @@ class SentinelSet(_Declared):
     def __init__(self, folder, servers=3, sentinels=3, quorum=2, logins=None, watch=f"{HOST} $r1", **declared):
         kinds = {"redis": _numbered("r", servers), "sentinel": _numbered("s", sentinels)}
         super().__init__(folder, kinds, **declared)
+        self._links = {}
         self.logins, self.monitor = logins or {}, f"sentinel monitor mymaster {watch} {quorum}"
+        if self.tls:  # an account with certificates needs a password too
+            self.logins = {"redis": ("default", "not-asked-for")} | self.logins
 
     def command(self, name):
         return ["redis-server", self.folder / f"{name}.conf", *(["--sentinel"] if name[0] == "s" else [])]
 
     def send(self, name, *words):
+        if name not in self._links:
+            self._links[name] = self.stack.enter_context(self._client(name))
+        return self._links[name].execute_command(*words)
+
+    def _client(self, name):
         user, password = self.logins.get("sentinel" if name[0] == "s" else "redis", (None, None))
         files = {"ssl_ca_certs": "ca.crt", "ssl_certfile": "client.crt", "ssl_keyfile": "client.key"}
         options = {key: str(self.folder / file) for key, file in files.items()} | {"ssl": self.tls, "protocol": 2}
         options |= {"socket_timeout": 5, "retry": Retry(NoBackoff(), 0), "decode_responses": True}
-        with redis.Redis(HOST, self.ports[name], username=user, password=password, **options) as link:
-            return link.execute_command(*words)
+        return redis.Redis(HOST, self.ports[name], username=user, password=password, **options)
 
     def answers(self, name):
         return self.send(name, "INFO")
@@ -162,7 +171,7 @@ class SentinelSet(_Declared):
             content[kind] |= {"username": user, "account": {"password": f"file:{self.folder}/{kind}-password"}}
         if self.tls:
             files = {"ca.crt": "ca.crt", "tls.crt": "client.crt", "tls.key": "client.key"}
-            content["redis"].setdefault("account", {}).update({k: f"file:{self.folder}/{v}" for k, v in files.items()})
+            content["redis"]["account"].update({k: f"file:{self.folder}/{v}" for k, v in files.items()})
         return content
 
     def write(self, key="order"):
@@ -214,17 +223,17 @@ class VaultCluster(_Declared):
         made = self.ask("v1", "sys/init", **{f"{shares}_shares": 1, f"{shares}_threshold": 1})
         self.token, self.key = made["root_token"], next(iter(made["keys"] or ()), "")
         (self.folder / "token").write_text(self.token)
-        self._unseal("v1")
+        self.unseal("v1")
         until(lambda: self.ask("v1", "sys/mounts/secret", type="kv"), 60, "v1 leads", every=0.5)
         self.ask("v1", "sys/storage/raft/autopilot/configuration", server_stabilization_time="1s")
         leader = {"leader_api_addr": self.url("v1")} | ({"leader_ca_cert": ca.read_text()} if self.tls else {})
         for name in self.names[1:]:
             self.ask(name, "sys/storage/raft/join", non_voter=name in self.non_voters, **leader)
-            self._unseal(name)
+            self.unseal(name)
         with suppress(Timeout):  # that may be the declared mistake
             until(self._have_met, 45, "the servers vote", every=0.5)
 
-    def _unseal(self, name):
+    def unseal(self, name):
         if self.key:
             self.ask(name, "sys/unseal", key=self.key)
 

@@ -54,7 +54,8 @@ def hardened(tmp_path_factory):
     ("rule", "mistake"),
     [
         ("redis-candidate", "r2 r3: CONFIG SET replica-priority 0"),
-        ("redis-promotion", "redis: ACL SETUSER watcher -client|kill"),
+        ("redis-promotion", "r2 r3: ACL SETUSER watcher -client|kill"),
+        ("redis-redirection", "r1: ACL SETUSER watcher -slaveof"),
         ("redis-lone-master", "redis: CONFIG SET min-replicas-to-write 0"),
         ("redis-lone-master", "redis: CONFIG SET min-replicas-max-lag 0 min-replicas-to-write 5"),
         ("redis-persistence", "redis: CONFIG SET appendonly no"),

@@ -61,7 +61,8 @@ class Failover:
     """The servers of one set that answer, and the views of the Sentinels that do."""
 
     def __init__(self, servers: Servers) -> None:
-        self.followers, self.leader, self._servers = servers.followers, servers.leader.name, servers
+        servers._need_servers()
+        self.leader, self._servers = servers.leader.name, servers
         self.states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
         sentinels = servers.component.neighbour("sentinel")
         if not sentinels.instances():
@@ -112,6 +113,10 @@ class Failover:
         """Return whether a replica receives the master's writes."""
         info, masters = self.states[name].info, self.states[self.leader].info
         return bool(info["master_link_status"] == "up" and info["master_replid"] == masters["master_replid"])
+
+    def is_chained(self, name: str) -> bool:
+        """Return whether a replica may follow another replica, which hides it from the Sentinels."""
+        return any(its.replicas for other, its in self.states.items() if other not in (name, self.leader))
 
     @property
     def candidates(self) -> dict[str, State]:

@@ -25,6 +25,7 @@ from chaosblink.products.redis._fixes import MAX_LAG, MIN_REPLICAS
 from chaosblink.products.redis._readings import PROMOTION, State, behind, state
 
 _KILL = "redis-master-kill"
+_OWN_USER = "give the Sentinels a user of their own with those rights, as their auth-user"
 _TO_BE_REACHED = "check replica-announce-ip and -port, the Sentinels' auth-pass, and the network between them"
 
 
@@ -68,30 +69,49 @@ def candidate(servers: Servers) -> Found:
 @rule(
     "redis-promotion",
     TAKEOVER,
-    "Every server accepts the Sentinels' commands",
-    effect="the Sentinels can neither promote that server nor make it follow another",
-    fix="protect the command with an ACL that allows it only to the Sentinels' user, in place of rename-command",
+    "The next master accepts the Sentinels' commands",
+    effect="the Sentinels will try to promote it, and fail",
+    fix=_OWN_USER,
     experiment=_KILL,
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
+    for name, its in Failover(servers).candidates.items():
+        yield from _disobedience(servers, name, its)
+
+
+@rule(
+    "redis-redirection",
+    SUCCESSOR,
+    "The other servers accept the Sentinels' commands",
+    effect="the Sentinels cannot make every server follow it",
+    fix=_OWN_USER,
+    experiment=_KILL,
+    step=Step.REJOIN,
+)
+def redirection(servers: Servers) -> Found:
     failover = Failover(servers)
-    candidates = failover.candidates
-    for name, its in failover.states.items():
-        kind = Finding if name in candidates else Risk
-        hidden = its.hidden(PROMOTION)
-        if disabled := [each for each in hidden if its.is_disabled(each)]:
-            why = f"the Sentinels need {' and '.join(disabled)}, which {name} has disabled"
-            yield kind(why, servers.if_healthy(f"{promotion.fix}; {_fixes.RESTARTS}"))
-        elif hidden:
-            why = f"the Sentinels need {' and '.join(hidden)}, and do not show whether they know the new name"
-            servers.gaps.append(NotChecked(why, "look for `sentinel rename-command` in each Sentinel's file"))
-        else:
-            for user, rights in refusals(its).items():
-                why = f"the Sentinels' user {user} lacks {' '.join(rights)} on {name}"
-                shared = "give the Sentinels a user of their own with those rights, as their auth-user"
-                own = f"if only they use it, {_fixes.to_grant(name, its, user, rights)}"
-                yield kind(why, shared if user == "default" else own)
+    for name in sorted(failover.states.keys() - failover.candidates.keys()):
+        yield from _disobedience(servers, name, failover.states[name])
+    reached = {name for view in failover.views.values() for name in failover.reached(view)}
+    for name in sorted(failover.states.keys() - reached - {failover.leader}) if reached else ():
+        if not failover.is_chained(name):
+            yield Finding(f"no Sentinel reaches {name}", _TO_BE_REACHED)
+
+
+def _disobedience(servers: Servers, name: str, server: State) -> Found:
+    hidden = server.hidden(PROMOTION)
+    if disabled := [each for each in hidden if server.is_disabled(each)]:
+        fix = f"replace rename-command with an ACL that allows it only to the Sentinels' user; {_fixes.RESTARTS}"
+        why = f"the Sentinels need {' and '.join(disabled)}, which {name} has disabled"
+        yield Finding(why, servers.if_healthy(fix))
+    elif hidden:
+        why = f"the Sentinels need {' and '.join(hidden)}, and do not show whether they know the new name"
+        servers.gaps.append(NotChecked(why, "look for `sentinel rename-command` in each Sentinel's file"))
+    else:
+        for user, rights in refusals(server).items():
+            fix = "" if user == "default" else f"if only they use it, {_fixes.to_grant(name, server, user, rights)}"
+            yield Finding(f"the Sentinels' user {user} lacks {' '.join(rights)} on {name}", fix)
 
 
 @rule(

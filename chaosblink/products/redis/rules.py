@@ -14,6 +14,7 @@ from chaosblink.components.rules import (
     Found,
     NotApplicable,
     NotChecked,
+    Risk,
     Servers,
     Step,
     Unexamined,
@@ -30,6 +31,7 @@ _PROVIDERS = "the provider decides how a master is stopped and replaced"
 
 quorum, placement, timeout = _sentinel_rules.quorum, _sentinel_rules.placement, _sentinel_rules.timeout
 candidate, _promotion = _successor_rules.candidate, _successor_rules.promotion
+_redirection = _successor_rules.redirection
 spare_replica, _room, _service = _successor_rules.spare_replica, _successor_rules.room, _successor_rules.service
 _certificate = certificate_rule(
     "redis", _KILL, certificate, "run `CONFIG SET tls-cert-file FILE` with its present path, which needs no restart"
@@ -92,6 +94,12 @@ def masterauth(servers: Servers) -> Found:
             yield Finding(
                 f"masterauth of {one} is {what}", _to_log_in(one, states) if len(refusing) == len(others) else ""
             )
+    yield from _refused_copies(servers, states)
+
+
+def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
+    for why in differences({one: its.settings for one, its in states.items()}, ["tls-replication"]):
+        yield Finding(str(why), "turn it on everywhere, once every server has a TLS port that the Sentinels use")
     for one, its in states.items():
         for user in sorted({copier(other) for name, other in states.items() if name != one}):
             if hidden := its.hidden(COPYING):
@@ -116,9 +124,10 @@ def _to_log_in(one: str, states: dict[str, State]) -> str:
     "redis-saved-settings",
     SILENT,
     "A server that restarts keeps its settings",
-    effect="a restart will undo that change",
+    effect="a server that restarts will lose a setting",
     fix="add the setting to the server's start command",
     experiment="redis-master-restart",
+    step=Step.REJOIN,
 )
 def _saved_settings(servers: Servers) -> Found:
     if not servers.parts or servers.is_endpoint:
@@ -126,7 +135,7 @@ def _saved_settings(servers: Servers) -> Found:
     changed = {name: its for name, its in servers.each(state).items() if its.was_changed}
     files = {name: its.info["config_file"] for name, its in changed.items() if "selector" not in servers.entry}
     asked = [one for one in servers.answers if files.get(one.name)]
-    saved = replace(servers, gaps=[]).each(lambda kind, one: saved_settings(kind, one, files[one.name]), asked)
+    saved = replace(servers, gaps=[]).each(lambda redis, one: saved_settings(redis, one, files[one.name]), asked)
     for name, its in changed.items():
         if (file := saved.get(name)) is None:
             yield Unexamined("whether Redis's changed settings were saved")
@@ -135,7 +144,8 @@ def _saved_settings(servers: Servers) -> Found:
             fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
             if is_busy or its.info["aof_last_bgrewrite_status"] != "ok":  # a restart would load an unfinished file
                 fix = "first let it finish its append-only file, then ask again"
-            yield Finding(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
+            kind = Finding if its.info["role"] == "master" and "masterauth" in unsaved else Risk
+            yield kind(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
 
 
 @rule(
@@ -157,8 +167,6 @@ def same_settings(servers: Servers) -> Found:
         yield from differences(told, ("maxmemory", "maxmemory_policy"))
         raise
     yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
-    secure = "turn it on everywhere, once every server has a TLS port that the Sentinels use"
-    yield from (Finding(str(why), secure) for why in differences(settings, ["tls-replication"]))
     for name in ("maxmemory", "maxmemory-policy", "maxclients", "notify-keyspace-events"):
         yield from (Finding(str(why), _fixes.to_align(servers, states, name)) for why in differences(settings, [name]))
 
