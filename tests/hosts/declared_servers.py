@@ -245,7 +245,7 @@ class VaultCluster(_Declared):
     def _configuration(self, name):
         files = {"tls_cert_file": "$folder/$name.crt", "tls_key_file": "$folder/$name.key"}
         listener = {"address": f"{HOST}:${name}", "cluster_address": f"{HOST}:${name}_raft"}
-        raft = {"path": ".", "node_id": name, "performance_multiplier": "3", "autopilot_reconcile_interval": "1s"}
+        raft = {"path": ".", "node_id": name, "performance_multiplier": "3", "autopilot_reconcile_interval": "3s"}
         found = {
             "listener": {"tcp": listener | (files if self.tls else {"tls_disable": True})},
             "storage": {"raft": raft},

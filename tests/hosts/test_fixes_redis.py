@@ -129,7 +129,7 @@ def test_sentinels_are_reset_only_while_the_master_is_up(tmp_path):
         ("redis-lone-master", {"servers": 1}),
         ("redis-lone-master", {"servers": 2}),
         ("redis-lone-master", {"then": ["r2 r3: kill"]}),
-        ("redis-persistence", {"then": ["r1: sh 'mkdir dump.rdb'", "r1: BGSAVE"]}),
+        ("redis-persistence", {"servers": 1, "then": ["r1: sh 'mkdir dump.rdb'", "r1: BGSAVE"]}),
         ("redis-users", {"then": ["r1: ACL SETUSER guest on nopass"]}),
         ("sentinel-timeout", {"sentinels": 1, "entries": {"redis": {"back_within": "2s"}}}),
     ],

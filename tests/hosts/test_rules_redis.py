@@ -188,6 +188,7 @@ def faulty(_servers):
 def test_a_plug_in_adds_rules(rules, monkeypatch):
     points = [*plugins._entry_points(), EntryPoint("ours", __name__, "chaosblink.rules")]
     monkeypatch.setattr(plugins, "_entry_points", lambda: points)
+    monkeypatch.setattr(plugins, "_by_name", plugins._by_name.__wrapped__)
     said = rules.command(1)[0]
     assert "redis-r1 never evicts" in said
     assert "Unknown: redis-faulty Reason: a bug" in said

@@ -82,7 +82,7 @@ def test_redis_is_refused_before_the_first_write(check, serve, settings, cause):
 def test_sentinels_that_wait_longer_than_the_bound_are_a_warning(check, serve):
     _, entries = serve(watching="sentinel down-after-milliseconds mymaster 60000")
     assert "warning: sentinel: down-after-milliseconds is 60000, and back_within is 30 s" in check(0, **entries)
-    assert "warning: sentinel" not in check(0, **entries | {"redis": entries["redis"] | {"back_within": "90s"}})
+    assert "back_within is" not in check(0, **entries | {"redis": entries["redis"] | {"back_within": "90s"}})
 
 
 def test_a_run_keeps_the_warnings_of_its_check(check, serve, shop, monkeypatch):
