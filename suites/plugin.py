@@ -194,7 +194,9 @@ def shared_platform(request: pytest.FixtureRequest) -> Iterator[Target]:
 def target(request: pytest.FixtureRequest, shared_platform: Target) -> Target:
     """The platform for one conformance test; skips the test if this platform lacks what it needs."""
     if why := _not_here(request.node, shared_platform):
-        pytest.skip(why)
+        from blinkchamber.conformance.exposure import does_not_apply
+
+        does_not_apply(why)
     return shared_platform
 
 

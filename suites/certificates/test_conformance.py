@@ -16,6 +16,7 @@ import pytest
 from cryptography import x509
 
 from blinkchamber.components import edge, mail, vault
+from blinkchamber.conformance.exposure import does_not_apply
 from blinkchamber.local.certificates import Authority
 from chaosblink.components.tls import TRUSTED_CA, trust
 from chaosblink.platforms import Instance, Target
@@ -38,9 +39,9 @@ one_scanner = pytest.mark.xdist_group("scanner")
 def server(request: pytest.FixtureRequest, target: Target) -> Instance:
     """Return an instance of a component that uses TLS here."""
     if request.param in OPTIONAL and not os.environ.get(TRUSTED_CA):
-        pytest.skip(f"{request.param} does not use TLS here: tls.everywhere is off")
+        does_not_apply(f"{request.param} does not use TLS here: tls.everywhere is off")
     if not (found := target.instances(request.param)):
-        pytest.skip(f"{request.param} is not deployed")
+        does_not_apply(f"{request.param} is not deployed")
     return found[-1]
 
 

@@ -18,7 +18,7 @@ from blinkchamber.clients.routes import login_route
 from blinkchamber.components.pgpool import Pgpool
 from blinkchamber.components.postgresql import Postgresql
 from blinkchamber.components.redis import Redis, Sentinel
-from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import deployed, does_not_apply
 from blinkchamber.conformance.scratch import Process, address
 from blinkchamber.local.layout import pg_bin
 from chaosblink.components.tls import TRUSTED_CA
@@ -215,7 +215,7 @@ def test_14_a_dump_restores_row_for_row(target: Target, tmp_path: Path) -> None:
 def test_14_backups_are_automatic_and_restored_again_and_again(target: Target) -> None:
     """Backups record their runs in the cluster; suites/backup restores the newest one."""
     if not target.instances("backup"):
-        pytest.skip("backups are not deployed")
+        does_not_apply("backups are not deployed")
     with Postgresql(target).administrator(primary_of(target)) as administrator:
         assert "full" in {row[0] for row in administrator.execute("SELECT kind FROM backups").fetchall()}
 

@@ -11,6 +11,7 @@ import pytest
 
 from blinkchamber.cluster.target import ReleaseTarget
 from blinkchamber.conformance import cluster
+from blinkchamber.conformance.exposure import does_not_apply
 from blinkchamber.locations import CHART
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
@@ -33,7 +34,7 @@ def test_11_a_disruption_budget_protects(target: Target, component: str) -> None
 def test_13_an_upgrade_without_reuse_values_forgets_the_others(target: Target) -> None:
     """Use `--dry-run` to compute the values that would replace the release's."""
     if names.in_pod():
-        pytest.skip("Helm's record of its release is a Secret that a run's account may not read")
+        does_not_apply("Helm's record of its release is a Secret that a run's account may not read")
     if shutil.which("helm") is None:
         pytest.skip("the program helm is not installed here")
     given = helm(target, "get", "values", "blinkchamber", "--output", "json")

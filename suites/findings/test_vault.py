@@ -11,7 +11,7 @@ import httpx
 import pytest
 
 from blinkchamber.components.vault import HOST, Vault
-from blinkchamber.conformance.exposure import deployed, inside
+from blinkchamber.conformance.exposure import deployed, does_not_apply, inside
 from blinkchamber.conformance.fresh_vault import vault_as
 from blinkchamber.conformance.scratch import NOBODY, ScratchVault, Vaults, vaults
 from blinkchamber.conformance.wire import wire
@@ -129,7 +129,7 @@ def test_2_the_platform_picks_the_key_in_a_template(target: Target) -> None:
         try:
             agent = inside(target, instance, ["sh", "-c", 'cat "$DATA/agent.hcl"'])
         except PlatformError as error:
-            pytest.skip(f"the injector's own agent renders the files here: {error}")
+            does_not_apply(f"the injector's own agent renders the files here: {error}")
         picked = '{{ with secret "secret/data/postgres/zitadel" }}{{ .Data.data.password }}{{ end }}'
         assert picked in agent.replace('\\"', '"'), f"{instance.name} has no template for the database's password"
         held = inside(target, instance, ["sh", "-c", 'test -s "$DATA/secrets/database-password" && echo held'])

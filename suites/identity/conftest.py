@@ -8,6 +8,7 @@ import pytest
 
 from blinkchamber.clients.credentials import login_route
 from blinkchamber.components.identity import HOST, is_stand_in
+from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.clients.spec import secret
 from chaosblink.platforms import Target
 
@@ -25,7 +26,7 @@ def stand_in(request: pytest.FixtureRequest, shared_platform: Target) -> None:
     """On ZITADEL itself, skip a test that describes only the stand-in."""
     case = request.node.callspec.params if hasattr(request.node, "callspec") else {}
     if not is_stand_in(shared_platform.settings) and (differs := instead(request.node.originalname, case)):
-        pytest.skip(f"only for the stand-in: ZITADEL {differs}")
+        does_not_apply(f"only for the stand-in: ZITADEL {differs}")
 
 
 @pytest.fixture(scope="session")

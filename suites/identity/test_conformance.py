@@ -9,6 +9,7 @@ import pytest
 from psycopg.rows import dict_row
 
 from blinkchamber.clients.credentials import from_vault
+from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink import components
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
@@ -37,7 +38,7 @@ FROM eventstore.events2 WHERE aggregate_id = ANY(%(ids)s) ORDER BY "position", i
 def test_a_login_uses_the_client_id_from_vault(issuer: Issuer, person: Person, shared_platform: Target) -> None:
     client_id = shared_platform.settings["zitadel"].get("generatedIds") and from_vault(shared_platform).get("client_id")
     if not client_id:
-        pytest.skip("this platform was set up with fixed client ids")
+        does_not_apply("this platform was set up with fixed client ids")
     tokens = Login(issuer).ready(person).fetch()
     assert issuer.introspect(tokens["access_token"])["client_id"] == client_id
 

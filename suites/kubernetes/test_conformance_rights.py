@@ -11,7 +11,7 @@ from blinkchamber.cluster import cert_manager, chart_names
 from blinkchamber.cluster.generated import CERTIFICATES, HOLDERS, SERVERS
 from blinkchamber.cluster.release_listing import PART_OF, PORTS
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import each, has_token
+from blinkchamber.conformance.exposure import does_not_apply, each, has_token
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 
@@ -84,7 +84,9 @@ def token_of(target: Target, account: str) -> str:
         return cluster.of(target).account_token(namespace, name)
     except PlatformError as error:
         if name in ("platform-test", *SERVERS) and "nothing found" in str(error):
-            pytest.skip("this release has no such account: its component is disabled, or the chart's test was not run")
+            does_not_apply(
+                "this release has no such account: its component is disabled, or the chart's test was not run"
+            )
         raise
 
 

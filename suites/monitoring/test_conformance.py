@@ -12,6 +12,7 @@ import pytest
 
 from blinkchamber.components.identity import is_stand_in
 from blinkchamber.components.monitoring import Alertmanager, Prometheus, Receiver
+from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.instances import Instance
 from chaosblink.platforms import Target
 from chaosblink.waiting import Timeout, until
@@ -76,7 +77,7 @@ def test_every_server_is_asked_by_every_prometheus(target: Target, prometheus: P
 @pytest.mark.parametrize("name", OWNERS)
 def test_a_metric_of_the_owners_document_has_data(prometheus: Prometheus, target: Target, name: str) -> None:
     if name.startswith("zitadel_") and not is_stand_in(target.settings):
-        pytest.skip("only for the stand-in: ZITADEL has no metric of this name")
+        does_not_apply("only for the stand-in: ZITADEL has no metric of this name")
     assert prometheus.query(name) != []
 
 

@@ -10,7 +10,7 @@ import pytest
 from psycopg import errors
 
 from blinkchamber.components.postgresql import Postgresql
-from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import deployed, does_not_apply
 from chaosblink.platforms import Instance, Target
 
 ROLES = {
@@ -127,7 +127,7 @@ def test_every_standby_holds_its_slot_and_no_slot_is_left_over(target: Target) -
 def test_a_standby_refuses_to_write(target: Target) -> None:
     standbys = standbys_of(target)
     if not standbys:
-        pytest.skip("this platform has no standby")
+        does_not_apply("this platform has no standby")
     for instance in standbys:
         with Postgresql(target).client(instance) as client, pytest.raises(errors.ReadOnlySqlTransaction):
             client.execute("CREATE TABLE conformance_on_a_standby (id int)")

@@ -7,6 +7,7 @@ import secrets
 import pytest
 
 from blinkchamber.conformance.cluster import Kubectl
+from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 
@@ -18,7 +19,7 @@ WITHIN_S = 180
 @pytest.mark.parametrize("kind", ["full", "incr", "copies", "drill"])
 def test_a_backup_is_made_when_somebody_asks(target: Target, kubectl: Kubectl, kind: str) -> None:
     if not target.settings["backup"]["enabled"]:
-        pytest.skip("backup.enabled is false")
+        does_not_apply("backup.enabled is false")
     job = f"backup-{kind}-{secrets.token_hex(3)}"
     kubectl("create", "job", job, f"--from=cronjob/backup-{kind}", "-n", "database")
     ended = "jsonpath={.status.conditions[?(@.status=='True')].type}"

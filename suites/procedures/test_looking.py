@@ -6,6 +6,7 @@ import pytest
 
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
+from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.platforms import Target
 
 pytestmark = pytest.mark.only_on("kubernetes", "the owner's commands are kubectl's and Helm's")
@@ -39,7 +40,7 @@ def test_get_events_shows_the_newest_last(kubectl: Kubectl) -> None:
 def test_top_pods_shows_every_instance(target: Target, kubectl: Kubectl) -> None:
     done = kubectl.tried("top", "pods", "-A")
     if "Metrics API not available" in done.stderr:
-        pytest.skip("this cluster has no metrics server")
+        does_not_apply("this cluster has no metrics server")
     assert done.code == 0, done.stderr
     shown = {line.split()[1] for line in done.stdout.splitlines()[1:]}
     assert {instance.name for instance in target.instances()} - shown == set()

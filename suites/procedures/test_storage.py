@@ -13,6 +13,7 @@ import pytest
 from blinkchamber.cluster.values import of_release, suite_image
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.cluster import Kubectl
+from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 
@@ -89,7 +90,7 @@ def storage(kubectl: Kubectl) -> dict[str, Any]:
     found = json.loads(kubectl("get", "storageclass", "-o", "json"))["items"]
     chosen = [each for each in found if each["metadata"].get("annotations", {}).get(DEFAULT) == "true"]
     if not chosen:
-        pytest.skip("the cluster has no default StorageClass")
+        does_not_apply("the cluster has no default StorageClass")
     return dict(chosen[0])
 
 
@@ -126,14 +127,14 @@ def test_a_full_volume_refuses_and_keeps_what_it_has(mounted: Volume) -> None:
     written = mounted.write()
     size = int(mounted.run("df", "--output=size", "-k", "/data").split()[-1]) // 1024
     if size > 4 * SIZE_MIB:
-        pytest.skip(f"this class provides more than requested ({size} MiB), so a volume is as large as its node")
+        does_not_apply(f"this class provides more than requested ({size} MiB), so a volume is as large as its node")
     mounted.run("sh", "-c", "! head -c 1G /dev/zero >/data/more")
     assert mounted.checksum() == written
 
 
 def test_a_volume_grows_under_its_data(mounted: Volume, storage: dict[str, Any]) -> None:
     if not storage.get("allowVolumeExpansion"):
-        pytest.skip(f"class {storage['metadata']['name']} allows no expansion")
+        does_not_apply(f"class {storage['metadata']['name']} allows no expansion")
     written = mounted.write()
     wanted = {"spec": {"resources": {"requests": {"storage": f"{LARGER_MIB}Mi"}}}}
     mounted.kubectl("patch", "pvc", "data", "-n", mounted.namespace, "-p", json.dumps(wanted))
@@ -149,7 +150,7 @@ def test_a_snapshot_has_what_was_there(mounted: Volume, storage: dict[str, Any])
     known = mounted.kubectl.tried("get", "volumesnapshotclass", "-o", "json")
     classes = [] if known.code else json.loads(known.stdout)["items"]
     if not any(each["driver"] == storage["provisioner"] for each in classes):
-        pytest.skip(f"class {storage['metadata']['name']} has no snapshots here")
+        does_not_apply(f"class {storage['metadata']['name']} has no snapshots here")
     written = mounted.write()
     source = {"source": {"persistentVolumeClaimName": "data"}}
     mounted.make("VolumeSnapshot", "before", source, "snapshot.storage.k8s.io/v1")
@@ -165,7 +166,7 @@ def test_a_snapshot_has_what_was_there(mounted: Volume, storage: dict[str, Any])
 
 def test_longhorn_keeps_three_replicas_on_distinct_nodes(mounted: Volume, storage: dict[str, Any]) -> None:
     if storage["provisioner"] != LONGHORN:
-        pytest.skip(f"class {storage['metadata']['name']} is not Longhorn's")
+        does_not_apply(f"class {storage['metadata']['name']} is not Longhorn's")
     name = mounted.kubectl("get", "pvc", "data", "-n", mounted.namespace, "-o", "jsonpath={.spec.volumeName}")
     label = f"longhornvolume={name}"
 

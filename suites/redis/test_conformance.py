@@ -10,7 +10,7 @@ import pytest
 from redis.exceptions import AuthenticationError, ReadOnlyError
 
 from blinkchamber.components.redis import Redis
-from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import deployed, does_not_apply
 from chaosblink.components.conformance import apply_rules
 from chaosblink.judgement.rule_results import PASS
 from chaosblink.platforms import Instance, Target, name_at
@@ -140,7 +140,7 @@ def test_a_set_sees_nothing_of_another(target: Target) -> None:
     key = f"conformance:{secrets.token_hex(4)}"
     first, *others = sets(target)
     if not others:
-        pytest.skip("this platform has only one set")
+        does_not_apply("this platform has only one set")
     with Redis(target).client(master_of(target, first)) as client:
         client.set(key, "first", ex=60)
     for number in others:

@@ -10,7 +10,7 @@ import pytest
 
 from blinkchamber.components.identity import runs_program
 from blinkchamber.conformance import exposure
-from blinkchamber.conformance.exposure import deployed, each, inside, inspect
+from blinkchamber.conformance.exposure import deployed, does_not_apply, each, inside, inspect
 from blinkchamber.conformance.fresh_vault import vault_as
 from chaosblink.platforms import Target
 
@@ -44,7 +44,7 @@ def test_the_search_itself_finds_every_writing(target: Target) -> None:
 def test_no_secret_is_in_the_environment_of(target: Target, component: str) -> None:
     instances = target.instances(component)
     if not instances:
-        pytest.skip(f"this platform deploys no {component}")
+        does_not_apply(f"this platform deploys no {component}")
     secrets = exposure.writings(target)
     found = {}
     for instance in instances:
@@ -89,7 +89,7 @@ def test_no_secret_is_in_the_process_list(target: Target) -> None:
 def test_no_secret_is_in_the_log_of(target: Target, component: str) -> None:
     instances = target.instances(component)
     if not instances:
-        pytest.skip(f"this platform deploys no {component}")
+        does_not_apply(f"this platform deploys no {component}")
     secrets = exposure.writings(target)
     logs = {instance.name: target.log(instance).encode() for instance in instances}
     assert all(logs.values()), "an instance's log is empty, so it was probably not read"

@@ -10,7 +10,7 @@ import httpx
 import pytest
 
 from blinkchamber.components.vault import HOST, Vault, is_hashicorp
-from blinkchamber.conformance.exposure import deployed, held, inside
+from blinkchamber.conformance.exposure import deployed, does_not_apply, held, inside
 from blinkchamber.conformance.fresh_vault import vault_as
 from blinkchamber.conformance.wire import can_speak, version
 from chaosblink.components import https
@@ -118,7 +118,7 @@ def test_every_standby_applies_the_log_of_the_leader(target: Target) -> None:
 
 def test_what_the_leader_acknowledged_is_on_every_standby(target: Target) -> None:
     if is_hashicorp(target.settings):
-        pytest.skip("the standbys of HashiCorp Vault cannot be read: the leader answers for them")
+        does_not_apply("the standbys of HashiCorp Vault cannot be read: the leader answers for them")
     path, value = f"secret/data/chaos/conformance-{secrets.token_hex(4)}", secrets.token_hex(8)
     vault = Vault(target)
     with vault_as(target, "chaos") as writer:

@@ -14,6 +14,7 @@ from blinkchamber.clients.film import FILM, box
 from blinkchamber.clients.mail import trust
 from blinkchamber.components.mail import IMAP
 from blinkchamber.components.videoapp import Videoapp
+from blinkchamber.conformance.exposure import does_not_apply
 from chaosblink.platforms import Target
 from chaosblink.waiting import until
 from suites.videoapp.person import Person
@@ -77,7 +78,7 @@ def test_a_person_logs_in_uploads_a_film_and_plays_it(person: Person, name: str)
 
 def test_its_owner_is_told_by_one_mail_when_it_is_ready(target: Target, person: Person, name: str) -> None:
     if not (fronts := target.instances("mailfront")):
-        pytest.skip("no mail is deployed")
+        does_not_apply("no mail is deployed")
     upload(person, name, [FILM + box(name)], "Grüße\r\nBcc: everybody@blinkchamber.test")
     with imaplib.IMAP4_SSL(fronts[0].address, IMAP, ssl_context=trust(str(target.ca_file))) as mailbox:
         mailbox.login("user-1@blinkchamber.test", target.secret("user-password"))

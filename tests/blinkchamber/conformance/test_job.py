@@ -16,6 +16,7 @@ from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 
 TRIED = """
 import pytest
+from blinkchamber.conformance.exposure import does_not_apply
 
 def test_every_node_votes():
     pass
@@ -31,7 +32,7 @@ def test_events_are_on_time():
 
 @pytest.mark.parametrize("name", ["postfix", "dovecot"])
 def test_mail(name):
-    pytest.skip(name + " is not deployed")
+    does_not_apply(name + " is not deployed")
 """
 JOB = """
 import sys
@@ -64,8 +65,8 @@ def test_a_failed_test_is_reported_and_sets_the_exit_code(held: bool, code: int,
         "Mail (dovecot)": "not run",
     }
     assert ("Redis is led: two masters" in done.stdout) is not held
-    assert "1 x no root" in done.stdout
-    assert "NOT RUN: 2 x the component is not deployed" in done.stdout
+    assert "2 tests are not for this platform" in done.stdout
+    assert "NOT RUN: 1 x no root" in done.stdout
     assert f"{Path(folder).name}  3 not run" in done.stdout
     assert json.loads((tmp_path / "run/run.json").read_text())["duration_s"] > 0
 

@@ -7,7 +7,7 @@ import json
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, NoReturn
 
 import pytest
 
@@ -17,13 +17,20 @@ from chaosblink.platforms import Target
 from chaosblink.platforms.redaction import ways_to_write
 
 WITHIN_S = 20.0
+DOES_NOT_APPLY = "does not apply: "
+"""Marks the reason of a skip, which is all that pytest hands on."""
+
+
+def does_not_apply(why: str) -> NoReturn:
+    """Skip a test about something that this platform does not have. Any other skipped test should have run."""
+    pytest.skip(DOES_NOT_APPLY + why)
 
 
 def deployed(target: Target, component: str) -> list[Instance]:
     """Return a component's instances; skip the test if there is none, because a loop over nothing checks nothing."""
     found = target.instances(component)
     if not found:
-        pytest.skip(f"{component} is not deployed")
+        does_not_apply(f"{component} is not deployed")
     return found
 
 
@@ -38,7 +45,7 @@ def inside(target: Target, instance: Instance, command: list[str]) -> str:
         return target.output_of(instance, command)
     enter = getattr(target, "inside", None)
     if enter is None:
-        pytest.skip(f"a {target.kind} platform does not support commands inside an instance")
+        does_not_apply(f"a {target.kind} platform does not support commands inside an instance")
     line, variables = enter(instance, command)
     done = subprocess.run(line, env=variables, capture_output=True, text=True, check=False, timeout=WITHIN_S)
     if done.returncode:

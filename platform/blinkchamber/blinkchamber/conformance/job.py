@@ -21,6 +21,7 @@ from blinkchamber.locations import SUITES
 from blinkchamber.runs import _suite_results
 from blinkchamber.runs.platform_life import at_hand
 from blinkchamber.runs.suites import INTERRUPTED, try_files
+from chaosblink.judgement.checkers.facts import What, is_about
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict
 from chaosblink.locations import IN_CHECKOUT
 from chaosblink.platforms import PlatformError, Target, open_target
@@ -230,15 +231,12 @@ def _print(verdicts: list[Verdict]) -> None:
         for each in found:
             if each.verdict not in {"pass", "not run"} or each.why.startswith(ONLY_AGAIN):
                 click.echo(f"{each.verdict.upper()}: {component}: {each.sentence}: {each.why}")
-    reasons = Counter(_main_reason(each.why) for each in verdicts if each.verdict == "not run").most_common()
+    skipped = [each for each in verdicts if each.verdict == "not run"]
+    due = [each.why for each in skipped if not any(is_about(fact, What.DOES_NOT_APPLY) for fact in each.facts)]
+    if len(skipped) > len(due):
+        click.echo(f"{len(skipped) - len(due)} tests are not for this platform; the report says why")
+    reasons = Counter(due).most_common()
     for why, count in reasons[:_REASONS_SHOWN]:
         click.echo(f"NOT RUN: {count} x {why}")
     if others := sum(count for _, count in reasons[_REASONS_SHOWN:]):
         click.echo(f"NOT RUN: {others} more; the report says why")
-
-
-def _main_reason(why: str) -> str:
-    """Return a reason without the details in which similar ones differ."""
-    if why.endswith(" is not deployed"):
-        return "the component is not deployed"
-    return why.partition(": ")[0] if why.startswith("needs a ") else why.rpartition(" here: ")[2]

@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
-from blinkchamber.conformance.exposure import named_in
+from blinkchamber.conformance.exposure import DOES_NOT_APPLY, named_in
 from blinkchamber.conformance.timing import NOT_TIMED
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.verdicts import Verdict, Word
 
 EXPERIMENT = "conformance"
@@ -67,6 +68,8 @@ def _verdict(
     for report in reports:
         told |= dict(report.user_properties)
     word, why = _judge(reports)
+    what = What.DOES_NOT_APPLY if why.startswith(DOES_NOT_APPLY) else What.NOTE
+    why = _redacted(why.removeprefix(DOES_NOT_APPLY) or str(told.get("found", "")), secrets)
     measured = told.get("measured")
     return Verdict(
         experiment=EXPERIMENT,
@@ -79,10 +82,11 @@ def _verdict(
         measured={"rounds": [] if measured is None else [measured], "median": measured, "max": measured}
         | {"n": 0 if measured is None else 1},
         verdict=word,
-        why=_redacted(why or str(told.get("found", "")), secrets),
+        why=why,
         evidence=["conformance.json"],
         reproduce=command(test.partition("@")[0]),
         seconds=round(sum(report.duration for report in reports), 3),
+        facts=[Fact(what, detail=why).stored()] if why else [],
     )
 
 
