@@ -19,7 +19,7 @@ help-all: ## List every target
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 19
 
 chaos: packages $(TOX) ## Platform up, leaders killed under login load, conformance, report, platform down
-	$(TOX) run -q -e chaos -- $(ROUNDS:%=--rounds %) $(WITH_ZITADEL) $(OPTIONS)
+	$(TOX) run -qq -e chaos -- $(ROUNDS:%=--rounds %) $(WITH_ZITADEL) $(OPTIONS)
 
 chaos-container: ## The same in a privileged Debian container, for other systems with Docker or Podman
 	scripts/chaos-in-container.sh

@@ -1,11 +1,15 @@
-"""Hand pip's settings on to uv, with which tox installs packages: one package index and one trust store throughout."""
+"""Hands pip's settings on to uv, with which tox installs packages, and ends tox's output with a run's verdict."""
 
 from __future__ import annotations
 
+import atexit
 import os
 import sys
 import tempfile
 from pathlib import Path
+from typing import Any
+
+import pluggy
 
 from chaosblink.ownership import give_back_at_exit
 from chaosblink.pip_settings import pip_settings
@@ -51,6 +55,13 @@ def has_cache() -> bool:
     except (OSError, RuntimeError):  # full, read-only, or a user without a home
         return False
     return True
+
+
+@pluggy.HookimplMarker("tox")
+def tox_after_run_commands(tox_env: Any) -> None:
+    """Print the verdict that a command has left, once tox has said everything. tox empties that folder beforehand."""
+    if (verdict := tox_env.env_tmp_dir / "verdict").exists():
+        atexit.register(print, verdict.read_text(encoding="utf-8"), end="")
 
 
 for name in FOR_OTHERS:

@@ -75,6 +75,7 @@ def search(
         found = replace(found, finished=True)
     finally:
         click.echo(f"\n{' '.join(found.sentences())}\nreport: {highest_load.write(folder, found)}")
+        run_folder._leave_verdict("PASSED" if found.succeeded else "FAILED", folder / "index.html")
     return 0 if found.succeeded else 1
 
 

@@ -144,6 +144,8 @@ def create(
 
 def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     """Judge a run's folder and write its report, unless the cluster has done so, and print the result."""
+    from chaosblink.judgement.reruns import AGAIN
+    from chaosblink.report.outcome import decide
     from chaosblink.report.publish import print_table, publish
 
     if context := click.get_current_context(silent=True):
@@ -153,6 +155,14 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
         page = publish(folder, earlier)
         print_table(folder)
     click.echo(f"report: {page}")
+    if not folder.name.endswith(AGAIN):  # the second run of `--confirm` does not change the verdict
+        _leave_verdict(decide(folder).word, page)
+
+
+def _leave_verdict(word: str, page: Path) -> None:
+    """Write one line for a caller that has more to do, and wants to end with the verdict."""
+    if file := os.environ.get("CHAOSBLINK_VERDICT_FILE"):
+        text_files.write_text(Path(file), f"{word}: {page}\n")
 
 
 def _command(arguments: list[str]) -> str:

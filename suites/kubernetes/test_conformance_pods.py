@@ -12,7 +12,7 @@ from blinkchamber.cluster.release_listing import PORTS
 from blinkchamber.components.identity import runs_program
 from blinkchamber.components.vault import is_hashicorp
 from blinkchamber.conformance import cluster
-from blinkchamber.conformance.exposure import deployed
+from blinkchamber.conformance.exposure import deployed, does_not_apply
 from chaosblink.platforms import Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.platforms.kubernetes.names import COMPONENT
@@ -119,7 +119,7 @@ def test_a_redis_master_and_its_replica_never_share_a_node(target: Target) -> No
 def test_the_suites_node_carries_nothing_of_the_platform(target: Target) -> None:
     """The exception is the edge of the suite's own clients."""
     if not target.settings["scheduling"]["avoidSuiteNode"]:
-        pytest.skip("scheduling.avoidSuiteNode is false: the suite's node may run pods that fit nowhere else")
+        does_not_apply("scheduling.avoidSuiteNode is false: the suite's node may run pods that fit nowhere else")
     with cluster.asking(target) as client:
         answer = client.get("/api/v1/nodes", params={"labelSelector": f"{names.SUITE_NODE}=true"}).raise_for_status()
     suites = {node["metadata"]["name"] for node in answer.json()["items"]}
