@@ -5,7 +5,6 @@ A run starts about forty such programs on the machine that it shares with the pl
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import os
 import pkgutil
@@ -14,7 +13,8 @@ import signal
 import subprocess
 import sys
 import tempfile
-from multiprocessing import forkserver, get_context
+import threading
+from multiprocessing import forkserver, get_context, parent_process
 from multiprocessing.connection import Connection
 from typing import IO
 
@@ -26,7 +26,6 @@ LIBRARIES = [
     *(f"{product}.{module}" for product in SHIPPED for module in ("store", "applications", "logins")),
 ]
 """Imported once, if they exist. None may start a thread, or read the environment or the clock, when it is imported."""
-_PR_SET_PDEATHSIG = 1
 _context = get_context("forkserver")
 _context.set_forkserver_preload(LIBRARIES)
 LONGEST_TMPDIR = 107 - len("/pymp-12345678/listener-12345678")
@@ -90,13 +89,16 @@ def _file(connection: Connection, mode: str) -> IO[bytes]:
     return file
 
 
+def _end_with_the_run() -> None:
+    if run := parent_process():
+        run.join()
+        os.kill(os.getpid(), signal.SIGTERM)
+
+
 def _run(module: str, arguments: list[str], streams: tuple[Connection, ...], env: dict[str, str]) -> None:
-    """Run the module. The fork server ends with the run, and the kernel then ends this one (SIGTERM)."""
     gc.freeze()  # a collection would copy every page of the libraries' objects
     os.setsid()
-    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
-    # Every child inherits the pipe that keeps the fork server alive. Only the run may hold it.
-    os.close(vars(forkserver)["_forkserver"]._forkserver_alive_fd)
+    threading.Thread(target=_end_with_the_run, daemon=True).start()
     for number, stream in enumerate(streams):
         os.dup2(stream.fileno(), number)
         stream.close()
