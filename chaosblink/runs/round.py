@@ -22,18 +22,14 @@ from chaosblink.activities import detects_in_s
 from chaosblink.clients import extras, stores, workload
 from chaosblink.clients.paths import logins_of
 from chaosblink.clients.spec import PathSpec
-from chaosblink.clients.stores.final_reads import read_all
 from chaosblink.companions.companion import Companion, what_went_wrong
 from chaosblink.components.other_servers import SERVERS
 from chaosblink.history import (
     OWN_LOAD,
-    PATIENT,
     SESSIONS,
     STATES,
-    STOCK_READS,
     Event,
     Tail,
-    WallClock,
     read_events,
     read_operations,
     write_lines,
@@ -43,17 +39,14 @@ from chaosblink.instances import ENDPOINT, one_line
 from chaosblink.judgement import promises
 from chaosblink.judgement._releases import RULES
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers._unseen import without_bypasses
-from chaosblink.judgement.checkers.durability import durability
 from chaosblink.judgement.checkers.finding import Kind, names
 from chaosblink.judgement.checkers.relapses import IN_DOUBT_SINCE, WATCH_S
 from chaosblink.judgement.checkers.round_facts import PathFacts, RoundFacts
-from chaosblink.judgement.checkers.stock_writes import merged
 from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.maintenance import _sight, definition
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
-from chaosblink.runs import _readiness, evidence, false_start, ledger, scratch, storm_plan, wholeness
+from chaosblink.runs import _readiness, _round_end, evidence, false_start, ledger, scratch, storm_plan, wholeness
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
 from chaosblink.runs.hold import Hold, longest_bound_s
@@ -183,7 +176,8 @@ class RoundUnderWay:
             self._wait(fault)
             self._look()  # a name may move some time after the command has ended
         self._read(began.timestamp(), log_ends)
-        write_round(self._run, self._planned, self._experiment, self._facts | self._outcome(fault["bitten"]))
+        outcome = _round_end.outcome(self._folder, self._experiment.component, fault["bitten"])
+        write_round(self._run, self._planned, self._experiment, self._facts | outcome)
         _readiness.record(self._target, before, self._folder, self._progress)
 
     def _prepare(self, writers: Companion, toolkit: Companion, weakened: bool) -> None:
@@ -239,6 +233,8 @@ class RoundUnderWay:
         """Wait until every client is served as before the fault."""
         watch, held = self._streams.watch, timed_from_its_end(self._run, self._experiment.name)
         watch.hit(fault["injecting"], time.monotonic_ns() if held else self._hold.ended or fault["bitten"])
+        if self._experiment.name == definition.NAME and (left := watch.troubles()):
+            self._progress(f"  waiting up to {self._settles_within:g} s for normal service: {names(left)}")
         left = waited_in_vain(watch.troubles, self._settles_within)
         if not left and self._watched_longer():
             left = waited_in_vain(watch.troubles, self._settles_within)
@@ -343,21 +339,7 @@ class RoundUnderWay:
         used, self._facts["logins"] = self._logins.use_sessions()
         write_lines(self._folder / SESSIONS, used)
         self._extras.record(self._experiment.name, self._experiment.component, now, since)
-        reads = read_all(now)
-        written = read_operations(self._folder / "history.jsonl") + read_operations(self._folder / PATIENT)
-        if unseen:
-            written = without_bypasses(written, unseen, t0 := self._fault()["bitten"])
-            reads = [_sight.doubted(read, unseen, [op for op in written if op.end < t0]) for read in reads]
-        write_lines(self._folder / "final_reads.jsonl", reads)
-        stock, stock_reads = self._streams.read_stock_writes(reads, now.instances if unseen else None)
-        write_lines(self._folder / STOCK_READS, stock_reads)
-        began = min((op.start for op in written), default=0)
-        stock = [op for op in stock if op.start > began]
-        written, reads = written + stock, merged(reads, stock_reads, stock)
-        copies = [copy for store in {read.store for read in reads} for copy in durability(written, reads, store)]
-        if lost := {copy.instance: copy.lost for copy in copies if copy.lost}:
-            clock = WallClock(datetime.datetime.now(datetime.UTC), time.monotonic_ns())
-            evidence.write_lost(self._folder, written, lost, clock)
+        _round_end.read_stores(self._folder, now, self._streams, self._facts, self._fault()["bitten"])
 
     def _bounds(self) -> dict[str, Any]:
         component = self._experiment.component
@@ -392,23 +374,6 @@ class RoundUnderWay:
                 "focus": path.path in in_focus,
             }
             for path in (*self._paths, *logins, *own_load)
-        }
-
-    def _outcome(self, bitten_at: int) -> RoundFacts:
-        events = read_events(self._folder / "timeline.jsonl")
-        faults = [event.data for event in events if event.kind == "fault"]
-        bitten = [data for data in faults if data.get("event") == "bitten"]
-        whole = [
-            event.at
-            for event in events
-            if event.kind == "redundant" and event.data["component"] == self._experiment.component
-            if event.data["redundant"] and event.at > bitten_at
-        ]
-        return {
-            "selector": bitten[0]["selector"],
-            "victims": list(dict.fromkeys(name for bite in bitten for name in bite["victims"])),
-            "redundant_ms": (whole[0] - bitten_at) / 1e6 if whole else None,
-            "residue": [left for data in faults if data.get("event") == "residue" for left in data.get("left", [])],
         }
 
 

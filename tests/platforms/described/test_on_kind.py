@@ -20,9 +20,11 @@ import pytest
 import yaml
 
 from chaosblink.history import read_operations
+from chaosblink.injection.journal import awaited
 from chaosblink.locations import RUNS
 from chaosblink.platforms import platform_file
 from chaosblink.platforms.kubernetes import names
+from chaosblink.runs.round import GO_FILE
 from chaosblink.waiting import until
 from tests.platforms.described import cluster
 from tests.platforms.described.cluster import VAULT, kubectl, sql
@@ -64,7 +66,7 @@ def until_the_baseline() -> None:
     def steady() -> str:
         job = kubectl(names.NAMESPACE, "get", "jobs", "-oname")
         since_the_pod_began = ("-newer", "/etc/hostname")
-        find = ("find", "/var/lib/chaosblink/runs", "-name", "go-awaited", *since_the_pod_began)
+        find = ("find", str(names.KEPT / "runs"), "-name", awaited(Path(GO_FILE)).name, *since_the_pod_began)
         return kubectl(names.NAMESPACE, "exec", job, "--", *find)
 
     until(steady, 180, "the round is in its steady state", every=0.5)

@@ -12,7 +12,7 @@ import click
 from blinkchamber.cli.options import name_option, or_in_cluster, values_options
 from blinkchamber.cli.programs import exit_code_of
 from chaosblink.cli.options import Duration, progress
-from chaosblink.platforms import PlatformError, open_target
+from chaosblink.platforms import PlatformError, Target, open_target
 from chaosblink.platforms.holding import holding
 
 
@@ -121,29 +121,37 @@ def load(
     if workers:
         if find_knee or options:
             raise PlatformError("--workers sets its own load; leave out all options except --mix")
-        from blinkchamber.cluster import cluster_life
-
-        if not (cluster := cluster_life.of(name)):
-            raise PlatformError("--workers needs a cluster: --target kind, or --context NAME")
-        click.echo(cluster.load(workers, mix, progress()))
+        _load_from_pods(name, workers, mix)
         return
     chosen = ("--mix", mix, *(("--step-s", str(step_s)) if step_s else ()), *options)
     or_in_cluster(name, "load", *(["--find-knee"] if find_knee else []), *chosen)
     target = open_target(name)
     if find_knee:
-        from blinkchamber.load import load_page, measure
-        from chaosblink.runs import run_folder
-
-        run_folder.check_parent()
-        with holding(target):
-            folder = run_folder.place("load")
-            file = measure.find_knee(target, folder, measure.Plan(step_s or 12.0, mix=mix), progress())
-        click.echo(f"{measure.concluded(file)}\n{file}\nreport: {load_page.render(folder)}")
+        _find_knee(target, step_s or 12.0, mix)
         return
     here = [] if "--headless" in options else ["--web-host", "127.0.0.1"]
     measure.check_ports([*here, *chosen])
     command = measure.command(target, *here, *chosen)
     sys.exit(exit_code_of(command, {**os.environ, **locust.environment(target)}))
+
+
+def _load_from_pods(name: str, workers: str, mix: str) -> None:
+    from blinkchamber.cluster import cluster_life
+
+    if not (cluster := cluster_life.of(name)):
+        raise PlatformError("--workers needs a cluster: --target kind, or --context NAME")
+    click.echo(cluster.load(workers, mix, progress()))
+
+
+def _find_knee(target: Target, step_s: float, mix: str) -> None:
+    from blinkchamber.load import load_page, measure
+    from chaosblink.runs import run_folder
+
+    run_folder.check_parent()
+    with holding(target):
+        folder = run_folder.place("load")
+        file = measure.find_knee(target, folder, measure.Plan(step_s, mix=mix), progress())
+    click.echo(f"{measure.concluded(file)}\n{file}\nreport: {load_page.render(folder)}")
 
 
 @click.command()
