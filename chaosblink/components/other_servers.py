@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import cache
 from typing import Any, ClassVar
 
+from chaosblink.components._deployment import Abilities
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Findings, Server
@@ -49,7 +50,7 @@ class EveryServer(Server):
         return self._target.instances()
 
     def examine(self) -> Findings:
-        names = list(getattr(self._target, "parts", ()) or dict.fromkeys(each.component for each in self.instances()))
+        names = list(Abilities(self._target).parts or dict.fromkeys(each.component for each in self.instances()))
         troubles = [found.why for name in names if not (found := self.neighbour(name).redundant()).ok]
         return Findings(troubles, f"{len(self.instances())} in service")
 

@@ -8,9 +8,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
+from chaosblink.components._deployment import Abilities
+from chaosblink.components._deployment import Deployment as Deployment
 from chaosblink.components._disk import Disk
 from chaosblink.components.advice import Advice
 from chaosblink.components.entry import CA as CA
@@ -23,34 +24,12 @@ from chaosblink.waiting import Timeout, until
 
 if TYPE_CHECKING:
     from chaosblink.components.signs import Signs
+    from chaosblink.judgement._size import Size
     from chaosblink.judgement.checkers.durability import Tally
     from chaosblink.judgement.checkers.rounds import Round
 
 CATCHES_UP_S = 10.0
 """A follower is in service if it lags behind its leader by no more than this."""
-
-
-class Deployment(Protocol):
-    """A running platform, as far as a component queries it. Every `Target` is one.
-
-    It may also have `lacks(component)`, with a line for each server that is missing or not ready.
-    """
-
-    @property
-    def ca_file(self) -> Path:
-        """Return the PEM file of the CA that signed the servers' certificates."""
-
-    def instances(self, component: str | None = None) -> list[Instance]:
-        """Return all instances, or those of one component, in order of name."""
-
-    def services(self) -> Services:
-        """Return how clients reach each component, and with which account."""
-
-    def endpoint(self, name: str) -> tuple[str, int]:
-        """Return the address and port through which clients reach a service."""
-
-    def secret(self, name: str) -> str:
-        """Return a secret by its file name; never log it."""
 
 
 class Redundancy(NamedTuple):
@@ -205,7 +184,7 @@ class Server:
 
     def services(self) -> Services:
         """Return the platform's description. A target that was written for an earlier release has none."""
-        return self._target.services() if hasattr(self._target, "services") else {}
+        return Abilities(self._target).services()
 
     @cached_property
     def service(self) -> Service:
@@ -283,8 +262,7 @@ class Server:
         """Check that all servers are there and work, that one of each set leads, and then the replication."""
         answers = self.answers()
         troubles = [f"{one.name} {answer.trouble}" for one, answer in answers.items() if answer.trouble]
-        if not troubles and hasattr(self._target, "lacks"):
-            troubles = self._target.lacks(self.name)
+        troubles = troubles or Abilities(self._target).lacks(self.name)
         if not self.leading:
             return Findings(troubles, f"{len(answers)} in service")
         sets, led = self._by_set(list(answers)), {}
@@ -346,6 +324,10 @@ class Server:
         with suppress(Timeout):
             until(all_arrived, CATCHES_UP_S, f"the writes of {leader.name} reach the others", every=0.3)
         return behind
+
+    def _size_if_leading(self, instance: Instance) -> Size | None:  # noqa: ARG002
+        """Return how much data a server holds if it leads, and if its kind tells."""
+        return None
 
     def obstacles(self, instance: Instance) -> list[str]:  # noqa: ARG002
         """Ask a server what holds up writes or a failover now, and return a line for each thing; it may raise."""

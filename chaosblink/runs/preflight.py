@@ -21,6 +21,7 @@ from chaosblink.clients.paths import logins_of
 from chaosblink.clients.quotes import unanswered
 from chaosblink.clients.spec import PathSpec, Spec
 from chaosblink.clients.stores import Demand, Obstacle, Settings, Store
+from chaosblink.components._deployment import Abilities
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.other_servers import is_other
 from chaosblink.history import OWN_PATH, store_of
@@ -131,7 +132,7 @@ def _servers(target: FileTarget, kind: str, run_s: float) -> Checked:
             _remove_earlier(target, kind, checked)
             _store(target, spec, leader, Demand(run_s, seconds(target.parts[kind].back_within)), checked)
         checked.warnings += [] if checked.problems else doubts
-        checked.warnings += getattr(target, "advice", PlaceAdvice()).warnings(kind)
+        checked.warnings += Abilities(target).advice.warnings(kind)
     except Exception as error:  # client libraries raise their own types
         checked.problems.append(_line(target, kind, error))
     return checked
@@ -198,7 +199,7 @@ def _line(target: FileTarget, kind: str, error: Exception) -> str:
 
 def remedy(target: Target, kind: str, said: str) -> str:
     """Return the next step after an error of this kind's servers; empty if nothing shows the cause."""
-    product, place = components.KNOWN[kind].advice(), getattr(target, "advice", PlaceAdvice())
+    product, place = components.KNOWN[kind].advice(), Abilities(target).advice
     for pattern, step in (*product.remedies.items(), *REMEDIES.items()):
         if re.search(pattern, said, re.IGNORECASE):
             return step.replace("{accounts}", place.accounts).replace("{clients}", place.clients)
@@ -231,7 +232,7 @@ def _application(target: FileTarget, progress: Callable[[str], None]) -> list[st
         spec = workload.clients(target, "check", target.state, [])
         for path in workload.own_paths(spec):
             name = f"paths.{store_of(path.path).removeprefix(OWN_PATH)}"
-            if problem := asyncio.run(_path(spec, path, getattr(target, "advice", PlaceAdvice()))):
+            if problem := asyncio.run(_path(spec, path, Abilities(target).advice)):
                 problems.append(f"{name}: {problem}")
             else:
                 progress(f"{name}: answers as expected")

@@ -14,6 +14,7 @@ import psycopg
 
 from chaosblink import scalars
 from chaosblink.components import https
+from chaosblink.components._deployment import Abilities
 from chaosblink.components.questions import PATIENCE_S
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, PlatformError
@@ -81,19 +82,15 @@ def _file(link: Connection, path: str) -> str:
 
 def _inside(target: Any, server: Instance, *words: str) -> str:
     """Return a command's output in a server's own container or machine; empty where the place offers none."""
-    if hasattr(target, "parts") and target.parts[server.component].place in (CONTAINERS, MACHINES):
+    if (parts := Abilities(target).parts) and parts[server.component].place in (CONTAINERS, MACHINES):
         with suppress(PlatformError):
             return str(target.output_of(server, list(words), 5))
     return ""
 
 
-def _forwarded(target: Deployment, server: Instance, port: int) -> int | None:
-    return target.forwarded(server, port) if hasattr(target, "forwarded") else None
-
-
 def _from_patroni(target: Deployment, server: Instance) -> str:
     """Return Patroni's configuration. At a shared address, its port may be another program's."""
-    forwarded = _forwarded(target, server, PATRONI_PORT)
+    forwarded = Abilities(target).forwarded(server, PATRONI_PORT)
     if forwarded or sum(each.address == server.address for each in target.instances(server.component)) == 1:
         with suppress(httpx.HTTPError), https.plain(server.address, forwarded or PATRONI_PORT) as api:
             return api.get("/config", timeout=httpx.Timeout(PATIENCE_S, connect=_CONNECT_S)).raise_for_status().text
@@ -110,7 +107,7 @@ def _repmgr_conf(target: Deployment, server: Instance, link: Connection, reads_f
 
 def _spares_patroni(target: Any) -> bool:
     """Return whether the entry names only PostgreSQL's own process. A container, pod or unit includes Patroni."""
-    files = target.parts["postgresql"].written.get("pid_file") if hasattr(target, "parts") else None
+    files = parts["postgresql"].written.get("pid_file") if (parts := Abilities(target).parts) else None
     return files is not None and all(map(_OWN_PID_FILE.search, [files] if isinstance(files, str) else files))
 
 

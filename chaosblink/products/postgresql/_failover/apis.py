@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 import httpx
 
+from chaosblink.components._deployment import Abilities
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Instance, PlatformError, Service, one_line
@@ -141,7 +142,7 @@ class PatroniPages:
     def _from_here(self, servers: Postgresql, server: Instance) -> Address | None:
         if self.at.host:
             return self.at
-        forwarded = waits._forwarded(servers._target, server, self.at.port)
+        forwarded = Abilities(servers._target).forwarded(server, self.at.port)
         is_shared = sum(each.address == server.address for each in servers.instances()) > 1
         if self.is_a_guess and is_shared and not forwarded:
             return None

@@ -1,0 +1,56 @@
+"""What components need of a platform, and the defaults for what only some platforms can do."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, ClassVar, Protocol
+
+from chaosblink.components.advice import PlaceAdvice
+from chaosblink.instances import Instance, Services
+
+
+class Deployment(Protocol):
+    """A running platform, as far as a component queries it. Every `Target` is one, and may add `Abilities`."""
+
+    @property
+    def ca_file(self) -> Path:
+        """Return the PEM file of the CA that signed the servers' certificates."""
+
+    def instances(self, component: str | None = None) -> list[Instance]:
+        """Return all instances, or those of one component, in order of name."""
+
+    def services(self) -> Services:
+        """Return how clients reach each component, and with which account."""
+
+    def endpoint(self, name: str) -> tuple[str, int]:
+        """Return the address and port through which clients reach a service."""
+
+    def secret(self, name: str) -> str:
+        """Return a secret by its file name; never log it."""
+
+
+class Abilities:
+    """A target's own members, or else these defaults. It wraps the target, because a `Deployment` needs no base."""
+
+    parts: ClassVar[Mapping[str, Any]] = {}
+    """The entries of its platform file."""
+    advice = PlaceAdvice()
+
+    def __init__(self, target: object) -> None:
+        self._target = target
+
+    def __getattribute__(self, name: str) -> Any:
+        return getattr(super().__getattribute__("_target"), name, super().__getattribute__(name))
+
+    def services(self) -> Services:
+        """Return its description, which the targets of the first releases lack."""
+        return {}
+
+    def lacks(self, _component: str) -> list[str]:
+        """Return a line for each server that is missing or not ready."""
+        return []
+
+    def forwarded(self, _server: Instance, _port: int) -> int | None:
+        """Return a port on this machine that leads to another port of a server; None if it needs none."""
+        return None
