@@ -45,7 +45,7 @@ test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on 
 	$(TOX) run -q -e tests-hosts
 
 kind: packages-kind-only $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
-	$(if $(ZITADEL),KIND_VALUES="$$KIND_VALUES --set 'zitadel.program=$$ZITADEL'" )$(TOX) run -q -e kind -- --rounds $(or $(ROUNDS),2)
+	$(if $(ZITADEL),KIND_VALUES="$$KIND_VALUES --set 'zitadel.program=$$ZITADEL'" )$(TOX) run -qq -e kind -- --rounds $(or $(ROUNDS),2)
 
 test-kind: packages-kind-only $(TOX) ## A kind cluster: conformance, evictions, one round of node loss, then every server once
 	$(TOX) run -q -e $(KIND_ENV) -- --rounds 1 --confirm $(KIND_OPTIONS) $(KIND_TESTS:%=--experiment %)

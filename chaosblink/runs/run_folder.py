@@ -21,6 +21,7 @@ import click
 import psutil
 
 from chaosblink import __version__, subject, text_files
+from chaosblink.environment import SUMMARY_FOLLOWS
 from chaosblink.history import CACHE_USE, FORM_LOGINS
 from chaosblink.judgement.checkers.rounds import ADDED
 from chaosblink.locations import RUNS
@@ -151,8 +152,11 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     if context := click.get_current_context(silent=True):
         context.meta.setdefault(_FIRST_RUN, folder)
     page = folder / "index.html"
-    if not page.exists():
+    if is_new := not page.exists():
         page = publish(folder, earlier)
+    if os.environ.get(SUMMARY_FOLLOWS):
+        return
+    if is_new:
         print_table(folder)
     click.echo(f"report: {page}")
     if not folder.name.endswith(AGAIN):  # the second run of `--confirm` does not change the verdict

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 from configparser import ConfigParser
 from contextlib import nullcontext
@@ -46,6 +47,7 @@ def words(target: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[
         folder = tmp_path / "runs" / command[0]
         if command[0] == "run":
             synthetic_run.build(folder, ["vault-leader-kill"], rounds=1)
+            run_folder.conclude(folder)
         else:
             record(command[0], run_folder.create(plain, {"seed": None}, folder=folder))
         return 0, [folder]
@@ -64,6 +66,7 @@ def tox(environment: str, *commands: str) -> Any:
     settings = ConfigParser()
     settings.read(ROOT / "tox.ini")
     text = settings[f"testenv:{environment}"]["commands"].replace("--target kind", f"--context {CONTEXT}")
+    text = re.sub(r'scripts/logged.sh ".*?"', "", text)
     lines = [shlex.split(line)[1:] for line in text.replace("{posargs}", "vault-leader-kill").strip().splitlines()]
     return [CliRunner().invoke(main, line, catch_exceptions=False) for line in lines if line[0] in commands][-1]
 
@@ -77,6 +80,7 @@ def test_the_only_report_has_every_result(words, tmp_path, environment, eviction
     found = {each.promise: each.verdict for each in read_verdicts(folder)}
     assert (found["vault-writes-back"], found["conformance"], found.get("procedures")) == ("pass", "pass", evictions)
     assert f"promises kept; 1 of {1 + code} conformance tests passed" in " ".join(done.stdout.split())
+    assert done.stdout.count("when this happens") == 1
     assert "Test of conformance" in (folder / "index.html").read_text()
 
 

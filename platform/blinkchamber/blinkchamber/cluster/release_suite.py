@@ -15,7 +15,7 @@ from blinkchamber.cluster import chart_names, values
 from blinkchamber.cluster.release_listing import namespaces
 from blinkchamber.locations import SCRIPTS
 from chaosblink import subject
-from chaosblink.environment import WORKER_PODS
+from chaosblink.environment import SUMMARY_FOLLOWS, WORKER_PODS
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.interface import CONTEXT, DEFAULT_NAME, TARGET
 from chaosblink.platforms.kubernetes import agent_certificates, agent_placement, allowing, manifests, names
@@ -158,6 +158,7 @@ class ReleaseJob(Job):
         found = values.of_release(api)
         image = values.suite_image(found)
         variables = {chart_names.HOST: host} | ({WORKER_PODS: str(workers)} if workers else {})
+        variables |= {SUMMARY_FOLLOWS: "1"} if os.environ.get(SUMMARY_FOLLOWS) else {}
         pod = pod_variables(api, image, arguments, options, folder) | {"variables": variables, "beside": beside}
         granted = []
         if arguments[0] == "conformance":

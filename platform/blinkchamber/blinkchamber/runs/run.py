@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-import click
-
 from blinkchamber.cluster import cluster_life
 from blinkchamber.runs import _suite_results
 from blinkchamber.runs.platform_life import at_hand
+from chaosblink.environment import SUMMARY_FOLLOWS
 from chaosblink.platforms import PlatformError, Target
 from chaosblink.platforms.kubernetes import names
 from chaosblink.report.earlier import Earlier
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import print_table, publish
-from chaosblink.runs import resolver
+from chaosblink.runs import resolver, run_folder
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 from chaosblink.runs.run import Progress, brought_back, check_options, on
@@ -52,7 +52,11 @@ def run(
         results = _suite_results.latest(name, include)
         for command in (command for command, folder in results.items() if not folder):
             progress(f"this run cannot pass, because `chaosblink {command}` has left no recent result to include")
-        code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
+        os.environ[SUMMARY_FOLLOWS] = "1" if results else ""
+        try:
+            code, folders = cluster.run(_command(chosen, options), overrides, keep, progress)
+        finally:
+            del os.environ[SUMMARY_FOLLOWS]
         if results and folders:
             return _report_with(results, folders, earlier, progress) or code
         return brought_back(code, folders, earlier)
@@ -69,10 +73,10 @@ def _report_with(results: dict[str, Path | None], folders: list[Path], earlier: 
     first, *repeats = sorted(folders)
     progress(f"adding {' and '.join(results)} to the report")
     _suite_results.move_into(first, results)
-    page = publish(first, earlier)
+    publish(first, earlier)
     brought_back(0, repeats, replace(earlier, baseline=None))
     print_table(first)
-    click.echo(f"report: {page}")
+    run_folder.conclude(first)
     return decide(first).code
 
 
