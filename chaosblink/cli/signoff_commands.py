@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Callable, Iterator
 from datetime import datetime
@@ -13,6 +12,7 @@ import click
 
 from chaosblink.cli.options import clear_errors_of
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._releases import rate_in
 
 if TYPE_CHECKING:
     from chaosblink.signoff.signature import Decision, Scope
@@ -223,7 +223,7 @@ def _too_light(scope: Scope, expected: tuple[str, ...], least: int) -> Iterator[
     if not loads:
         yield "TOO LITTLE LOAD: the signature names none"
     for name, said in loads.items():
-        lowest = min(map(float, re.findall(r"([0-9.]+) (?:requests|probes) a second", said)), default=0)
+        lowest = scope.rates[name] if name in scope.rates else rate_in(said)
         if lowest < least:
             yield f"TOO LITTLE LOAD: {name} had {lowest:g} of {least} requests a second"
         elif name in scope.unproven_loads:

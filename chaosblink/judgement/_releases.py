@@ -49,6 +49,11 @@ def says_weaker(why: str) -> bool:
     return "weaker evidence" in why
 
 
+def cause_and_fix(advice: str) -> list[str]:
+    """Divide a plug-in's advice, which is one text, after its first sentence."""
+    return re.split(r"(?<=\.) ", advice, maxsplit=1)
+
+
 def rate_in(load: str, capacity: float | None = None) -> float:
     """Return the lowest requests a second in the words for a load, or 0. A share counts only with its `capacity`."""
     said = re.findall(r"([0-9.]+) (requests|probes|%)", load)

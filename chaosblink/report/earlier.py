@@ -28,7 +28,7 @@ from chaosblink.report.outcome import decide
 from chaosblink.report.summary import Fault, Summary, summarise
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, Row, read_rows, sentence, word_of
 from chaosblink.signoff import _gate, signature, snapshot, trend
-from chaosblink.signoff.comparison import WORSE, Comparison, compare
+from chaosblink.signoff.comparison import UNCLEAR, WORSE, Comparison, compare
 from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
 
 _ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE} YYYY-MM-DD REASON`."
@@ -100,7 +100,7 @@ def _experiment(experiment: ExperimentFigures, fault: Fault) -> Experiment:
     machines = [one.machine for one in experiment.rounds if one.machine and not one.disturbed]
     return Experiment(
         experiment.title,
-        {question: getattr(fault, question).measured for question in ("writes", "logins", "data")},
+        {"writes": fault.writes.measured, "logins": fault.logins.measured, "data": fault.data.measured},
         _median(configured_ms(one.recorded) for one in experiment.rounds),
         _median(machine.pace for machine in machines),
         _median(machine.others for machine in machines),
@@ -226,7 +226,7 @@ def check_comparable(compared: Comparison) -> None:
 
 def _why_not(compared: Comparison) -> str:
     step = "choose another baseline" if compared.refused else "repeat that run to its end, on a quiet machine"
-    if compared.obstacle.startswith("load: "):
+    if any(change.key == "load" for change in compared.of(UNCLEAR)):
         step = "set the baseline's load with --load or `rates`"
     return f"cannot compare: {compared.obstacle}; {step}"
 

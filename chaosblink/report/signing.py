@@ -9,9 +9,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
+from textwrap import shorten
 
 from chaosblink import schemas, text_files
 from chaosblink.instances import PlatformError
+from chaosblink.judgement._releases import rate_in
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import write_verdicts
@@ -25,7 +27,9 @@ from chaosblink.report.verdict_view import (
     PASS,
     UNKNOWN,
     Row,
+    _does_not_apply,
     _follows_promises,
+    _is_conformance,
     read_rows,
     word_of,
 )
@@ -35,6 +39,8 @@ from chaosblink.signoff.signature import Decision, Scope, Statement
 
 _LOAD_IS_SENT = "recording-counts"
 """The promise that is kept only if the stated load was sent."""
+_MOST_SKIPPED = 0.1
+"""A signature rests on conformance only if at most this share of the tests that apply was not run."""
 LONGEST = 300
 """The most characters in a name, a note or a reason, which must fit into the box on the first page."""
 
@@ -115,20 +121,26 @@ def _scope(rows: list[Row]) -> Scope:
         if (reasons := without.get(word_of(row))) is not None:
             reasons.setdefault(row["why"] or "no reason was given", []).append(_key(row))
     ran = {row["experiment"] for row in rows if row["experiment"] and word_of(row) not in (NOT_RUN, UNKNOWN)}
+    tests = [word_of(row) for row in rows if _is_conformance(row) and not _does_not_apply(row)]
+    if tests.count(NOT_RUN) > _MOST_SKIPPED * len(tests):
+        ran.discard("conformance")
     proven = {row["experiment"] for row in rows if row["promise"] == _LOAD_IS_SENT and word_of(row) == PASS}
     return Scope(sorted(ran), without[NOT_RUN], without[NOT_TIMED], unproven_loads=sorted(ran - proven))
 
 
 def completed(scope: Scope, folder: Path) -> Scope:
     """Return a scope with the subject, the rounds and the loads that a run's folder has recorded."""
-    run, rounds, loads = read_run(folder), {}, {}
+    run, rounds, loads, rates = read_run(folder), {}, {}, {}
     for name in (each.name for each in run.experiments if each.name in scope.experiments):
         every = [read_object(file, {}) for file in sorted((folder / name).glob("round-*/round.json"))]
         ended = [each for each in every if each and not each.get("ended_early")]
         rounds[name] = sum(not each.get("repeats") for each in ended)
         loads[name] = ", then ".join(dict.fromkeys(str(each["load"]) for each in ended if each.get("load")))
+        rates[name] = min((each.get("offered") or rate_in(str(each.get("load"))) for each in ended), default=0)
     tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))
-    return replace(scope, subject=str(run.facts.get("subject") or ""), tool=tool, rounds=rounds, loads=loads)
+    return replace(
+        scope, subject=str(run.facts.get("subject") or ""), tool=tool, rounds=rounds, loads=loads, rates=rates
+    )
 
 
 def _install(draft: Path, run: Path, files: list[str]) -> None:
@@ -178,7 +190,7 @@ def _check_waivers(decision: Decision, rows: list[Row]) -> None:
     if left := [key for key in amiss if not any(waiver.covers(key) for waiver in decision.waivers)]:
         named = names([key.lstrip("/") for key in left])
         if why := next((row["why"] for row in rows if _key(row) in left and word_of(row) == UNKNOWN), ""):
-            named += f" (could not be judged: {why.partition('; ')[0]})"
+            named += f" (could not be judged: {shorten(why, LONGEST)})"
         elif all(words[key] == NOT_TIMED for key in left):
             named += " (not timed here, which is INCONCLUSIVE; a quieter machine may time them)"
         raise PlatformError(f"not kept: {named}; add `--waive PROMISE YYYY-MM-DD REASON` for each, or use --reject")

@@ -109,9 +109,12 @@ class Rates:
         if total := self.load or self.arriving:
             share = f" ({100 * total / self.capacity:.0f} % of the capacity)" if self.capacity else ""
             return f"{total:g} requests a second{share}"
-        probes = sum(1000 / self.paths[path].interval_ms for path in self.loaded)
         users = f" and {self._users} of Locust" if LOGIN in self.paths else ""
-        return f"{round(probes, 1):g} probes a second{users}" if probes else ""
+        return f"{self._per_second:g} probes a second{users}" if self.loaded else ""
+
+    @property
+    def _per_second(self) -> float:
+        return self.load or self.arriving or round(sum(1000 / self.paths[path].interval_ms for path in self.loaded), 1)
 
     @property
     def _users(self) -> str:

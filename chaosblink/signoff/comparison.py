@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from statistics import median
 
+from chaosblink.judgement._releases import rate_in
 from chaosblink.signoff.rank_test import ALPHA, Ranked, can_tell, holm, rank_test, rounds_needed
 from chaosblink.signoff.snapshot import Experiment, Figure, Snapshot, other_rates, other_versions
 
@@ -215,9 +215,7 @@ def _lighter(old: Snapshot, new: Snapshot) -> Iterator[Change]:
 def _offered(run: Snapshot) -> float | None:
     if run.offered is not None:
         return run.offered
-    said = re.findall(r"([0-9.]+) (requests|%)", run.rates.get("Locust users", ""))
-    loads = (float(number) * ((run.capacity or 0) / 100 if unit == "%" else 1) for number, unit in said)
-    return min((round(load, 1) for load in loads if load), default=None)
+    return rate_in(run.rates.get("Locust users", ""), run.capacity) or None
 
 
 def _refusal(old: Snapshot, new: Snapshot) -> str:

@@ -60,6 +60,8 @@ class Scope:
     warnings: list[str] = field(default_factory=list)
     unproven_loads: list[str] = field(default_factory=list)
     """The experiments whose recording does not show that their load was sent."""
+    rates: dict[str, float] = field(default_factory=dict)
+    """The requests a second in each experiment's lightest round."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -315,6 +315,14 @@ def test_a_pipeline_can_demand_the_subject_the_experiments_and_their_rounds(runs
     assert "differ in subject" in call(2, "combine", run, runs / "signed", "--into", runs / "all")
 
 
+def test_the_signed_load_does_not_depend_on_its_wording(runs, keys):
+    run = runs / "later"
+    edit(run / EXPERIMENT / "round-01/round.json", lambda facts: facts.update(load="a brisk trade", offered=22))
+    call(0, "sign", run, "--key", keys / "own")
+    call(0, "verify", run, "--load", 22)
+    assert "had 22 of 23 requests a second" in call(1, "verify", run, "--load", 23)
+
+
 def test_a_waiver_does_not_prove_a_load_that_was_not_sent(runs, keys):
     run, stated = runs / "later", {"load": "900 requests a second", "locust_rate": 900}
     edit(run / EXPERIMENT / "round-01/round.json", lambda facts: facts.update(stated))

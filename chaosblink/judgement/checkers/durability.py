@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import Final, Literal
@@ -11,14 +11,14 @@ from typing import Final, Literal
 from chaosblink.history import DIRECT, MAINTENANCE, OWN_PATH, PATIENT, PLAIN, Event, FinalRead, Operation, kind_of
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers._readiness import vanished
+from chaosblink.judgement.checkers.facts import WEAKER as WEAKER
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.rounds import FINAL_READS, HISTORY, T0, TIMELINE, Round, store_of
 from chaosblink.judgement.checkers.stock_writes import is_stock
 
 LEADERS = ("leader", "primary", "master", "active")
 """The components' words for the server that takes writes."""
-WEAKER = "weaker evidence"
-"""The report shows a reason with these words even if the promise was kept."""
 NOT_BACK: Final = "not_back"
 """The key of round.json that lists the victims that were not back at the end, which breaks the redundancy promise."""
 AS_CLIENTS, DIRECTLY = "on the clients' way", "by our direct writer"
@@ -106,7 +106,8 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     found = [copy for store in judged for copy in durability(recorded.written, recorded.final_reads, store)]
     wrong = {operation for copy in found for operation in copy.wrong}
     if len(wrong) > bound:
-        return Finding("fail", len(wrong), "; ".join([*whereabouts(found), *(str(one) for one in found if one.wrong)]))
+        why = "; ".join([*whereabouts(found), *(str(one) for one in found if one.wrong)])
+        return Finding("fail", len(wrong), why, facts=[*_facts(found)])
     if gone := _vanished(recorded, judged):
         return gone
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
@@ -115,30 +116,42 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     reads = [read for store in judged for read in _last_reads(recorded.final_reads, store)]
     if inferred := [read.instance for read in reads if read.inferred]:
         seen = f"{checked} acknowledged writes found on {len(found) - len(inferred)} of {len(found)} servers"
-        weaker = f"{WEAKER} for {names(inferred)}, which cannot be read but have applied the leader's Raft log"
-        return Finding("pass", len(wrong), f"{seen}; {weaker}{_caveats(recorded, judged)}")
+        weaker = f" for {names(inferred)}, which cannot be read but have applied the leader's Raft log"
+        return Finding.of("pass", len(wrong), seen, _weaker(weaker), *_caveats(recorded, judged))
     seen = f"{checked} acknowledged writes found on each of {len(found)} servers"
     if plain := sum(op.outcome == "ok" and store_of(op.path) in judged for op in recorded.written if is_plain(op)):
         lost = {operation for copy in found for operation in copy.lost_plain}
         seen += f"; {len(lost)} of {plain} further writes without WAIT were lost"
-    return Finding("pass", len(wrong), seen + _caveats(recorded, judged))
+    return Finding.of("pass", len(wrong), seen, *_caveats(recorded, judged))
 
 
 def _vanished(recorded: Round, stores: list[str]) -> Finding | None:
     """Return the failure if a store has lost most of its older data. It has no figure, so no ceiling covers it."""
     gone = [clause for store, clause in vanished(recorded, beyond_turnover=True).items() if store in stores]
-    return Finding("fail", None, f"existing data has vanished: {'; '.join(gone)}") if gone else None
+    return Finding.of("fail", None, Fact(What.VANISHED, detail="; ".join(gone))) if gone else None
 
 
-def _caveats(recorded: Round, stores: list[str]) -> str:
-    """Return the caveats for the end of a reason: victims that were not read, and writes that had no id."""
+def _facts(copies: list[Copy]) -> Iterator[Fact]:
+    yield from (Fact(What.NOTE, detail=each) for each in whereabouts(copies))
+    for copy in copies:
+        if copy.lost:
+            yield Fact(What.LOST, server=copy.instance, count=len(copy.lost), of=copy.acknowledged, ids=copy.lost)
+        for kind, ids in (each for each in copy.kinds.items() if each[1]):
+            yield Fact(What.WRONG_ITEMS, server=copy.instance, count=len(ids), ids=ids, detail=kind)
+
+
+def _weaker(detail: str) -> Fact:
+    return Fact(What.WEAKER_EVIDENCE, detail=detail)
+
+
+def _caveats(recorded: Round, stores: list[str]) -> Iterator[Fact]:
+    """Yield why the evidence is weaker: victims that were not read, and writes that had no id."""
     reads = [read for store in stores for read in _last_reads(recorded.final_reads, store)]
-    away = [read.instance for read in reads if read.instance in recorded.settings.get(NOT_BACK, ())]
-    reason = f"; {WEAKER} without {names(away)}, which did not come back and could not be read" if away else ""
+    if away := [read.instance for read in reads if read.instance in recorded.settings.get(NOT_BACK, ())]:
+        yield _weaker(f" without {names(away)}, which did not come back and could not be read")
     without_id = {op.path for op in recorded.applications if op.outcome == "ok" and not is_stock(op)}
     if paths := sorted(path for path in without_id if store_of(path) in stores):
-        reason += f"; {WEAKER}, because the writes of {names(paths)} were not looked for"
-    return reason
+        yield _weaker(f", because the writes of {names(paths)} were not looked for")
 
 
 def whereabouts(copies: list[Copy]) -> list[str]:
@@ -234,22 +247,25 @@ def bounded_loss(
     strange = any(copy.strange for copy in found)
     lost = {operation for copy in found for operation in copy.lost}
     far, wrong_side = _distances(recorded, lost, side)
-    summary = _loss_summary(recorded, found, lost)
+    summary, facts = _loss_summary(recorded, found, lost), [*_facts(found)]
+    extent = f"{summary}, up to {far:g} ms {side} the fault"
     if lost and (gone := [clause for store, clause in vanished(recorded).items() if store in judged]):
-        return Finding("fail", None, f"{summary}; older data is gone too: {'; '.join(gone)}")
+        return Finding("fail", None, summary, facts=facts).plus(f"older data is gone too: {'; '.join(gone)}")
     if emptied := _vanished(recorded, judged):
         return emptied
     if strange or far > bound or wrong_side:
         other = "after" if side == "before" else "before"
         kind = f"; {wrong_side} of them {other} the fault, where none may be lost" if wrong_side else ""
         figure = None if strange or wrong_side else far  # the distance says nothing about these
-        return Finding("fail", figure, f"{summary}, up to {far:g} ms {side} the fault (allowed: {bound:g} ms){kind}")
+        return Finding("fail", figure, f"{extent} (allowed: {bound:g} ms){kind}", facts=facts)
     judges_total_loss = applies(STRICTER_EVIDENCE, recorded.settings)
     if judges_total_loss and any(copy.lost and _is_total(recorded, copy) for copy in found):
-        return Finding("fail", None, f"{summary}; even our first write is gone, so older data may be gone too")
+        return Finding("fail", None, summary, facts=facts).plus(
+            "even our first write is gone, so older data may be gone too"
+        )
     if gaps := [gap for store in judged for gap in unread(recorded, store, copies)]:
         return unknown("; ".join(gaps))
-    return Finding("pass", far, f"{summary}, up to {far:g} ms {side} the fault{_caveats(recorded, judged)}")
+    return Finding("pass", far, extent, facts=facts).plus(*_caveats(recorded, judged))
 
 
 def _is_total(recorded: Round, copy: Copy) -> bool:

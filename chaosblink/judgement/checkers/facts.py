@@ -70,6 +70,7 @@ class What(Wording):
     )
     # Data and leaders
     LOST = "{server} lacks {count} of {of} acknowledged writes"
+    VANISHED = "existing data has vanished: {detail}"
     WRONG_ITEMS = "{server}: {count} {detail} ({ids})", "{server}: {count} {detail}"
     TWO_LEADERS = "{server} acknowledged {count} writes up to {ms} after {other}'s first"
     NO_MAJORITY = "acknowledged without a majority, within {ms}: {ids}", "{count} writes succeeded without a majority"
@@ -156,6 +157,17 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
         }
         sentence = (self.what.plain if plain else self.what.exact).format_map(words)
         return sentence if self.wave is None else f"wave {self.wave}: {sentence}"
+
+
+class _Likely(str):
+    """A product's advice on a failure. It is one text, and a diagnosis shows its cause apart from its fix."""
+
+    parts: list[str]
+
+    def __new__(cls, *cause_and_fix: str) -> Self:
+        made = super().__new__(cls, " ".join(cause_and_fix))
+        made.parts = [*cause_and_fix]
+        return made
 
 
 def is_about(stored: Mapping[str, Any], *kinds: Wording) -> bool:

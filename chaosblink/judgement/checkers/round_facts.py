@@ -53,10 +53,12 @@ class RoundFacts(TypedDict, total=False):
     patient_paths: list[str]
     under_load: bool
     load: str
+    offered: float  # the requests or probes a second that `load` states
     locust_rate: float  # the requests a second that Locust must send; 0 if its users wait for each answer
     pace: int
     logins: str
-    machine_watched: bool  # rounds without it are judged by the rule of their own release
+    machine_watched: bool
+    rules: Sequence[int]  # the release whose rules apply: see `_releases`
 
     # The result.
     selector: str

@@ -26,6 +26,7 @@ from chaosblink.components.entry import (
 )
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
+from chaosblink.judgement.checkers.facts import _Likely
 
 if TYPE_CHECKING:
     from chaosblink.products.postgresql import survey
@@ -255,9 +256,9 @@ class PostgresqlAdvice(Advice):
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name what lets a commit end before a standby has it, and a pooler's wait."""
         if "server_login_retry" in failure.why:
-            yield (
-                "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s. "
-                "Set `server_login_retry = 1` in pgbouncer.ini, and send PgBouncer a SIGHUP, which keeps its clients."
+            yield _Likely(
+                "After one failed connection, PgBouncer refuses all clients for a while, by default for 15 s.",
+                "Set `server_login_retry = 1` in pgbouncer.ini, and send PgBouncer a SIGHUP, which keeps its clients.",
             )
         if not failure.lost_writes or failure.restarted or settings.get("replication") != "asynchronous":
             return
@@ -265,7 +266,9 @@ class PostgresqlAdvice(Advice):
         cause = f"PostgreSQL probably lost writes because commits wait for no standby: {name} is {settings.get(name)}."
         is_patronis = name == STANDBYS and settings.get(MANAGED_BY) == PATRONI
         what = "Patroni's synchronous_mode" if is_patronis else "synchronous commits"
-        yield f"{cause} Turn on {what}; `chaosblink conformance` prints the command if your standbys make that safe."
+        yield _Likely(
+            cause, f"Turn on {what}; `chaosblink conformance` prints the command if your standbys make that safe."
+        )
 
 
 ADVICE = PostgresqlAdvice(

@@ -15,6 +15,7 @@ from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
 from chaosblink.instances import ENDPOINT, Service
+from chaosblink.judgement.checkers.facts import _Likely
 
 if TYPE_CHECKING:
     from chaosblink.products.redis import survey
@@ -194,23 +195,23 @@ class RedisAdvice(Advice):
         """Name a restart without data, or else the asynchronous replication."""
         restarted = RETURNS_AS_MASTER.search(failure.experiment) if failure.restarted is None else failure.restarted
         if failure.lost_writes and settings.get("appendonly") == "no" and restarted:
-            yield (
+            yield _Likely(
                 "Redis probably lost writes because its master restarted without them before any failover, and the "
-                "replicas copied it: appendonly is no. "
+                "replicas copied it: appendonly is no.",
                 "Keep a dead master down until it is replaced, or turn appendonly on while the servers run: "
-                f"a restart with the new setting can lose all data. {_FOR_COMMANDS}."
+                f"a restart with the new setting can lose all data. {_FOR_COMMANDS}.",
             )
         elif failure.lost_writes and settings.get("replication") == "asynchronous" and not failure.restarted:
-            yield (
-                "Redis probably lost writes because its master acknowledges them before a replica has them. "
+            yield _Likely(
+                "Redis probably lost writes because its master acknowledges them before a replica has them.",
                 "Let applications send `WAIT` after writes that must survive. "
                 f"`min-replicas-to-write` (now {settings.get('min-replicas-to-write')}) only limits the loss to about "
-                "`min-replicas-max-lag` seconds, and stops all writes while too few replicas follow."
+                "`min-replicas-max-lag` seconds, and stops all writes while too few replicas follow.",
             )
         if "NOQUORUM" in failure.why and not failure.lost_writes:
-            yield (
-                "The Sentinels had no majority for a failover. Start the missing ones. "
-                f"If they are gone for good, {_FOR_COMMANDS}."
+            yield _Likely(
+                "The Sentinels had no majority for a failover.",
+                f"Start the missing ones. If they are gone for good, {_FOR_COMMANDS}.",
             )
 
 

@@ -20,6 +20,7 @@ from chaosblink.components.entry import (
 )
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import INSTANCE, NAME, Door, Members, Product, Seen, Signs, Told
+from chaosblink.judgement.checkers.facts import _Likely
 
 if TYPE_CHECKING:
     from chaosblink.products.vault import survey
@@ -105,9 +106,9 @@ class VaultAdvice(Advice):
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name the seal."""
         if settings.get("seal") == "shamir" and "is sealed" in failure.why:
-            yield (
-                "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir. "
-                f"Unseal it, and {_TO_UNSEAL_ITSELF}."
+            yield _Likely(
+                "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir.",
+                f"Unseal it, and {_TO_UNSEAL_ITSELF}.",
             )
 
 

@@ -13,8 +13,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
+from chaosblink.judgement._releases import cause_and_fix
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about
+from chaosblink.judgement.checkers.facts import NAMED, Errors, What, _Likely, is_about
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.report._findings import clues, harms
 from chaosblink.report.downtime import Downtime, Judged, downtimes
@@ -79,7 +80,8 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
         left = [pair for pair in left if pair not in covered]
         told = explain(broken[0], one, downtimes(judged, [one])[0])
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
-        advice = [re.split(r"(?<=\.) ", each, maxsplit=1) for each in advice_for(settings, broken, rounds)]
+        likely = advice_for(settings, broken, rounds)
+        advice = [each.parts if isinstance(each, _Likely) else cause_and_fix(each) for each in likely]
         which = [f"From round {one.recorded.number}:"] if len(rounds) > 1 else []
         found.append(
             replace(

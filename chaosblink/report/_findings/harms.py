@@ -81,4 +81,8 @@ def _loss(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
         (sum(each.duplicate or 0 for each in stores), "write", "stored twice"),
     ]
     said = [f"{counted(count, noun)} {'was' if count == 1 else 'were'} {fate}" for count, noun, fate in counts if count]
-    return ", and ".join(said) or "a server's data differs from what was acknowledged"
+    return ", and ".join(said) or (
+        "existing data has vanished"
+        if _facts(row, What.VANISHED)
+        else "a server's data differs from what was acknowledged"
+    )
