@@ -193,7 +193,7 @@ def _answer(question: Callable[..., answers.Answer], results: Results) -> answer
 
 def _logins(results: Results) -> str:
     found = _answer(answers.logins, results)
-    return ", ".join([found.measured, *(each for each in found.details if not each.startswith("down for"))])
+    return ", ".join([*(found.remarks or [found.measured]), *found.details])
 
 
 def _lost(results: Results) -> str:
@@ -201,7 +201,7 @@ def _lost(results: Results) -> str:
     kinds = [line for line in found.details if not line.endswith("not tested")]
     if kinds and not (found.figures.get("phantom") or found.figures.get("duplicate")) and _only_redis(results):
         return "; ".join(kinds)
-    return found.measured
+    return ", ".join([found.measured, *(found.remarks if found.verdict == "fail" else ())])
 
 
 def _only_redis(results: Results) -> bool:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
 from time import monotonic
 
 from rich.console import RenderableType
@@ -14,8 +13,9 @@ from rich.progress_bar import ProgressBar
 from rich.table import Column, Table
 from rich.text import Text
 
-from chaosblink.report._overview.fault_row import Fault, _questions
-from chaosblink.report.answers import AFTER, NOT_MEASURED, NOTHING, Answer, _failed_logins, seconds
+from chaosblink.report._overview import view
+from chaosblink.report._overview.fault_row import Fault
+from chaosblink.report.answers import _NO_LIMIT, NOT_MEASURED, Answer
 from chaosblink.report.verdict_view import FAIL, NO_FIGURE, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN
 
 COLOURS = {PASS: "green", FAIL: "red", UNKNOWN: "magenta", NOT_RUN: "yellow", NOT_TIMED: "yellow"}
@@ -29,101 +29,36 @@ _FIRST = "when this happens"
 _GAP = 2
 
 
-@dataclass(slots=True)
-class _Row:
-    mark: Text
-    title: str
-    cells: dict[str, Text] = field(default_factory=dict)
-    remarks: list[str] = field(default_factory=list)
-
-
 def table(faults: Sequence[Fault], width: int) -> Iterator[RenderableType]:
     """Yield the table's parts. A title that does not fit into `width` columns wraps within its own column."""
-    asked = _questions(faults)
-    shown = [name for name in _HEADINGS if name.replace("slowest", "logins") in asked]
-    heading = _Row(Text(), f"\n{_FIRST}", {name: Text(_HEADINGS[name]) for name in shown})
-    rows = [heading, *(row for fault in faults for row in _rows(fault))]
-    widths = [max(len(line) for row in rows for line in row.cells.get(name, Text()).split()) for name in shown]
+    shown, lines = view.columns(faults), [line for fault in faults for line in view.lines(fault)]
+    rows = [[Text(), *(Text(each, "dim") for each in (f"\n{_FIRST}", *(_HEADINGS[name] for name in shown)))]]
+    for line in lines:
+        cells = (_cell(line.cells[name]) if name in line.cells else Text() for name in shown)
+        rows.append([Text(SYMBOLS[line.verdict], COLOURS[line.verdict]), Text(line.title), *cells])
+    _, titles, *widths = (
+        max(part.cell_len for cell in each for part in cell.split()) for each in zip(*rows, strict=True)
+    )
     room = max(len(_FIRST), width - 2 - sum(widths) - _GAP * len(widths))
-    widths = [2, min(room, max(Text(row.title).cell_len for row in rows)), *(_GAP + each for each in widths)]
-    for row in rows:
+    widths = [2, min(room, titles), *(_GAP + each for each in widths)]
+    for row, remarks in zip(rows, [[], *(line.remarks for line in lines)], strict=True):
         grid = Table.grid(*(Column(width=each, overflow="fold") for each in widths))
-        cells = (Padding.indent(row.cells.get(name, ""), _GAP) for name in shown)
-        grid.add_row(row.mark, Text(row.title), *cells, style="dim" if row is heading else "")
+        grid.add_row(*row[:2], *(Padding.indent(cell, _GAP) for cell in row[2:]))
         yield grid
-        yield from (Padding.indent(Text(remark), 4) for remark in row.remarks)
+        yield from (Padding.indent(Text(remark), 4) for remark in remarks)
 
 
-def styled(figure: str, verdict: str) -> Text:
-    """Return a figure in bold, and in its verdict's colour unless all is well."""
-    return Text(figure, "bold" if verdict in (PASS, NOT_RUN) else f"bold {COLOURS[verdict]}")
-
-
-def _rows(fault: Fault) -> Iterator[_Row]:
-    row = _Row(Text(SYMBOLS[fault.verdict], COLOURS[fault.verdict]), fault.title)
-    _add_time(row, "writes", fault.writes, fault.writes.measured.partition(", ")[0].removeprefix("up to "))
-    _add_logins(row, fault.logins)
-    _add_loss(row, fault.data)
-    verdicts = [each.verdict for each in (fault.writes, fault.logins, fault.data)]
-    if fault.verdict not in (*verdicts, *(each.verdict for each in fault.applications)):
-        row.remarks += [f"{each.measured} instead of: {each.sentence}" for each in fault.broken if each.measured][:1]
-    yield row
-    for each in fault.applications:
-        row = _Row(Text(SYMBOLS[each.verdict], COLOURS[each.verdict]), each.title)
-        ms = each.service.figures.get("worst")
-        _add_time(row, "writes", each.service, each.service.measured.partition(", ")[0] if ms is None else _time(ms))
-        _add_loss(row, each.data)
-        yield row
-
-
-def _time(ms: float) -> str:
-    return seconds(ms) if ms else "none"
-
-
-def _add_time(row: _Row, column: str, answer: Answer, figure: str) -> None:
-    """Add `4.2 / 6 s`, or `16.2 > 6 s`. A limit on only a part of that time goes below the row."""
-    limit, judged = answer.figures.get("promised"), answer.figures.get("judged", answer.figures.get("worst"))
-    part = next((words for words in AFTER.values() if answer.promised.endswith(words)), "")
+def _cell(answer: Answer) -> Text:
+    """Return `4.2 / 6 s` or `16.2 > 6 s`, in its verdict's colour unless all is well."""
+    figure, limit = answer.figure or answer.measured, answer.figures.get("promised")
     if figure == NOT_MEASURED:
-        figure = "?" if answer.verdict == UNKNOWN else NO_FIGURE
-    elif limit and part and judged is not None:
-        row.remarks.append(f"{column} down{part}: {seconds(judged)} (limit {seconds(limit)})")
-    elif limit:
-        figure = f"{figure.removesuffix(' s')} {'>' if (judged or 0) > limit else '/'} {seconds(limit)}"
-    elif figure != "none" and answer.verdict in (FAIL, NOT_TIMED) and answer.promised.startswith("no "):
-        figure = f"{figure.removesuffix(' s')} > 0 s"
-    row.cells[column] = styled(figure, answer.verdict)
-    if (more := answer.measured.partition(", ")[2]) and not (">" in figure and more.startswith("but a client library")):
-        row.remarks.append(more.removeprefix("but "))
-    row.remarks += [line for line in answer.details if line.endswith(" failed") and answer.verdict != PASS]
-
-
-def _add_logins(row: _Row, answer: Answer) -> None:
-    down, slowest = answer.figures.get("down"), answer.figures.get("slowest")
-    over = "over " if answer.figures.get("never_back") else ""
-    _add_time(row, "logins", answer, NOT_MEASURED if down is None else over + _time(down))
-    row.cells["slowest"] = styled(seconds(slowest) if slowest else NO_FIGURE, PASS)
-    if failed := _failed_logins(answer):
-        row.remarks.append(f"{' and '.join(failed)} failed")
-
-
-def _add_loss(row: _Row, answer: Answer) -> None:
-    lost = answer.figures.get("lost")
-    if answer.measured.startswith(NOT_MEASURED):
-        figure = NO_FIGURE if answer.verdict == NOT_RUN else "?"
-    else:
-        figure = f"{lost:,.0f}" if lost else "none"
-    row.cells["data"] = styled(figure, answer.verdict)
-    if lost and (answer.verdict != FAIL or answer.promised.startswith("only")):
-        row.remarks.append(f"{figure} lost; {_allowance(answer.promised)}")
-    elif not lost and (answer.verdict == FAIL or answer.measured.startswith("none ")):
-        row.remarks.append(f"data lost: {answer.measured}")
-
-
-def _allowance(promised: str) -> str:
-    if promised.startswith("only "):
-        return f"allowed: writes {promised.removeprefix('only ')}"
-    return "no promise covers them" if promised in (NOTHING, "none") else "allowed: writes without WAIT"
+        figure = "?" if answer.verdict in (UNKNOWN, FAIL) else NO_FIGURE
+    elif answer.limit == _NO_LIMIT:
+        return Text(f"{figure}, {answer.limit}", "bold yellow")
+    elif answer.limit:
+        beyond = not limit or (answer.figures.get("judged", answer.figures.get("worst")) or 0) > limit
+        figure = f"{figure.removesuffix(' s')} {'>' if beyond else '/'} {answer.limit}"
+    return Text(figure, "bold" if answer.verdict in (PASS, NOT_RUN) else f"bold {COLOURS[answer.verdict]}")
 
 
 _USUAL_S = 60

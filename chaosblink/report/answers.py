@@ -2,27 +2,27 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter
-from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass, field, replace
 from statistics import median
 from typing import Any
 
-from chaosblink.history import LOCUST, OWN_PATH, store_of
+from chaosblink.history import LOCUST, OWN_PATH, kind_of, store_of
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, way_of
+from chaosblink.judgement.checkers.facts import seconds as seconds
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.report._overview import stated_load
 from chaosblink.report.canvas import is_number
-from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime, Judged, about_writes, downtimes
+from chaosblink.report.downtime import AFTER_HEAL, EACH, Judged, _about_rounds, about_writes, downtimes
+from chaosblink.report.downtime import STALL_MS as STALL_MS
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.served import SLOW
-from chaosblink.report.staged import in_rounds
-from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, amount, counted, word_of
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, UNKNOWN, counted, word_of
 
 Measured = Sequence[RoundFigures]
 Numbers = dict[str, float | None]
@@ -35,8 +35,7 @@ LOGINS = ("logins", "storm_logins")
 NORMAL = "normal_service"
 KINDS_OF_WRITES = {"plain": "plain writes", "confirmed": "with WAIT"}
 NOT_MEASURED, NOTHING, NO_FAILURE = "not measured", "nothing", "no write fails"
-STALL_MS = 1000
-"""A pause of this length between successful writes is reported, although no write failed."""
+_NO_LIMIT, _NO_NEW_FAILURE, _VANISHED = "no limit", "no new login fails", "most existing data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +47,13 @@ class Answer:
     verdict: str
     figures: Numbers = field(default_factory=dict)
     details: list[str] = field(default_factory=list)
-    """Short lines below the measured figure."""
+    """Further figures, which the first page folds away."""
+    remarks: list[str] = field(default_factory=list)
+    """What the figure alone would hide."""
+    figure: str = ""
+    """The one figure of its cell, if that is not `measured`."""
+    limit: str = ""
+    """The time that bounds this figure, or the words that none does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,9 +102,25 @@ def _time_away(about: Sequence[Judged]) -> Answer:
         said = "not back" if word_of(verdict) == FAIL else NOT_MEASURED
     else:
         said = f"down for {seconds(ms)}{after}" if ms or promise.checker == AFTER_HEAL else "stayed up"
-    return Answer(
-        said, seconds(verdict.get("bound")) + after, word_of(verdict), {"worst": ms, "promised": verdict.get("bound")}
-    )
+    bound = verdict.get("bound")
+    answer = Answer(said, seconds(bound) + after, word_of(verdict), {"worst": ms, "promised": bound})
+    return replace(answer, figure=said if ms is None else _time(ms), limit=answer.promised)
+
+
+def _time(ms: float | None, ended: bool = True) -> str:
+    return NOT_MEASURED if ms is None else f"{'' if ended else 'over '}{seconds(ms)}" if ms else "none"
+
+
+def _with_limit(answer: Answer, what: str, checked_by: str) -> Answer:
+    """Add the limit of a cell's time. One that bounds only a part of that time becomes a remark."""
+    limit, judged = answer.figures.get("promised"), answer.figures.get("judged")
+    if limit and checked_by in AFTER and judged is not None:
+        return _but(answer, [f"{what} down{AFTER[checked_by]}: {seconds(judged)} (limit {seconds(limit)})"], NOT_RUN)
+    if limit or answer.figure in ("none", NOT_MEASURED):
+        return replace(answer, limit=seconds(limit) if limit else "")
+    if answer.promised in (NO_FAILURE, _NO_NEW_FAILURE):
+        return replace(answer, limit="0 s" if answer.verdict in (FAIL, NOT_TIMED) else "")
+    return replace(answer, limit=_NO_LIMIT)
 
 
 def _lost_by(store: str, about: Sequence[Judged], rounds: Measured) -> Answer:
@@ -107,7 +128,19 @@ def _lost_by(store: str, about: Sequence[Judged], rounds: Measured) -> Answer:
     mine = [each for one in rounds for each in one.stores if each.store == store]
     lost, written = sum(each.lost or 0 for each in mine), sum(each.acknowledged for each in mine)
     said = f"{lost:,} of {written:,} lost" if lost or word_of(verdict) == PASS else NOT_MEASURED
-    return Answer(said, _allowed(verdict) if about else NOTHING, word_of(verdict), {"lost": lost})
+    answer = Answer(said, _allowed(verdict) if about else NOTHING, word_of(verdict), {"lost": lost})
+    return _with_loss(answer, verdict)
+
+
+def _with_loss(answer: Answer, verdict: dict[str, Any], with_wait: bool = False) -> Answer:
+    """Make the number of lost writes the cell's figure, and say which losses are allowed."""
+    if not (lost := answer.figures["lost"]):
+        return answer if answer.measured in (NOT_MEASURED, _VANISHED) else replace(answer, figure="none")
+    allowed = _allowed(verdict) if verdict.get("bound") else "writes without WAIT" if with_wait else ""
+    said = f"{lost:,.0f} lost; {f'allowed: {allowed}' if allowed else 'no promise covers them'}"
+    return replace(
+        answer, figure=f"{lost:,.0f}", remarks=[said] if verdict.get("bound") or answer.verdict != FAIL else []
+    )
 
 
 def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
@@ -119,14 +152,25 @@ def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
         probed = any(path.path in aided for one in rounds for path in one.paths)
         answer = _but(answer, [f"{'service' if probed else 'a client library'} {ONLY_AFTER_UNDO}"], FAIL)
     elif answer.figures.get("worst") and any(one.served.needs_victims for one in rounds):
-        answer = replace(answer, measured=f"{answer.measured}, as writes need the servers that were hit")
+        answer = _but(answer, ["writes need the servers that were hit"], NOT_RUN)
     for verdict, _ in [] if aided else _amiss(judged, "applications", "each_stock_outage")[:1]:
         ms = _figure(verdict, "max")
         told = f"a client library needed {seconds(ms)}" if ms else "a client library did not recover"
         answer = _but(answer, [told], word_of(verdict))
-    for verdict, _ in _amiss(judged, "cheaper_than")[:1]:
-        answer = _but(answer, [f"{amount(_figure(verdict, 'max'), '%')} of a crash"], word_of(verdict))
+    ms, path = max(_unlimited_libraries(judged, rounds), default=(0, ""))
+    if ms >= (answer.figures["worst"] or 0) + STALL_MS:
+        answer = _but(answer, [f"the client library {kind_of(path)} was down for {seconds(ms)} ({_NO_LIMIT})"], NOT_RUN)
     return answer
+
+
+def _unlimited_libraries(judged: Sequence[Judged], rounds: Measured) -> Iterator[tuple[float, str]]:
+    """Yield the outage and the path of each stock client whose time no promise limits."""
+    about = [each for _, each in judged if each.checker in ("applications", "each_stock_outage")]
+    for one in rounds:
+        limited = {
+            store for each in about for store in one.recorded.stores(each.arguments.get("stores", "under-fault"))
+        }
+        yield from ((ms, path) for path, ms in one.libraries.items() if store_of(path) not in limited)
 
 
 def _worse(judged: Sequence[Judged], rounds: Measured) -> list[tuple[str, str]]:
@@ -147,8 +191,7 @@ def _but(answer: Answer, wrong: list[str], verdict: str) -> Answer:
     if not wrong:
         return answer
     worst = min(answer.verdict, verdict, key=ORDER.index)
-    joint = "," if ", but " in answer.measured else ", and" if answer.figures.get("lost") else ", but"
-    return replace(answer, measured=f"{answer.measured}{joint} {', '.join(wrong)}", verdict=worst)
+    return replace(answer, remarks=[*answer.remarks, *wrong], verdict=worst)
 
 
 def _amiss(judged: Sequence[Judged], *checkers: str) -> list[Judged]:
@@ -180,7 +223,7 @@ def _writes(judged: Sequence[Judged], rounds: Measured) -> Answer:
     if longer > (numbers["worst"] or 0):
         details.append(f"another store: {seconds(longer)}")
     words = [first.verdict, *(word_of(verdict) for verdict, _ in steady)]
-    promised = NOTHING
+    promised, remarks = NOTHING, []
     if first.checker:
         promised = seconds(first.bound) + AFTER.get(first.checker, "") if first.bound else NO_FAILURE
         numbers |= {"promised": first.bound, "judged": first.judged_ms}
@@ -190,54 +233,18 @@ def _writes(judged: Sequence[Judged], rounds: Measured) -> Answer:
     if steady:
         numbers["failed"] = failed = _figure(steady[0][0], "max")
         where = " to other stores" if first.checker or steady[0][1].checker == "bystanders" else ""
-        details += [f"{counted(failed, 'write')}{where} failed"] if failed else []
-    return Answer(_headline(first), promised, min(words, key=ORDER.index), numbers, details)
-
-
-def _headline(downtime: Downtime) -> str:
-    worst = downtime.worst
-    if worst is None:
-        return NOT_MEASURED
-    if not worst.ms:
-        return "none" if worst.complete and downtime.verdict != UNKNOWN else NOT_MEASURED
-    if not worst.complete:
-        return f"over {seconds(worst.ms)}"
-    return f"up to {seconds(worst.ms)}" if len(downtime.rounds) > 1 else seconds(worst.ms)
-
-
-def _about_rounds(downtime: Downtime) -> list[str]:
-    """Return what the worst round's figure alone would hide."""
-    worst, rounds = downtime.worst, downtime.rounds
-    if worst is None:
-        return []
-    said = []
-    alike = len({each.round.only_restarted for each in rounds}) == 1  # a median of both kinds describes neither
-    if never := sum(each.outage.down_at_end for each in rounds):
-        said.append(f"down until the end {in_rounds(never, len(rounds))}")
-    elif alike and (middle := seconds(median(each.ms for each in rounds))) != seconds(worst.ms):
-        said.append(f"median {middle}")
-    if downtime.checker == EACH and worst.outage.interruptions > 1:
-        said.append(f"{worst.outage.interruptions} interruptions of up to {seconds(downtime.judged_ms)}")
-    elif worst.ms > (worst.outage.ms if worst.outage.ms is not None else math.inf) and worst.outage.ms:
-        said.append(f"back after {seconds(worst.outage.ms)}, then failed again")
-    elif worst.ms and worst.outage.ms == 0:
-        said.append(f"starting {seconds(worst.outage.spans[0][0])} after the fault")
-    if downtime.checker == AFTER_HEAL and downtime.judged_ms is not None:
-        late = downtime.judged_ms
-        said.append(f"back {seconds(late)} after the fault ended" if late else "back before the fault ended")
-    if not worst.ms and (stall := max(each.outage.longest_gap_ms for each in rounds)) >= STALL_MS:
-        said.append(f"writes waited up to {seconds(stall)}")
-    if (aside := max((each.ms for each in downtime.aside), default=0)) > worst.ms:
-        said.append(f"{seconds(aside)} in a round that did not count")
-    return said
+        remarks = [f"{counted(failed, 'write')}{where} failed"] if failed else []
+    is_known = worst and (worst.ms or (worst.complete and first.verdict != UNKNOWN))
+    figure = _time(worst.ms, worst.complete) if worst and is_known else NOT_MEASURED
+    said = f"up to {figure}" if worst and worst.ms and worst.complete and len(times) > 1 else figure
+    answer = Answer(said, promised, min(words, key=ORDER.index), numbers, details, remarks, figure)
+    return _with_limit(answer, "writes", first.checker)
 
 
 def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     """Return how many logins failed in all rounds and for how long."""
-    answer = _with_locust(_logins(judged, rounds), rounds)
+    answer = _logins(judged, rounds)
     worse = {how for path, how in _worse(judged, rounds) if path in (LOGIN, LOCUST)}
-    if worse == {SLOW} and answer.measured == "none":
-        answer = replace(answer, measured=f"0 of {answer.figures['tried']:,}")
     answer = _but(answer, [f"logins {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     aided = sorted({path for one in rounds for path in one.served.aided})
     if {LOGIN, LOCUST} & {*aided}:
@@ -245,41 +252,25 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     return answer
 
 
-def _with_locust(answer: Answer, rounds: Measured) -> Answer:
-    """Add Locust's bad requests. They take the headline if their share is higher than that of the prober's logins."""
-    loads = [one.served.locust for one in rounds if one.served.locust]
-    tried, bad = sum(one.attempted for one in loads), sum(len(one.failed) + len(one.in_flight) for one in loads)
-    if not tried:
-        return answer
-    answer = replace(answer, figures=answer.figures | {"locust_tried": tried, "locust_failed": bad})
-    if not bad:
-        return answer
-    if bad / tried <= (answer.figures["failed"] or 0) / (answer.figures["tried"] or 1):
-        return replace(answer, details=[*answer.details, f"Locust: {bad:,} of {tried:,} requests"])
-    details = [f"prober: {answer.measured}", *answer.details]
-    return replace(answer, measured=f"{bad:,} of {tried:,} Locust requests", details=details)
-
-
 def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     about = [pair for pair in judged if pair[1].checker in LOGINS or LOGIN in pair[1].arguments.get("paths", [])]
-    probed = [one.logins for one in rounds if one.logins]
-    tried, under_way = sum(one.attempted for one in probed), sum(len(one.in_flight) for one in probed)
-    failed = under_way + sum(len(one.failed) for one in probed)
-    numbers: Numbers = {"tried": tried, "failed": failed, "under_way": under_way}
-    said = f"{failed:,} of {tried:,}" if failed else "none" if tried else NOT_MEASURED
-    numbers |= _waits(rounds, in_a_row=any(promise.checker in (EACH, "storm_logins") for _, promise in about))
-    if not about:
-        return Answer(said, NOTHING, NOT_RUN, numbers)
-    verdict, promise = min(about, key=_importance)
-    if promise.checker == "logins":
-        details = [f"{under_way:,} began before the fault"] if under_way else []
-        numbers |= {"down": 0} if word_of(verdict) == PASS else {}  # only requests in flight have failed
-        return Answer(said, "no new login fails", word_of(verdict), numbers, details)
-    worst, bound, after = _figure(verdict, "max"), verdict.get("bound"), AFTER.get(promise.checker, "")
-    locust_failed = any(one.served.locust.failed for one in rounds if one.served.locust)
-    details = [f"down for {seconds(worst)}{after}"] if worst and (failed or locust_failed or not tried) else []
-    numbers |= {"worst": worst, "promised": bound, "judged": worst if after else numbers.get("down")}
-    return Answer(said, seconds(bound) + after, word_of(verdict), numbers, details)
+    answer, checked_by = _failed_logins(rounds), ""
+    numbers = answer.figures | _waits(rounds, in_a_row=any(each.checker in (EACH, "storm_logins") for _, each in about))
+    if about:
+        verdict, promise = min(about, key=_importance)
+        answer, checked_by = replace(answer, verdict=word_of(verdict)), promise.checker
+        if checked_by == "logins":
+            numbers |= {"down": 0} if answer.verdict == PASS else {}  # only requests in flight have failed
+            early = (
+                [f"{count:,} of the failed logins began before the fault"] if (count := numbers["under_way"]) else []
+            )
+            answer = replace(answer, promised=_NO_NEW_FAILURE, details=early)
+        else:
+            worst, bound, after = _figure(verdict, "max"), verdict.get("bound"), AFTER.get(checked_by, "")
+            numbers |= {"worst": worst, "promised": bound, "judged": worst if after else numbers.get("down")}
+            answer = replace(answer, promised=seconds(bound) + after if bound else _NO_NEW_FAILURE)
+    figure = _time(numbers.get("down"), not numbers.get("never_back"))
+    return _with_limit(replace(answer, figures=numbers, figure=figure), "logins", checked_by)
 
 
 def _waits(rounds: Measured, in_a_row: bool) -> Numbers:
@@ -294,28 +285,21 @@ def _waits(rounds: Measured, in_a_row: bool) -> Numbers:
     }
 
 
-def _failed_logins(answer: Answer) -> list[str]:
-    """Return `3 of 200 logins`, and the same for Locust, each only if some failed."""
-    counts = answer.figures
-    return [
-        f"{counts[f'{whose}failed']:,.0f} of {counts[f'{whose}tried']:,.0f} {what}"
-        for whose, what in (("", "logins"), ("locust_", "background requests"))
-        if counts.get(f"{whose}failed")
-    ]
-
-
-def _as_felt(answer: Answer) -> Answer:
-    """Return the answer about logins with the times first, and the counts of failures below them."""
-    down, slowest, judged = map(answer.figures.get, ("down", "slowest", "judged"))
-    if not slowest:
-        return answer
-    times = [f"down for {'over ' if answer.figures['never_back'] else ''}{seconds(down)}"] if down else []
-    times += [seconds(judged) + after for after in AFTER.values() if judged and answer.promised.endswith(after)]
-    failed = [f"{each} failed" for each in _failed_logins(answer)] or ["none failed"]
-    shown = [*times, f"slowest: {seconds(slowest)}", *failed]
-    first, *details = shown
-    details += [line for line in answer.details if line.endswith("before the fault")]
-    return replace(answer, measured=first + "".join(answer.measured.partition(", ")[1:]), details=details)
+def _failed_logins(rounds: Measured) -> Answer:
+    """Count the bad logins, and Locust's bad requests. `measured` has those with the higher share."""
+    probed, loads = (
+        [one.logins for one in rounds if one.logins],
+        [one.served.locust for one in rounds if one.served.locust],
+    )
+    tried, sent = (sum(one.attempted for one in each) for each in (probed, loads))
+    failed, bad = (sum(len(one.failed) + len(one.in_flight) for one in each) for each in (probed, loads))
+    numbers: Numbers = {"tried": tried, "failed": failed, "under_way": sum(len(one.in_flight) for one in probed)}
+    numbers |= {"locust_tried": sent, "locust_failed": bad} if sent else {}
+    said = f"{failed:,} of {tried:,}" if failed else "none" if tried else NOT_MEASURED
+    told = [f"{said} logins"] * bool(failed) + [f"{bad:,} of {sent:,} background requests"] * bool(bad)
+    if bad and bad / sent > failed / (tried or 1):
+        said = f"{bad:,} of {sent:,} Locust requests"
+    return Answer(said, NOTHING, NOT_RUN, numbers, remarks=[f"{' and '.join(told)} failed"] if told else [])
 
 
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
@@ -331,10 +315,8 @@ def _counts_losses(name: str) -> bool:
 
 def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     about = [pair for pair in judged if _counts_losses(pair[1].checker)]
-    stores = [store for one in rounds for store in one.stores]
-    numbers: Numbers = {
-        word: sum(getattr(store, word) or 0 for store in stores) for word in ("lost", "phantom", "duplicate")
-    }
+    stores = [asdict(store) for one in rounds for store in one.stores]
+    numbers: Numbers = {word: sum(store[word] or 0 for store in stores) for word in ("lost", "phantom", "duplicate")}
     if not about and not any(numbers.values()):
         return Answer(NOT_MEASURED, NOTHING, NOT_RUN)
     verdict, promise = min(about, key=_importance) if about else ({"verdict": NOT_RUN}, None)
@@ -343,17 +325,19 @@ def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     named = zip(("lost", "refused but stored", "stored twice"), numbers.values(), strict=True)
     said = ", ".join(f"{count:,.0f} {what}" for what, count in named if count)
     if not said and any(vanished(one.recorded, beyond_turnover=True) for one in rounds):
-        said = "most existing data"
+        said = _VANISHED
     kinds = {kind for one in rounds for kind in one.kinds_of_writes}
     with_wait = " with WAIT" if any(one.only_confirmed for one in rounds) else ""
     nothing = "none" if "plain" in kinds else f"none{with_wait}"
-    return Answer(
+    answer = Answer(
         said or (NOT_MEASURED if word_of(verdict) in (UNKNOWN, FAIL, NOT_RUN) else nothing),
         _allowed(verdict) + with_wait if about else NOTHING,
         word_of(verdict),
         numbers,
         [f"{name}: {_losses(rounds, kind)}" for kind, name in KINDS_OF_WRITES.items() if kinds] + _by_way(rounds),
     )
+    hides = numbers["phantom"] or numbers["duplicate"] or answer.measured == nothing != "none"
+    return _but(_with_loss(answer, verdict, bool(with_wait)), [f"data lost: {answer.measured}"] * bool(hides), NOT_RUN)
 
 
 def _by_way(rounds: Measured) -> list[str]:
@@ -375,13 +359,6 @@ def _losses(rounds: Measured, kind: str) -> str:
     waits = [tally.waited_ms for tally in tallies if tally.waited_ms is not None]
     waited = f", which waited for up to {max(waits) / 1000:.1f} s" if waits else ""
     return f"{sum(tally.lost or 0 for tally in read):,} of {sum(tally.acknowledged for tally in read):,}{waited}"
-
-
-def seconds(ms: Any) -> str:
-    """Write a time as `4.3 s` or `24 ms`, rounded up so that it never looks equal to a bound it exceeds."""
-    if not is_number(ms):
-        return "no limit"
-    return f"{math.ceil(ms)} ms" if 0 < ms < 100 else f"{math.ceil(ms / 100 - 1e-6) / 10:g} s"
 
 
 def _allowed(verdict: dict[str, Any]) -> str:

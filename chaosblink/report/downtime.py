@@ -2,18 +2,24 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
+from statistics import median
 from typing import Any
 
 from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
 from chaosblink.judgement.promises import Promise
 from chaosblink.report.figures import RoundFigures
+from chaosblink.report.staged import in_rounds
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, ORDER, PASS, word_of
 
 Judged = tuple[dict[str, Any], Promise]
 """A verdict and the promise it is about."""
+STALL_MS = 1000
+"""A pause of this length between successful writes is reported, although no write failed."""
 WHOLE, EACH, AFTER_HEAL = "outage", "each_outage", "after_heal"
 TIMED = (WHOLE, EACH, AFTER_HEAL)
 """Checkers that limit a path's whole time without service, each interruption, or the time after the fault's end."""
@@ -106,3 +112,30 @@ def _away(one: RoundFigures, paths: Sequence[str], checker: str) -> Away | None:
         if outage.operations
     ]
     return max(found, key=lambda each: (each.outage.down_at_end, each.ms, each.outage.longest_gap_ms), default=None)
+
+
+def _about_rounds(downtime: Downtime) -> list[str]:
+    """Return what the worst round's figure alone would hide."""
+    worst, rounds = downtime.worst, downtime.rounds
+    if worst is None:
+        return []
+    said = []
+    alike = len({each.round.only_restarted for each in rounds}) == 1  # a median of both kinds describes neither
+    if never := sum(each.outage.down_at_end for each in rounds):
+        said.append(f"down until the end {in_rounds(never, len(rounds))}")
+    elif alike and (middle := seconds(median(each.ms for each in rounds))) != seconds(worst.ms):
+        said.append(f"median {middle}")
+    if downtime.checker == EACH and worst.outage.interruptions > 1:
+        said.append(f"{worst.outage.interruptions} interruptions of up to {seconds(downtime.judged_ms)}")
+    elif worst.ms > (worst.outage.ms if worst.outage.ms is not None else math.inf) and worst.outage.ms:
+        said.append(f"back after {seconds(worst.outage.ms)}, then failed again")
+    elif worst.ms and worst.outage.ms == 0:
+        said.append(f"starting {seconds(worst.outage.spans[0][0])} after the fault")
+    if downtime.checker == AFTER_HEAL and downtime.judged_ms is not None:
+        late = downtime.judged_ms
+        said.append(f"back {seconds(late)} after the fault ended" if late else "back before the fault ended")
+    if not worst.ms and (stall := max(each.outage.longest_gap_ms for each in rounds)) >= STALL_MS:
+        said.append(f"writes waited up to {seconds(stall)}")
+    if (aside := max((each.ms for each in downtime.aside), default=0)) > worst.ms:
+        said.append(f"{seconds(aside)} in a round that did not count")
+    return said

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import asdict
 from typing import Any
 
 from chaosblink import plugins
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import load
+from chaosblink.judgement.own_tests import TESTS
 from chaosblink.report import chart_round, chart_rounds, offered, served
 from chaosblink.report.figures import ExperimentFigures, PathFigures, RoundFigures, since_first_success
 from chaosblink.report.recovery import STAGES, victims_of
@@ -34,7 +36,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
         "title": experiment.title,
         "done": _done(experiment),
         "maintenance": longest and longest.maintenance,
-        "counts": counts(mine),
+        "counts": counts([verdict for verdict in mine if verdict.get("component") != TESTS]),
         "problems": [f"{one.name}: {problem}" for one in rounds for problem in _problems(one)],
         "charts": [chart for chart in charts if chart],
         "columns": [
@@ -159,7 +161,7 @@ def _stores(rounds: list[RoundFigures]) -> list[list[Any]]:
         mine = [(one.name, store) for one in rounds for store in one.stores if store.store == name]
         whole = [store for _, store in mine if store.lost is not None]
         more = " or more" if len(whole) < len(mine) else ""
-        sums = [sum(getattr(store, word) for store in whole) for word in ("lost", "phantom", "duplicate")]
+        sums = [sum(asdict(store)[word] for store in whole) for word in ("lost", "phantom", "duplicate")]
         unread = "; ".join(f"{which}: {store.why}" for which, store in mine if store.why)
         read = [amount(count) + more if whole else "not read" for count in sums]
         rows.append([name, sum(store.acknowledged for _, store in mine), *read, unread or "none"])

@@ -92,6 +92,8 @@ class RoundFigures:
     maintenance: Watched | None = None
     sent: dict[str, float] = field(default_factory=dict)
     """The requests a second that each source of load really sent."""
+    libraries: dict[str, float] = field(default_factory=dict)
+    """The ms without service of each stock client."""
 
     @property
     def name(self) -> str:
@@ -172,18 +174,8 @@ def _without_recordings(one: RoundFigures) -> RoundFigures:
 
 def figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
-    problems = dict(recorded.problems)
-    if recorded.load is None and recorded.with_logins:
-        problems[LOAD] = f"{LOAD} is missing"
-    try:
-        load = recorded.clients.get(LOCUST)
-    except (KeyError, TypeError) as error:
-        problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
-        recorded, load = replace(recorded, load=None), None
-    journal = read_object(recorded.folder / "journal.json", problems) if recorded.settings.get("toolkit", True) else {}
-    missing = list(problems.values())
-    if not recorded.folder.is_dir():
-        missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]
+    recorded, journal, missing = _readable(recorded)
+    load = recorded.clients.get(LOCUST)
     shown, t0 = since_first_success(recorded), recorded.t0
     paths = [_path(recorded, path, shown.on(path)) for path in shown.recorded_paths]
     paths.sort(key=lambda one: (not one.focus, one.path == "login", one.path))
@@ -194,6 +186,7 @@ def figures(recorded: Round) -> RoundFigures:
     maintenance = watched(recorded)  # which has no single failover to explain
     stages = None if maintenance else blame(recorded, None if up is None or t0 is None else (up - t0) / 1e6)
     way_back = course(recorded, stages)
+    stock = {op.path for op in recorded.applications} & recorded.clients.keys()
     return RoundFigures(
         shown,
         journal,
@@ -217,7 +210,27 @@ def figures(recorded: Round) -> RoundFigures:
         Counter() if t0 is None else people(recorded),
         maintenance=maintenance,
         sent=sent(recorded),
+        libraries={}
+        if t0 is None
+        else {path: outage_of(recorded.clients[path], t0).whole_at_least_ms for path in stock},
     )
+
+
+def _readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:
+    """Return the round without a damaged load, its journal, and which files cannot be used."""
+    problems = dict(recorded.problems)
+    if recorded.load is None and recorded.with_logins:
+        problems[LOAD] = f"{LOAD} is missing"
+    try:
+        recorded.clients.get(LOCUST)
+    except (KeyError, TypeError) as error:
+        problems[LOAD] = f"{LOAD} has an unexpected format: {error!r}"
+        recorded = replace(recorded, load=None)
+    journal = read_object(recorded.folder / "journal.json", problems) if recorded.settings.get("toolkit", True) else {}
+    missing = list(problems.values())
+    if not recorded.folder.is_dir():
+        missing = [f"{recorded.experiment}/{recorded.folder.name} was planned and is missing"]
+    return recorded, journal, missing
 
 
 def since_first_success(recorded: Round) -> Round:

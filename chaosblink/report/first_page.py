@@ -8,8 +8,8 @@ from collections import Counter
 from itertools import accumulate
 
 from chaosblink.report._findings.broken import _first_reasons
-from chaosblink.report._overview.fault_row import _lost_data, _questions, _undiagnosed, _warnings
-from chaosblink.report.answers import _as_felt
+from chaosblink.report._overview import view as shared
+from chaosblink.report._overview.fault_row import _lost_data
 from chaosblink.report.summary import Broken, Fault, Summary, reasons
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, Row
 from chaosblink.signoff.comparison import WORSE, Comparison
@@ -18,7 +18,7 @@ from chaosblink.signoff.snapshot import Snapshot
 
 LINES, COLUMNS = 100, 90
 """Printed lines of this many characters that are left for faults, remarks and waivers."""
-TITLE, CELLS, STRIP = 16, (16, 15, 23), 3
+TITLE, CELLS, STRIP = 16, (16, 15, 16), 3
 """Characters in a printed line of a fault's title and of its three answers, and the lines that its strip takes."""
 REASONS = 3
 """The most reasons that are listed below a fault, unless more are about lost data."""
@@ -30,30 +30,17 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
     """Return the faults that fit, those that move to the details, and the waivers; the most worrying faults lead."""
     worse = Counter(change.new.experiment for change in (compared.of(WORSE) if compared else []) if change.new)
     waivers = [(waiver, _waived(waiver, own)) for waiver in (decision.waivers if decision else [])]
-    more = len(summary.timed_again) - REASONS
-    timed_again = "; ".join(summary.timed_again[:REASONS])
-    if more > 0:
-        timed_again += f"; and {more} more, listed with their promises"
+    remarks = [*shared.reach(summary, REASONS), *shared.below(summary), *shared.method(summary)]
     below = [
         *(f"{waiver.promise} {sentence} {waiver.reason}" for waiver, sentence in waivers),
         *(broken.sentence for broken, _ in reasons(summary.broken)),
-        *("; ".join([why, *what]) for why, what in summary.not_run.items()),
-        *(", ".join([why, *tests]) for why, tests in summary.skipped_tests.items()),
-        timed_again,
-        *summary.notes,
-        *summary.scope.vanished,
-        *summary.scope.warnings[:REASONS],
-        " ".join(summary.scope.limits),
-        *summary.left_behind,
-        *summary.single_points.sentences(),
-        summary.logins_through,
-        summary.rates,
+        *(note.text for note in (*shared.above(summary), *remarks)),
         summary.load,
         decision.note if decision else "",
     ]
     room = LINES - sum(map(_lines, below))
     faults = sorted(summary.faults, key=lambda fault: _worry(fault, worse[fault.experiment]))
-    fit = max(1, sum(used <= room for used in accumulate(_height(fault, bool(compared)) for fault in faults)))
+    fit = max(1, sum(used <= room for used in accumulate(map(_height, faults))))
     if len(faults) <= _ALWAYS:
         fit = len(faults)
     return {
@@ -61,20 +48,16 @@ def view(summary: Summary, own: Snapshot, compared: Comparison | None, decision:
         "others": faults[fit:],
         "others_not_kept": sum(fault.verdict not in (PASS, NOT_RUN) for fault in faults[fit:]),
         "about_others": _about(faults[fit:]),
-        "timed_again": timed_again,
-        "reasons": REASONS,
+        "remarks": remarks,
         "listed": _listed,
-        "undiagnosed": _undiagnosed,
-        "warnings": _warnings,
-        "as_felt": _as_felt,
-        "questions": _questions(faults),
+        "view": shared,
         "worse": worse,
         "waivers": waivers,
     }
 
 
 def _listed(fault: Fault) -> list[tuple[Broken, int]]:
-    return _first_reasons(_undiagnosed(fault), REASONS)
+    return _first_reasons(shared.undiagnosed(fault), REASONS)
 
 
 def _worry(fault: Fault, worse: int) -> tuple[float, ...]:
@@ -115,18 +98,15 @@ def _waived(waiver: Waiver, own: Snapshot) -> str:
     return min(covered, key=lambda figure: ORDER.index(figure.verdict)).sentence if covered else ""
 
 
-def _height(fault: Fault, compared: bool) -> int:
+def _height(fault: Fault) -> int:
     """Estimate a fault's printed lines: its highest cell, then its reasons and the notes that are not folded away."""
-    cells = [
-        sum(_wrapped(line, width) for line in (one.measured, *one.details, f"promised: {one.promised}"))
-        + (_wrapped(f"before: {one.measured}", width) if compared else 0)
-        for one, width in zip((fault.writes, _as_felt(fault.logins), fault.data), CELLS, strict=True)
-    ]
+    answers = zip((fault.writes, fault.logins, fault.data), CELLS, strict=True)
+    cells = [sum(_wrapped(text, width) for text in shared.cell(answer)) for answer, width in answers]
     shown = [f"{each.sentence} {each.measured} {_shown_reason(each)}" for each, _ in _listed(fault)]
-    notes = [fault.caveat, fault.two_leaders, *_warnings(fault)]
+    notes = [text for text, _ in shared.warnings(fault)] + ["; ".join(line.remarks) for line in shared.lines(fault)]
     told = sum(2 + sum(_wrapped(text, COLUMNS) for _, text in each.lines()) for each in fault.diagnoses)
     below = told + sum(map(_lines, [*notes, *shown])) + STRIP * len(fault.applications)
-    if len(reasons(_undiagnosed(fault))) > len(shown):
+    if len(reasons(shared.undiagnosed(fault))) > len(shown):
         below += 1
     return 1 + max(STRIP, _wrapped(fault.title, TITLE), *cells) + below
 

@@ -31,6 +31,7 @@ from chaosblink.report.verdict_view import (
     Row,
     _is_conformance,
     counted,
+    counts,
     word_of,
 )
 from chaosblink.signoff.signature import Waiver
@@ -113,7 +114,7 @@ def _kind(row: Row) -> str:
 
 def _tally_tests(tests: list[Row]) -> str:
     found, words = Counter(map(word_of, tests)), WORDS | {FAIL: "failed"}
-    others = [f"{found[word]} {words[word]}" for word in (*AMISS, NOT_RUN) if found[word]]
+    others = [f"{count} {words.get(word, word)}" for word, count in counts(tests) if word != PASS]
     return ", ".join([f"{found[PASS]} of {len(tests) - found[NOT_RUN]} {_kind(tests[0])} passed", *others])
 
 

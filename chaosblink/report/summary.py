@@ -16,9 +16,13 @@ from chaosblink import text_files, version
 from chaosblink.judgement import promises
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import conditions
-from chaosblink.report._findings.broken import Broken, _broken, _is_skipped_test, alike, reasons
+from chaosblink.report._findings.broken import Broken as Broken
+from chaosblink.report._findings.broken import _broken, _is_skipped_test
+from chaosblink.report._findings.broken import alike as alike
+from chaosblink.report._findings.broken import reasons as reasons
 from chaosblink.report._overview import scope, stated_load
-from chaosblink.report._overview.fault_row import Fault, _fault, _lost_data
+from chaosblink.report._overview.fault_row import Fault as Fault
+from chaosblink.report._overview.fault_row import _fault, _lost_data
 from chaosblink.report._overview.scope import Scope
 from chaosblink.report.downtime import Judged
 from chaosblink.report.figures import ExperimentFigures
@@ -30,7 +34,7 @@ from chaosblink.report.verdict_view import (
     ORDER,
     PASS,
     Row,
-    _is_conformance,
+    _does_not_apply,
     counted,
     sentence,
     title,
@@ -38,22 +42,9 @@ from chaosblink.report.verdict_view import (
 )
 from chaosblink.subject import shortened
 
-__all__ = [
-    "FILE",
-    "Broken",
-    "Fault",
-    "Summary",
-    "alike",
-    "all_reasons",
-    "headline",
-    "read",
-    "reasons",
-    "summarise",
-    "with_promises",
-    "write",
-]
-
 FILE = "summary.json"
+_LISTED = 20
+"""The most names that are listed for one reason why they were not run."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +65,7 @@ class Summary:
     broken: list[Broken]
     """Those without a fault: of the conformance suites, or the run's own files."""
     not_run: dict[str, list[str]]
-    """What was not run, by reason. Beside faults, the conformance tests among it are only counted."""
+    """What was not run, by reason. Conformance tests that do not apply to this platform are only counted."""
     timed_again: list[str] = field(default_factory=list)
     """Rounds that were in time but had late clients, or had a false start; each was repeated."""
     comparison: str = ""
@@ -90,7 +81,7 @@ class Summary:
     about_stand_ins: dict[str, str] = field(default_factory=dict)
     """For some stand-ins, the sentence that the summary shows instead of the name."""
     advice: str = ""
-    """What to do next if the run is INCONCLUSIVE, as one sentence."""
+    """What to do next if the run is INCONCLUSIVE."""
     single_points: SinglePoints = field(default_factory=SinglePoints)
     load: str = ""
     """The offered load, and how many arriving people could not log in."""
@@ -127,7 +118,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         when=conditions.moment(run.facts.get("wall")),
         faults=sorted(faults, key=lambda fault: (not _lost_data(fault), ORDER.index(fault.verdict))),
         broken=_broken(verdict for verdict in judged.rows if verdict.get("experiment") not in titles),
-        not_run=_not_run([row for row in verdicts if not (faults and _is_conformance(row))], left_out),
+        not_run=_not_run([row for row in verdicts if not _does_not_apply(row)], left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
         rates=conditions.rates(run),
@@ -195,7 +186,10 @@ def _not_run(verdicts: list[Row], left_out: Collection[str]) -> dict[str, list[s
             names = found.setdefault(str(verdict.get("why") or "no reason was given"), [])
             if what not in names:
                 names.append(what)
-    return found
+    return {
+        why: [*each[:_LISTED], f"and {len(each) - _LISTED} more"] if each[_LISTED:] else each
+        for why, each in found.items()
+    }
 
 
 def _timed_again(verdicts: list[Row], titles: Mapping[str, str]) -> list[str]:

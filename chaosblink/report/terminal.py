@@ -12,7 +12,7 @@ from textwrap import shorten
 from rich.console import Console
 from rich.padding import Padding
 from rich.progress import Progress, SpinnerColumn, TextColumn, TimeElapsedColumn
-from rich.table import Column, Table
+from rich.table import Column
 from rich.text import Text
 
 from chaosblink.environment import MAILBOX
@@ -21,14 +21,13 @@ from chaosblink.report import _console
 from chaosblink.report._console import RunBar
 from chaosblink.report._findings.broken import _urgency, reasons
 from chaosblink.report._findings.diagnosis import Diagnosis
-from chaosblink.report._overview.fault_row import _questions, _undiagnosed, _warnings
-from chaosblink.report.answers import Answer, _as_felt, seconds
+from chaosblink.report._overview import view
+from chaosblink.report.answers import Answer, seconds
 from chaosblink.report.summary import Broken, Fault, Summary, alike, all_reasons, headline
 from chaosblink.report.verdict_view import FAIL, NOT_RUN, NOT_TIMED, PASS, SYMBOLS, UNKNOWN, WHOLE, WORDS, title
 from chaosblink.terminal import is_verbose
 
 HEADINGS = ("when this happens", "time without writes", "logins", "data lost")
-_COLUMNS = dict(zip(("writes", "logins", "data"), HEADINGS[1:], strict=True))
 _PUZZLING_MS = 5000
 """An unexplained stage of this length is printed even if every promise was kept."""
 LONGEST = 400
@@ -37,9 +36,7 @@ _PUNCTUATION = re.compile(r"(?!(?<=\d)\.\d|[ ,;'()%/-])[!-/:-@\[-`{-~]")
 WIDTH = 80
 UNCUT = 10_000
 """Columns of a pipe, so that no line is wrapped."""
-AGAIN = "Rounds that were repeated, because the clients ran late or the round did not start"
-LEFT = "Left on your systems"
-_SKIPPED = "Tests that were skipped or did not count"
+AGAIN, LEFT = view.AGAIN, view.LEFT
 _WITHOUT_EVIDENCE = "Next: Missing evidence fails a run. Fix what is named above, and run again."
 LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
@@ -140,50 +137,44 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
         console.print(Text(_stand_ins(summary), "dim"))
     if summary.load:
         console.print(Text(summary.load))
-    for note in filter(None, [summary.advice, *summary.notes, *summary.scope.vanished]):
-        console.print(Text(note, "yellow"), soft_wrap=note != summary.advice)
+    _print_notes(view.above(summary), console)
     _print_failures(summary, console)
-    if is_verbose():
-        _print_in_detail(summary.faults, console)
-        for broken, more in all_reasons(summary):
-            _print_reason(broken, more, broken.why, console)
-            _print_repeat(broken, console)
-    elif summary.faults:
+    for broken, more in all_reasons(summary) if is_verbose() else ():
+        _print_reason(broken, more, broken.why, console)
+        _print_repeat(broken, console)
+    if summary.faults:
         console.print("", *_console.table(summary.faults, console.width))
-    for fault in [] if is_verbose() else summary.faults:
-        if notes := _urgent_notes(fault):
+    for fault in summary.faults:
+        if notes := [*view.warnings(fault), *map(view.Note, _details(fault))]:
             console.print(Text(f"\n{fault.title}:", "bold"))
-            _print_notes(fault, notes, console)
-    if summary.comparison:
-        console.print(Text(f"\n{summary.comparison}"))
-    for position, line in enumerate(summary.single_points.sentences()):
-        console.print(Text(line) if position else Text(f"\n{line}", "bold"))
-    for why, what in summary.not_run.items():
-        console.print(Text(f"\nnot run ({why}): {'; '.join(what)}"))
-    for why, tests in summary.skipped_tests.items():
-        console.print(Text("\n  ".join([f"\n{_SKIPPED} ({why}):", *tests])), soft_wrap=True)
-    if summary.timed_again:
-        console.print(Text(f"\n{AGAIN}: {'; '.join(summary.timed_again)}"))
-    for left in summary.left_behind:
-        console.print(Text(f"\n{LEFT}: ", "yellow") + Text(" ".join(left.split())))
-    _print_scope(summary, console)
+            console.print(*(indented(Text(text, COLOURS.get(look, "")), 2) for text, look in notes))
+    notes = [view.Note(summary.comparison), *view.below(summary)]
+    notes += view.reach(summary) if is_verbose() or WHOLE[summary.verdict] != FAIL else ()
+    _print_notes([*notes, *map(view.Note, summary.scope.rules if is_verbose() else ())], console)
 
 
-def _print_scope(summary: Summary, console: Console) -> None:
-    """Print how far the verdict reaches. After a broken promise, that is left to `--verbose` and the page."""
-    scope = summary.scope
-    if is_verbose() or WHOLE[summary.verdict] != FAIL:
-        for warning in scope.warnings:
-            console.print(Text(f"\n{warning}", "yellow"))
-        if sentences := [*scope.limits, *(scope.rules if is_verbose() else ())]:
-            console.print(Text(f"\n{' '.join(sentences)}"))
+def _print_notes(notes: Iterable[view.Note], console: Console) -> None:
+    for text, look in (note for note in notes if note.text):
+        console.print(
+            Text("\n") + _wrapped(Text.assemble((text, COLOURS.get(look, ""))), console, 0, 0), soft_wrap=True
+        )
+
+
+def _details(fault: Fault) -> list[str]:
+    """Return what the page folds away, as far as it is asked for or no diagnosis explains the fault."""
+    if is_verbose():
+        return view.details(fault, in_full=True)
+    if fault.verdict in (FAIL, UNKNOWN):
+        return fault.stages if fault.diagnoses else view.story(fault)
+    puzzling = any(each.unexplained and each.ms >= _PUZZLING_MS for each in fault.spent)
+    return view.story(fault)[:2] if puzzling or fault.writes.verdict == NOT_TIMED else []
 
 
 def _print_failures(summary: Summary, console: Console) -> None:
     """Print the most urgent diagnoses, and the promises without one. `--verbose` lists every promise further down."""
     told = {(fault.experiment, one.promises[0]): one for fault in summary.faults for one in fault.diagnoses}
     leading = [each for fault in summary.faults for each in fault.broken if (each.experiment, each.promise) in told]
-    others = [*summary.broken, *(each for fault in summary.faults for each in _undiagnosed(fault))]
+    others = [*summary.broken, *(each for fault in summary.faults for each in view.undiagnosed(fault))]
     every = [(each, 0) for each in leading] + ([] if is_verbose() else reasons(others))
     every.sort(key=lambda each: _urgency(each[0]))
     listed = [each for position, each in enumerate(every) if position < LISTED or each[0].lost_data or is_verbose()]
@@ -234,75 +225,6 @@ def _print_repeat(broken: Broken, console: Console) -> None:
         console.print(Text(f"  repeat it: {broken.reproduce}"), soft_wrap=True)
 
 
-def _answers(fault: Fault) -> Iterator[tuple[str, str, dict[str, Answer]]]:
-    """Yield the title, the verdict and the answers of a fault's row, and of each application's row below it."""
-    yield fault.title, fault.verdict, {"writes": fault.writes, "logins": _as_felt(fault.logins), "data": fault.data}
-    for each in fault.applications:
-        yield each.title, each.verdict, {"writes": each.service, "data": each.data}
-
-
-def _print_in_detail(faults: Sequence[Fault], console: Console) -> None:
-    for position, fault in enumerate(faults):
-        console.print("", _detailed(fault, _questions(faults), heading=position == 0))
-        _print_notes(fault, _notes(fault), console)
-        if fault.verdict in (FAIL, UNKNOWN, NOT_TIMED):
-            kept = f"{SYMBOLS[fault.verdict]} {fault.kept} of {fault.promises} promises kept"
-            console.print(indented(Text(kept, COLOURS[fault.verdict]), 2))
-
-
-def _detailed(fault: Fault, asked: Sequence[str], heading: bool) -> Table:
-    table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="dim", show_header=heading)
-    table.add_column(HEADINGS[0], width=17, overflow="fold")
-    for question in asked:
-        table.add_column(_COLUMNS[question], width={"writes": 20, "logins": 16, "data": 21}[question], overflow="fold")
-    for name, _, answers in _answers(fault):
-        table.add_row(Text(name), *(_cell(answers[question]) if question in answers else "" for question in asked))
-    return table
-
-
-def _cell(answer: Answer) -> Text:
-    below = "".join(f"\n{line}" for line in answer.details)
-    return Text.assemble(
-        _console.styled(answer.measured, answer.verdict), below, (f"\npromised: {answer.promised}", "dim")
-    )
-
-
-def _print_notes(fault: Fault, notes: Sequence[str], console: Console) -> None:
-    for note in notes:
-        style = {fault.caveat: "yellow", fault.two_leaders: "bold red"}.get(note, "")
-        console.print(indented(Text(note, style), 2))
-
-
-def _urgent_notes(fault: Fault) -> list[str]:
-    """Return all notes on a fault that failed without a diagnosis, and otherwise only the warnings."""
-    if fault.diagnoses:
-        told = any(each.names_two_leaders for each in fault.diagnoses)
-        return list(filter(None, ["" if told else fault.two_leaders, *fault.stages, fault.caveat, *_warnings(fault)]))
-    if fault.verdict in (FAIL, UNKNOWN):
-        return _notes(fault)
-    puzzling = any(each.unexplained and each.ms >= _PUZZLING_MS for each in fault.spent)
-    late = [fault.explanation, *fault.clues[:1]] if puzzling or fault.writes.verdict == NOT_TIMED else []
-    return list(filter(None, [fault.two_leaders, *late, fault.caveat, *fault.likely_settings]))
-
-
-def _notes(fault: Fault) -> list[str]:
-    return list(
-        filter(
-            None,
-            [
-                fault.two_leaders,
-                fault.explanation,
-                *fault.clues,
-                *fault.stages,
-                fault.caveat,
-                fault.claimed,
-                fault.evidence,
-                *fault.likely_settings,
-            ],
-        )
-    )
-
-
 def _promise(broken: Broken, more: int) -> str:
     measured = f" (measured: {broken.measured})" if broken.measured else ""
     return f"{broken.sentence}{measured}{alike(more)}"
@@ -317,52 +239,39 @@ def markdown(summary: Summary) -> Iterator[str]:
     """Write the lines for a CI job's page, with the names from a run or a user escaped."""
     yield f"## {SYMBOLS[WHOLE[summary.verdict]]} {summary.verdict}: {plain(summary.sentence)}\n"
     yield " · ".join(map(plain, headline(summary)))
-    if summary.load:
-        yield f"\n{plain(summary.load)}"
-    yield from (f"\n{plain(note)}" for note in [summary.advice, *summary.notes] if note)
-    if summary.comparison:
-        yield f"\n{plain(summary.comparison)}"
-    yield from (f"\n{plain(line)}" for line in summary.single_points.sentences())
+    above = [summary.load, *(note.text for note in view.above(summary)), summary.comparison]
+    yield from (f"\n{plain(line)}" for line in above if line)
     for fault in summary.faults:
         for each in fault.diagnoses:
             lines = (plain(f"{label}: {text}" if label else text) for label, text in each.lines())
             yield "<br>".join([f"\n**{plain(fault.title)}: {plain(each.headline)}**", *lines])
-    asked = _questions(summary.faults)
     if summary.faults:
-        headings = [HEADINGS[0], *(_COLUMNS[question] for question in asked)]
-        yield f"\n| | {' | '.join(map(str.capitalize, headings))} |\n|---|{'---|' * len(headings)}"
-    for fault in summary.faults:
-        notes = "".join(f"<br><sub>{plain(note)}</sub>" for note in _notes(fault))
-        for position, (name, verdict, answers) in enumerate(_answers(fault)):
-            cells = [plain(name) + ("" if position else notes)]
-            cells += [_markdown_cell(answers[question]) if question in answers else "" for question in asked]
-            yield f"| {SYMBOLS[verdict]} | {' | '.join(cells)} |"
+        yield from _markdown_table(summary.faults)
     for broken, more in all_reasons(summary):
         again = f"<br>Repeat it: {plain(broken.reproduce)}" if broken.reproduce else ""
         said = f"{WORDS[broken.verdict].upper()}: {plain(_promise(broken, more))}"
-        yield f"\n**{said}**<br>{plain(shorten(broken.why, LONGEST))}{again}"
-    for why, what in summary.not_run.items():
-        yield f"\nNot run ({plain(why)}): {plain('; '.join(what))}"
-    for why, tests in summary.skipped_tests.items():
-        yield f"\n{_SKIPPED} ({plain(why)}): {plain(', '.join(tests))}"
-    if summary.timed_again:
-        yield f"\n{AGAIN}: {plain('; '.join(summary.timed_again))}"
-    for left in summary.left_behind:
-        yield f"\n**{LEFT}:** {plain(left)}"
-    scope = summary.scope
-    yield from (f"\n{plain(line)}" for line in (*scope.vanished, *scope.warnings, " ".join(scope.limits)) if line)
-    if summary.logins_through:
-        yield f"\nLogins were measured through {plain(summary.logins_through)}."
-    if summary.rates:
-        yield f"\nLoad: {plain(summary.rates)}"
+        yield f"\n**{said}**<br>{plain(shorten(broken.told or broken.why, LONGEST))}{again}"
+    yield from (f"\n{plain(text)}" for text, _ in (*view.below(summary), *view.reach(summary), *view.method(summary)))
     if summary.stand_ins:
         yield f"\n{plain(_stand_ins(summary))}"
 
 
+def _markdown_table(faults: Sequence[Fault]) -> Iterator[str]:
+    shown = view.columns(faults)
+    yield f"\n| | {' | '.join(['When this happens', *shown.values()])} |\n|---|---|{'---|' * len(shown)}"
+    for fault in faults:
+        for position, line in enumerate(view.lines(fault)):
+            notes = [*line.remarks, *(note.text for note in view.warnings(fault) if not position)]
+            first = plain(line.title) + "".join(f"<br><sub>{plain(note)}</sub>" for note in notes)
+            if not position and (details := "<br>".join(map(plain, view.details(fault)))):
+                first += f"<details><summary>Details</summary>{details}</details>"
+            cells = (_markdown_cell(line.cells[name]) if name in line.cells else "" for name in shown)
+            yield f"| {SYMBOLS[line.verdict]} | {' | '.join([first, *cells])} |"
+
+
 def _markdown_cell(answer: Answer) -> str:
-    strong = "**" if answer.verdict == FAIL else ""
-    below = "<br>".join([*map(plain, answer.details), f"promised: {plain(answer.promised)}"])
-    return f"{strong}{plain(answer.measured)}{strong}<br><sub>{below}</sub>"
+    strong, (figure, terms) = "**" if answer.verdict == FAIL else "", view.cell(answer)
+    return f"{strong}{plain(figure)}{strong}" + (terms and f"<br><sub>{plain(terms)}</sub>")
 
 
 def plain(text: str) -> str:

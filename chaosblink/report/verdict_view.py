@@ -29,6 +29,7 @@ SYMBOLS = {PASS: "✓", FAIL: "✗", UNKNOWN: "?", NOT_RUN: "\u2013", NOT_TIMED:
 WHOLE = {"KEPT": PASS, "BROKEN": FAIL, "UNKNOWN": UNKNOWN, "INCONCLUSIVE": NOT_TIMED}
 """The whole run's verdict as that of a promise."""
 WORDS = {FAIL: "broken", UNKNOWN: "could not be judged", PASS: "kept", NOT_RUN: "not run", NOT_TIMED: "not timed here"}
+_NOT_APPLICABLE = "not for this platform"
 NO_FIGURE = "\u2013"
 COMPONENTS = {
     "": "The run itself",
@@ -102,8 +103,8 @@ def _does_not_apply(verdict: Row) -> bool:
 
 def counts(verdicts: list[Row]) -> list[tuple[str, int]]:
     """Count the verdicts of each word, most important first; words without any are left out."""
-    words = Counter(map(word_of, verdicts))
-    return [(word, words[word]) for word in ORDER if words[word]]
+    words = Counter(_NOT_APPLICABLE if _does_not_apply(each) else word_of(each) for each in verdicts)
+    return [(word, words[word]) for word in (*ORDER, _NOT_APPLICABLE) if words[word]]
 
 
 def sentence(verdict: Row) -> str:

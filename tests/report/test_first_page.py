@@ -96,7 +96,7 @@ def test_an_outage_that_no_promise_limits_is_shown(about):
 def test_failed_writes_to_other_stores_are_shown_beside_the_outage():
     about = [judged("postgresql-writes-back"), judged("bystanders-keep-writing", "fail", 3)]
     found = writes(about, [round_without_writes((0, 1))])
-    assert (found.measured, found.details, found.verdict) == ("1.1 s", ["3 writes to other stores failed"], "fail")
+    assert (found.measured, found.remarks, found.verdict) == ("1.1 s", ["3 writes to other stores failed"], "fail")
 
 
 def test_a_longer_round_that_did_not_count_keeps_its_figure():

@@ -19,8 +19,10 @@ from tests.report.test_evidence import FAILOVER, OLD, SETTINGS, losing, write
 from tests.report.test_served import a_round, after_a_kill
 
 AN_ID = "78c680-postgresql-fresh-000045"
-WRITES = Answer("up to 4 s", "6 s", "pass", {"promised": 6000, "judged": 4000})
-LOGINS = Answer("none", "6 s", "pass", {"promised": 6000, "judged": 0, "down": 0, "never_back": 0, "slowest": 300})
+WRITES = Answer("up to 4 s", "6 s", "pass", {"promised": 6000, "judged": 4000}, figure="4 s", limit="6 s")
+LOGINS = Answer(
+    "none", "6 s", "pass", {"promised": 6000, "judged": 0, "down": 0, "never_back": 0, "slowest": 300}, limit="6 s"
+)
 DATA = Answer("none", "none", "pass")
 FAULT = Fault("cut", "The master of a Redis set hands over", "pass", 9, 9, 1, WRITES, LOGINS, DATA, [])
 
@@ -105,19 +107,21 @@ def test_a_long_title_wraps_beside_its_mark():
 
 
 def test_the_row_has_the_figure_that_broke_its_limit():
-    late = replace(LOGINS, verdict="not timed", figures=LOGINS.figures | {"down": 16_200, "judged": 16_200})
+    late = replace(
+        LOGINS, verdict="not timed", figure="16.2 s", figures=LOGINS.figures | {"down": 16_200, "judged": 16_200}
+    )
     assert "4 / 6 s      16.2 > 6 s" in printed(logins=late)[-1]
 
 
 def test_an_accepted_loss_says_what_was_allowed():
     lost = Answer("70 lost", "only within 4 s after the fault", "pass", {"lost": 70})
-    assert printed(data=lost)[-1] == "    70 lost; allowed: writes within 4 s after the fault"
+    lost = answers._with_loss(lost, {"bound": 4000, "unit": "ms after the fault"})
+    assert printed(data=lost)[-1] == "    70 lost; allowed: only within 4 s after the fault"
 
 
 def test_slow_logins_show_although_none_failed():
     slow = answers.logins([], [a_round(login_ms=4800)])
     assert "4.8 s" in str(printed(logins=slow))
-    assert answers._as_felt(slow).measured.startswith("slowest: 4.8 s")
 
 
 def test_the_time_left_follows_the_pace_of_the_finished_rounds():

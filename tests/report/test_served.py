@@ -39,22 +39,25 @@ def broken(checker, worst=1):
         ({}, "none"),
         ({"locust_fails": True}, "150 of 250 Locust requests"),
         ({"login_ms": 5500}, "150 of 250"),
-        ({"login_ms": 4900}, "0 of 250, but logins stayed slow"),
     ],
 )
 def test_failed_logins(changed, said):
     assert answers.logins([], [a_round(**changed)]).measured == said
 
 
+def test_logins_that_stay_slow_are_named():
+    assert answers.logins([], [a_round(login_ms=4900)]).remarks == ["logins stayed slow"]
+
+
 def test_a_stock_client_that_hangs_stands_beside_the_time_without_writes():
     found = answers.writes([broken("applications", 39_500)], [a_round()])
-    assert found.measured.endswith(", but a client library needed 39.5 s")
+    assert found.remarks == ["a client library needed 39.5 s"]
     assert found.verdict == "fail"
 
 
 def test_a_stale_read_stands_beside_the_lost_data():
     found = answers.data([broken("transfers")], [a_round()])
-    assert (found.measured.endswith(", but wrong reads"), found.verdict) == (True, "fail")
+    assert (found.remarks, found.verdict) == (["wrong reads"], "fail")
 
 
 def test_an_application_has_its_own_answers_and_losses_are_counted_by_their_way():
@@ -111,11 +114,12 @@ def after_a_kill(victims, **settings):
 @pytest.mark.parametrize(
     ("victims", "held_s", "said"),
     [
-        (1, 25, "12.2 s"),
-        (1, 12, "12.2 s, but service returned only after we undid the fault"),
-        (2, 0, "12.2 s, as writes need the servers that were hit"),
+        (1, 25, []),
+        (1, 12, ["service returned only after we undid the fault"]),
+        (2, 0, ["writes need the servers that were hit"]),
     ],
 )
 def test_the_row_says_if_writes_needed_the_victims(victims, held_s, said):
     held = {"held_until": T0 + held_s * SECOND} if held_s else {}
-    assert answers.writes([], [after_a_kill(victims, **held)]).measured == said
+    found = answers.writes([], [after_a_kill(victims, **held)])
+    assert (found.figure, found.remarks) == ("12.2 s", said)

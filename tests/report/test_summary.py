@@ -13,7 +13,7 @@ from rich.console import Console
 
 from chaosblink.judgement.promises import Promise, load
 from chaosblink.judgement.recorded_run import read_run
-from chaosblink.report.answers import _as_felt, data, logins, seconds, writes
+from chaosblink.report.answers import data, logins, seconds, writes
 from chaosblink.report.figures import measure
 from chaosblink.report.publish import print_table, publish
 from chaosblink.report.summary import Fault, Summary, read
@@ -98,7 +98,7 @@ def test_the_terminal_and_the_job_page_match_the_first_page(broken: Path, capsys
     page = (broken / "summary.md").read_text(encoding="utf-8")
     for fault in read(broken).faults:
         assert fault.writes.measured.removeprefix("up to ").removesuffix(" s") in told
-        assert all(plain(answer.measured) in page for answer in (fault.writes, _as_felt(fault.logins), fault.data))
+        assert all(plain(answer.figure) in page for answer in (fault.writes, fault.logins, fault.data))
     assert json.loads((broken / "summary.json").read_text(encoding="utf-8"))["verdict"] == "BROKEN"
 
 

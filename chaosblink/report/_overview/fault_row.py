@@ -9,6 +9,7 @@ from typing import Any
 from chaosblink.components.waits import LEADER
 from chaosblink.instances import ENDPOINT
 from chaosblink.judgement.checkers.finding import milliseconds
+from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import Run
 from chaosblink.report import served, staged
 from chaosblink.report._findings import clues
@@ -16,7 +17,6 @@ from chaosblink.report._findings.broken import Broken, _broken, _with_one_cause
 from chaosblink.report._findings.diagnosis import Diagnosis, diagnose
 from chaosblink.report._overview import stated_load
 from chaosblink.report.answers import (
-    NOT_MEASURED,
     Answer,
     Application,
     _counts_losses,
@@ -51,6 +51,7 @@ class Fault:
     verdict: str
     kept: int
     promises: int
+    """As in the headline, tests are not among them."""
     rounds: int
     writes: Answer
     logins: Answer
@@ -85,16 +86,18 @@ class Fault:
 
 def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promised: list[Judged]) -> Fault:
     mine = [verdict for verdict in verdicts if verdict.get("experiment") == experiment.name]
-    words = [word_of(verdict) for verdict in mine]
+    words = [word_of(verdict) for verdict in mine if verdict.get("component") != TESTS]
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
     downtime = downtimes(promised, experiment.rounds)[0]
     explanation, spent = explained(downtime)
     about_data = [promise.id for _, promise in promised if _counts_losses(promise.checker)]
     quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
+    settings, ran = run.facts.get("settings"), {row["experiment"] for row in verdicts if word_of(row) != NOT_RUN}
+    reach = [*about_lag(settings, hit, ran), *about_blip(hit), *about_disk(hit)]
     return Fault(
         experiment=experiment.name,
         title=experiment.title,
-        verdict=min(words, key=ORDER.index, default=UNKNOWN),
+        verdict=min(map(word_of, mine), key=ORDER.index, default=UNKNOWN),
         kept=words.count(PASS),
         promises=len(words) - words.count(NOT_RUN),
         rounds=len(hit),
@@ -110,48 +113,16 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
         explanation=explanation,
         spent=spent,
         evidence=evidence_of(promised, hit),
-        likely_settings=[
-            *advice_for(run.facts.get("settings"), promised, hit),
-            *about_lag(
-                run.facts.get("settings"),
-                hit,
-                {str(row.get("experiment")) for row in verdicts if word_of(row) != NOT_RUN},
-            ),
-            *about_blip(hit),
-            *about_disk(hit),
-        ],
+        likely_settings=[*map(str, advice_for(settings, promised, hit)), *reach],
         applications=applications(promised, experiment.rounds),
         clues=quoted + _about_missing_server(promised, hit),
         load=stated_load.of_store([one.recorded for one in hit]),
-        diagnoses=diagnose(run.facts.get("settings"), promised, hit),
+        diagnoses=diagnose(settings, promised, hit),
     )
-
-
-def _undiagnosed(fault: Fault) -> list[Broken]:
-    """Return the promises that were not kept, and that no diagnosis stands for."""
-    return [each for each in fault.broken if not any(each.promise in one.promises for one in fault.diagnoses)]
-
-
-def _warnings(fault: Fault) -> list[str]:
-    """Return the sentences about settings that no diagnosis has."""
-    causes = tuple(cause for one in fault.diagnoses for cause in one.causes)
-    return [each for each in fault.likely_settings if not each.startswith(causes)]
 
 
 def _lost_data(fault: Fault) -> bool:
     return any(each.lost_data for each in fault.broken)
-
-
-def _questions(faults: Sequence[Fault]) -> list[str]:
-    """Return which of `writes`, `logins` and `data` get a column: those that were measured or promised."""
-    own = [each for fault in faults for each in fault.applications]
-    answers = {
-        "writes": [fault.writes for fault in faults] + [each.service for each in own],
-        "logins": [fault.logins for fault in faults],
-        "data": [fault.data for fault in faults] + [each.data for each in own],
-    }
-    empty = (NOT_MEASURED, NOT_RUN)
-    return [name for name, found in answers.items() if any((each.measured, each.verdict) != empty for each in found)]
 
 
 def _about_missing_server(promised: list[Judged], rounds: Sequence[RoundFigures]) -> list[str]:

@@ -13,6 +13,7 @@ from chaosblink.history import MAINTENANCE, OWN_PATH, Event, Operation, store_of
 from chaosblink.judgement.checkers._maintenance import OUTPUT, changes, facts, interruptions, measuring
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import durability
+from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.outage import commonest_errors
@@ -92,7 +93,7 @@ def _longest(entries: list[Entry]) -> Iterator[str]:
 def _total(recorded: Round) -> Iterator[str]:
     if spans := interruptions(measuring(recorded), recorded.hit_at):
         total_s = sum(end - start for start, end in spans) / 1e9
-        yield f"In all, {counted(len(spans), 'interruption')} took {total_s:.1f} s."
+        yield f"In all, {counted(len(spans), 'interruption')} took {seconds(1000 * total_s)}."
 
 
 def _seconds(recorded: Round, at: int) -> float:
@@ -107,8 +108,8 @@ def _output(recorded: Round) -> Iterator[Entry]:
         elif event.kind == MAINTENANCE and "ends" in event.data:
             ended = event
     if ended:
-        failure, seconds = ended.data["ends"], max(last, _seconds(recorded, ended.at))
-        yield Entry(seconds, HARM if failure else CHANGE, f"The maintenance {failure or 'succeeded'}")
+        failure, at = ended.data["ends"], max(last, _seconds(recorded, ended.at))
+        yield Entry(at, HARM if failure else CHANGE, f"The maintenance {failure or 'succeeded'}")
 
 
 def _interruptions(recorded: Round) -> Iterator[Entry]:
@@ -121,7 +122,7 @@ def _interruptions(recorded: Round) -> Iterator[Entry]:
                 bad[later - 1].append(op)
         for (start, end), failed in zip(spans, bad, strict=True):
             lasted_s, what = (end - start) / 1e9, counted(len(failed), "login" if store == LOGIN else "request")
-            text = f"{store.removeprefix(OWN_PATH)}: interrupted for {lasted_s:.1f} s; {what} failed"
+            text = f"{store.removeprefix(OWN_PATH)}: interrupted for {seconds(1000 * lasted_s)}; {what} failed"
             yield Entry(_seconds(recorded, start), HARM, text + commonest_errors(failed), lasted_s)
 
 

@@ -1,0 +1,192 @@
+"""The report rests on the checkers' facts, so their sentences may change. All its outputs agree."""
+
+import json
+import re
+import xml.etree.ElementTree as ElementTree
+from dataclasses import asdict, replace
+from types import SimpleNamespace
+
+import pytest
+
+from chaosblink.history import Operation
+from chaosblink.judgement import _releases, own_tests
+from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers.facts import Fact, What, seconds
+from chaosblink.judgement.checkers.finding import Checker, Finding
+from chaosblink.judgement.recorded_run import read_run
+from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, judge
+from chaosblink.report import answers, summary
+from chaosblink.report._overview import view
+from chaosblink.report.earlier import take
+from chaosblink.report.figures import figures, measure_run
+from chaosblink.report.publish import print_table, publish
+from chaosblink.report.terminal import markdown
+from tests.report.test_evidence import SETTINGS
+from tests.report.test_red_run import FAULT, printed
+from tests.report.test_served import after_a_kill
+from tests.support.rendered_page import read
+from tests.support.synthetic_history import SECOND, T0, a_round, around
+from tests.support.synthetic_run import build
+
+KILL = "postgresql-primary-kill"
+RARER = ("phantom", "two-leaders", "never-back", "second-failover", "slow-logins", "late-tick", "bound-above-promise")
+
+
+def judged(folder):
+    rows = [*map(asdict, judge(folder))]
+    run, experiments = measure_run(read_run(folder))
+    run.facts["settings"] = SETTINGS
+    told = summary.summarise(run, rows, experiments)
+    return rows, told, take(run, rows, experiments, told)
+
+
+def conclusions(told):
+    """Return a fault's row without the lines that quote a reason."""
+    [fault] = told.faults
+    diagnoses = [
+        replace(each, happened=[one.partition("Observed")[0] for one in each.happened]) for each in fault.diagnoses
+    ]
+    return (
+        told.exit_code,
+        told.sentence,
+        replace(fault, diagnoses=diagnoses, broken=[one.promise for one in fault.broken]),
+    )
+
+
+@pytest.mark.parametrize(
+    "broken", ["lost", "stuck-application", *(pytest.param(each, marks=pytest.mark.long) for each in RARER)]
+)
+def test_rewording_every_checker_changes_no_diagnosis_and_nothing_that_is_compared(broken, tmp_path, monkeypatch):
+    folder = build(tmp_path, [KILL], 1, broken=broken)
+    rows, told, snapshot = judged(folder)
+    check = Checker.check
+    monkeypatch.setattr(Checker, "check", lambda *given, **named: replace(check(*given, **named), why="other words"))
+    monkeypatch.setattr(Fact, "_worded", lambda *_, **__: "other words")
+    reworded, told_again, snapshot_again = judged(folder)
+    assert told.verdict != "KEPT"
+    assert all(old["why"] != new["why"] for old, new in zip(rows, reworded, strict=True) if old["verdict"] == "fail")
+    assert conclusions(told_again) == conclusions(told)
+    assert snapshot_again == snapshot
+    named = {"lost": "synchronous_standby_names is empty", "stuck-application": "client libraries ("}
+    assert named.get(broken, "") in str(told_again.faults[0].diagnoses)
+
+
+def conformance_test(name, word, what=What.NOTE):
+    facts = [Fact(what, detail="no such thing").stored()]
+    return asdict(
+        Verdict("conformance", name, name, "vault", 0, None, "", {}, word, "no such thing", [], "", facts=facts)
+    )
+
+
+@pytest.fixture(scope="module")
+def run(tmp_path_factory):
+    """A run with a late time, a checker that returns only a sentence, and tests of every kind."""
+    folder = build(tmp_path_factory.mktemp("facts"), [KILL], 1, broken="slow")
+    own_tests.record(folder, "test_it.py::test_failover", "pass", experiment=KILL)
+    tests = [("It votes", "pass"), ("It plays", "not run"), ("Pods spread", "not run", What.DOES_NOT_APPLY)]
+    (folder / CONFORMANCE).write_text(json.dumps([conformance_test(*each) for each in tests]))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(checker("residue"), "judge", lambda *_: Finding("fail", 1, "a {lock} is left"))
+        publish(folder)
+    return folder
+
+
+@pytest.fixture
+def outputs(run, capsys):
+    """The terminal, the first page and summary.md."""
+    print_table(run)
+    page = read(run / "index.html").text.partition("BlinkChaos release report")[2].partition("Signature")[0]
+    job = (run / "summary.md").read_text().replace("\\", "")
+    return [" ".join(text.split()) for text in (capsys.readouterr().out, page, job)]
+
+
+def verdict_on(run, promise):
+    return next(row for row in json.loads((run / "verdicts.json").read_text()) if row["promise"] == promise)
+
+
+def test_the_facts_are_stored_beside_the_reason(run):
+    late = verdict_on(run, "postgresql-writes-back")
+    fact = late["facts"][0]
+    assert (fact["round"], fact["what"], fact["limit_ms"]) == (1, "unavailable", late["bound"])
+    assert late["why"].startswith(f"round 1: {fact['clients'][0]} was unavailable for {fact['ms']:g} ms")
+
+
+def test_a_checker_may_return_only_a_sentence(run, outputs):
+    assert verdict_on(run, "fault-is-gone")["why"] == "round 1: a {lock} is left"
+    assert all("a {lock} is left" in text for text in (outputs[0], outputs[2], read(run / "index.html").text))
+
+
+def test_every_count_agrees_wherever_it_appears(run, outputs):
+    cases = [*ElementTree.parse(run / "junit.xml").iterfind(f"*[@name='{KILL}']/testcase")]
+    promises = [case for case in cases if "test_it.py" not in case.get("name") and case.find("skipped") is None]
+    kept = sum(case.find("failure") is None for case in promises)
+    for text in outputs:
+        assert f"{kept} of {len(promises)} promises kept, {len(promises) - kept} broken" in text
+        assert "1 of 1 failover tests passed" in text
+    assert re.findall(r"✗ (\d+ of \d+)", outputs[1]) == [f"{kept} of {len(promises)}"]
+    assert f"✓ {kept} kept" in read(run / "index.html").text.partition("Every fault in detail")[2]
+
+
+def test_every_time_agrees_wherever_it_appears(run, outputs):
+    ms = verdict_on(run, "postgresql-writes-back")["measured"]["max"]
+    for text in outputs:
+        said = re.findall(r"writes were down for ([\d.]+ s)|([\d.]+ s) without writes", text)
+        assert len(said) > 1
+        assert {*map("".join, said)} == {seconds(ms)}
+    cells = (
+        f"{seconds(ms)[:-2]} > 12 s",
+        f"{seconds(ms)} promised: 12 s",
+        f"| **{seconds(ms)}**<br><sub>promised: 12 s</sub> |",
+    )
+    assert all(cell in text for cell, text in zip(cells, outputs, strict=True))
+    assert f"max {ms:,.0f} ms" in (run / "junit.xml").read_text()
+
+
+def test_a_test_that_should_have_run_is_named_and_one_for_other_platforms_is_only_counted(outputs):
+    for text in outputs:
+        assert "1 of 1 conformance tests passed, 1 not run, 1 not for this platform" in text
+        assert "Not run (no such thing): It plays" in text
+        assert "Pods spread" not in text
+
+
+@pytest.mark.parametrize(("verdict", "quotes"), [("pass", False), ("fail", True)])
+def test_a_kept_row_quotes_no_log(run, verdict, quotes):
+    fault = replace(FAULT, verdict=verdict, clues=["CONFIG REWRITE executed"])
+    for shown in (markdown(replace(summary.read(run), faults=[fault])), printed(verdict=verdict, clues=fault.clues)):
+        assert ("CONFIG REWRITE" in " ".join(shown)) == quotes
+    assert view.details(fault, in_full=True) == fault.clues
+
+
+def test_a_time_without_a_limit_says_so():
+    writes = answers.writes([], [after_a_kill(1)])
+    assert view.cell(writes) == ("12.2 s", "no limit")
+    assert "12.2 s, no limit" in str(printed(writes=writes))
+
+
+def test_so_does_a_client_library_that_hangs_while_our_writers_go_on():
+    recorded = a_round(around([("ok", 5)], "postgresql/fresh", 50))
+    recorded.applications = [Operation("postgresql/pool", "write", "1", T0, T0, T0 + 60 * SECOND, "ok")]
+    rounds, limit = [figures(recorded)], ({"verdict": "pass"}, SimpleNamespace(checker="applications", arguments={}))
+    assert answers.writes([], rounds).remarks == ["the client library pool was down for 60 s (no limit)"]
+    assert not answers.writes([limit], rounds).remarks
+
+
+@pytest.mark.parametrize(
+    ("settings", "release"),
+    [
+        ({}, (0, 1)),
+        ({"machine_watched": True}, (0, 2)),
+        ({"machine_watched": True, "locust_rate": 0}, (0, 5)),
+        ({"locust_rate": 0, "rules": [0, 10]}, (0, 10)),
+    ],
+)
+def test_a_round_is_judged_by_the_rules_of_its_release(settings, release):
+    assert _releases.applies(release, settings)
+    assert not _releases.applies((0, release[1] + 1), settings)
+
+
+def test_the_sentences_of_earlier_releases_are_still_understood():
+    first, second = _releases.facts_in("round 1: a; b; round 3: service for c returned only after we undid the fault")
+    assert (first["text"], first["needed_undo"], second["round"], second["needed_undo"]) == ("a; b", False, 3, True)
+    assert _releases.rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
+    assert _releases.rate_in("arriving with about 35 % of the capacity", 200) == 70
