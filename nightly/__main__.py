@@ -8,6 +8,7 @@ import shutil
 import signal
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -20,11 +21,11 @@ from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
 from chaosblink.locations import ROOT
 from chaosblink.ownership import give_back_at_exit
+from chaosblink.report import known
 from chaosblink.runs.rates import MOST_LOAD
-from chaosblink.version import commit
-from nightly import nights, page, parts, results, steps
+from nightly import baselines, nights, page, parts, results, steps
 from nightly.nights import Night
-from nightly.parts import PARTS, Part, Size, Step
+from nightly.parts import PARTS, Experiments, Part, Size, Step
 
 _ROUND_MB = 7
 """The disk space for a round's recording and for its copy in the combined run."""
@@ -43,6 +44,8 @@ _POSITIVE = click.IntRange(1)
     show_default=True,
     help="The gate's requests a second.",
 )
+@click.option("--known", metavar="FILE", help="A list of known failures [default: reports/known.yaml, if it exists].")
+@click.option("--steps", type=_POSITIVE, metavar="N", help="Stop after N steps; the same command goes on from there.")
 @click.option("--new", is_flag=True, help="Begin a new night even if the last one was interrupted.")
 @click.option(
     "--folder",
@@ -54,7 +57,7 @@ _POSITIVE = click.IntRange(1)
 @click.option("--night", "name", metavar="NAME", help="Begin the night of this name, or add to it.")
 @click.option("--shard", type=(_POSITIVE, _POSITIVE), metavar="NUMBER COUNT", help="Run one share of --night's steps.")
 @click.option("--page-only", is_flag=True, help="Run nothing, and judge the steps that --night has.")
-@click.option("--prune", type=_POSITIVE, metavar="N", help="Run nothing, and keep only signed nights and the last N.")
+@click.option("--prune", type=_POSITIVE, metavar="N", help="Run nothing, and remove old nights except the last N.")
 @clear_errors_of("nightly", "the same command goes on from here")
 @values_options
 def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
@@ -66,6 +69,8 @@ def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
         click.echo("\n".join(f"{each.group or each.question:10}{each.name:18}{each.title}" for each in PARTS.values()))
         return
     _check(options)
+    listed = options["known"] or (str(nights.KNOWN) if nights.KNOWN.exists() else "[]")
+    options["known"] = known.as_argument(known.read(listed))
     _pass_on_signals()
     give_back_at_exit(ROOT)
     size = Size(options["rounds"], options["load"], tuple(sorted({*options["only"]})))
@@ -73,12 +78,12 @@ def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
     try:
         with nights.locked(home):
             if options["prune"]:
-                click.echo("\n".join(nights.prune(home, options["prune"])) or "there is no older night")
+                click.echo("\n".join(baselines.prune(home, options["prune"])) or "there is no older night")
                 return
             night = _night(home, chosen, size, options)
             if options["shard"]:
                 sys.exit(_shard(night, chosen, *options["shard"]))
-            sys.exit(_whole(night, chosen, options["page_only"]))
+            sys.exit(_whole(night, chosen, 0 if options["page_only"] else options["steps"]))
     except OSError as error:
         raise text_files.unwritten(error.filename or home, error) from None
 
@@ -88,6 +93,8 @@ def _check(options: dict[str, Any]) -> None:
     modes = [f"--{each.replace('_', '-')}" for each in ("new", "shard", "page_only", "prune") if options[each]]
     if len(modes) > 1 or (name and modes in (["--new"], ["--prune"])):
         raise PlatformError(f"{' and '.join([*modes, '--night'][:2])} do not go together: leave out one of them")
+    if options["steps"] and modes not in ([], ["--new"]):
+        raise PlatformError(f"--steps and {modes[0]} do not go together: leave out one of them")
     if name is not None and not re.fullmatch(r"\w[\w.-]*", name):
         raise PlatformError(f"--night {name!r}: give a name of letters, digits and dashes, and any path with --folder")
     if (shard or options["page_only"]) and not name:
@@ -113,23 +120,31 @@ def _values() -> list[str]:
 
 def _night(home: Path, chosen: list[Part], size: Size, options: dict[str, Any]) -> Night:
     digest = hashlib.sha256(repr(options["overrides"]).encode()).hexdigest()[:8]
-    tested, names = nights.Tested(commit(), subject.current(), size, digest), [part.name for part in chosen]
+    commit, new_files = nights.code()
+    tested, names = nights.Tested(commit, subject.current(), size, digest, new_files), [part.name for part in chosen]
+    if options["page_only"] and (night := nights.ended(home / options["name"], tested, names)):
+        return night
     if not (options["new"] or options["name"]) and (night := nights.unfinished(home, tested, names)):
         click.echo(f"going on with the interrupted night {night.folder}")
-        return night
-    return nights.opened(home, options["name"], tested, names)
+    else:
+        night = nights.opened(home, options["name"], tested, names)
+    if options["page_only"]:
+        results.reopen(night, chosen)
+    return replace(nights.with_known(night, options["known"]), overrides=options["overrides"])
 
 
 def _steps(night: Night, part: Part) -> list[tuple[Path, Step]]:
-    planned = enumerate(part.steps(night.size, _values()), 1)
+    listed = [f"--known={night.plan.known}"] if isinstance(part, Experiments) else []
+    planned = enumerate(part.steps(night.size, [*_values(), *listed]), 1)
     return [(results.step_folder(night, part, number), step) for number, step in planned]
 
 
-def _run(part: Part, planned: Sequence[tuple[Path, Step]]) -> None:
+def _run(night: Night, part: Part, planned: Sequence[tuple[Path, Step]]) -> None:
     for folder, step in planned:
-        if not nights.read(folder / steps.ENDED, steps.Ended):
-            click.echo(f"{part.name}: running, see {folder / steps.LOG}")
-            steps.run(part, step, folder)
+        if steps.is_due(part, folder):
+            rounds = f" {page.took(step.planned_s)} of planned rounds" if step.planned_s else ""
+            click.echo(f"{part.name}: running{rounds}, see {folder / steps.LOG}")
+            steps.run(part, step, folder, night.plan.tested)
 
 
 def _check_room(night: Night, chosen: list[Part]) -> None:
@@ -143,29 +158,35 @@ def _shard(night: Night, chosen: list[Part], number: int, count: int) -> int:
     """Run a share of each part's steps, and return 0 if all succeeded."""
     ends = []
     for part in chosen:
-        _run(part, own := _steps(night, part)[number - 1 :: count])
+        _run(night, part, own := _steps(night, part)[number - 1 :: count])
         ends += [nights.read(folder / steps.ENDED, steps.Ended) for folder, _ in own]
     failed = [each.said for each in ends if each and each.code != 0]
     click.echo("\n".join(failed) if failed else "every step of this shard passed")
     return 1 if failed else 0
 
 
-def _whole(night: Night, chosen: list[Part], page_only: bool) -> int:
-    """Run and judge each part. The page is kept up to date, so that even a killed night leaves one."""
+def _whole(night: Night, chosen: list[Part], most: int | None) -> int:
+    """Run at `most` so many steps, and judge each part. The page is kept up to date, in case the night is killed."""
     judged: dict[str, results.Result] = {}
 
     def publish() -> page.Summary:
         every = night.plan.parts
         return page.write(night, {name: judged.get(name) or results.so_far(night, PARTS[name]) for name in every})
 
-    if not page_only:
+    due = [folder for part in chosen for folder, _ in _steps(night, part) if steps.is_due(part, folder)]
+    now = due[:most]
+    if now:
         _check_room(night, chosen)
     try:
         for part in chosen:
             publish()
-            for step in [] if page_only else _steps(night, part):
-                _run(part, [step])
+            own = dict(_steps(night, part))
+            for folder in (each for each in now if each in own):
+                _run(night, part, [(folder, own[folder])])
                 publish()
+            if most and own.keys() & due[most:]:
+                click.echo(f"stopped with {len(due) - most} of the steps left: the same command goes on from here")
+                break
             result = judged[part.name] = results.concluded(night, part)
             click.echo(
                 "\n  ".join([f"{part.name}: {result.word} ({page.took(result.seconds)})", *page.details(result)])

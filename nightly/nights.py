@@ -1,11 +1,10 @@
-"""The folders of the nights: what each was asked to run, which one goes on, and which may be removed."""
+"""The folders of the nights: what each was asked to run, and which one goes on."""
 
 from __future__ import annotations
 
 import datetime
 import fcntl
-import os
-import shutil
+import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
@@ -15,16 +14,20 @@ from typing import TypeVar
 
 import msgspec
 
-from chaosblink import text_files
+from chaosblink import text_files, version
 from chaosblink.instances import PlatformError
 from chaosblink.locations import RUNS
-from chaosblink.signoff.signature import is_signed
+from chaosblink.signoff.signature import check_unsigned, is_signed
 from nightly.parts import Size
 
 T = TypeVar("T")
-NIGHTS = RUNS.with_name("nights")
+NIGHTS, KNOWN = RUNS.with_name("nights"), RUNS.with_name("known.yaml")
 PLAN, RESULT = "night.json", "result.json"
 """In a night's folder, and in that of each part that has ended."""
+REPORT = "report"
+"""The folder of a part's combined run."""
+_CODE = ("chaosblink", "defects", "experiments", "loadtests", "nightly", "platform", "suites", "tests", "track_record")
+"""The folders in which a new file changes what a night tests."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +38,8 @@ class Tested:
     subject: str
     size: Size
     values_digest: str
+    new_files: str = ""
+    """The digest of the code that git does not track yet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,14 +50,17 @@ class Plan:
     parts: list[str]
     began: datetime.datetime
     format: int = 1
+    known: str = "[]"
+    """The known failures, as a value of `--known`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Night:
-    """A night's folder and its plan."""
+    """A night's folder and its plan. Only the command that runs it knows its `overrides` of the chart's values."""
 
     folder: Path
     plan: Plan
+    overrides: tuple[str, ...] = ()
 
     @property
     def size(self) -> Size:
@@ -67,6 +75,16 @@ class Night:
         """Return the nights before it: first those of its size, and the latest first."""
         before = [each for each in every(self.folder.parent) if each.plan.began < self.plan.began]
         return sorted(before, key=lambda each: each.size != self.size)
+
+
+def code() -> tuple[str, str]:
+    """Return the `commit` and the `new_files` of the checkout as it is now."""
+    version.commit.cache_clear()
+    try:
+        new = version._git("ls-files", "-z", "--others", "--exclude-standard", *_CODE)
+    except (OSError, subprocess.CalledProcessError):
+        new = ""
+    return version.commit(), new and version._digest(new.split("\0")[:-1])
 
 
 def read(file: Path, kind: type[T]) -> T | None:
@@ -104,7 +122,7 @@ def locked(home: Path) -> Iterator[None]:
 def unfinished(home: Path, tested: Tested, parts: list[str]) -> Night | None:
     """Return the latest night with this plan, if it was interrupted."""
     last = next((each for each in every(home) if (each.plan.tested, each.plan.parts) == (tested, parts)), None)
-    return last if last and not all(map(last.has_ended, parts)) else None
+    return last if last and not is_signed(last.folder) and not all(map(last.has_ended, parts)) else None
 
 
 def opened(home: Path, name: str | None, tested: Tested, parts: list[str]) -> Night:
@@ -112,6 +130,7 @@ def opened(home: Path, name: str | None, tested: Tested, parts: list[str]) -> Ni
     now = datetime.datetime.now().astimezone()
     by_time = (home / f"{now + datetime.timedelta(seconds=later):%Y%m%d-%H%M%S}" for later in count())
     folder = home / name if name else next(each for each in by_time if not each.exists())
+    check_unsigned(folder)
     plan = read(folder / PLAN, Plan) if (folder / PLAN).exists() else Plan(tested, [], now)
     if not plan or plan.tested != tested:
         raise PlatformError(f"{folder} began with another commit or other options: repeat those, or name a new night")
@@ -120,17 +139,28 @@ def opened(home: Path, name: str | None, tested: Tested, parts: list[str]) -> Ni
     return Night(folder, plan)
 
 
+def ended(folder: Path, tested: Tested, parts: list[str]) -> Night | None:
+    """Return a night of other code whose parts have all ended. Its page can be written again, but not its results."""
+    plan = read(folder / PLAN, Plan)
+    if not plan or plan.tested == tested:
+        return None
+    check_unsigned(folder)
+    night = Night(folder, plan)
+    same_options = (night.size, plan.tested.values_digest) == (tested.size, tested.values_digest)
+    return night if same_options and all(map(night.has_ended, [*parts, *plan.parts])) else None
+
+
+def with_known(night: Night, known: str) -> Night:
+    """Store the known failures. If they have changed, the reports are judged again, and no step is repeated."""
+    if known != night.plan.known:
+        for report in night.folder.glob(f"*/{REPORT}"):
+            check_unsigned(report)
+            report.with_name(RESULT).unlink(missing_ok=True)
+        night = replace(night, plan=replace(night.plan, known=known))
+        write(night.folder / PLAN, night.plan)
+    return night
+
+
 def megabytes(folder: Path) -> float:
     """Return the size of a folder's files."""
     return sum(file.lstat().st_size for file in folder.rglob("*")) / 1e6
-
-
-def prune(home: Path, keep: int) -> Iterator[str]:
-    """Remove all but the latest nights and those with a signed run, and yield a line about each older one."""
-    for night in every(home)[keep:]:
-        if any(is_signed(Path(folder)) for folder, _, _ in os.walk(night.folder)):
-            yield f"kept {night.folder}, because it has a signed run"
-        else:
-            size = megabytes(night.folder)
-            shutil.rmtree(night.folder)
-            yield f"removed {night.folder} ({size:.0f} MB)"

@@ -9,14 +9,19 @@ from pathlib import Path
 from chaosblink import text_files
 from chaosblink.report.publish import write_page
 from chaosblink.report.terminal import plain
-from chaosblink.report.verdict_view import counted
-from nightly import nights
+from chaosblink.report.verdict_view import SYMBOLS, counted
+from nightly import nights, rules
 from nightly.nights import Night
 from nightly.parts import PARTS, QUESTIONS, Experiments
-from nightly.results import CODES, FAILED, INCOMPLETE, PASSED, Result, worst
+from nightly.recorded import Cell
+from nightly.results import Result, stored
+from nightly.rules import CODES, FAILED, INCOMPLETE, PASSED, Reply, worst
 
 _SHOWN = 12
 """The most lines of a part's list that are shown at once."""
+_TREND = 5
+"""The most earlier nights whose figures are shown."""
+_COLUMNS = ("Time without writes", "Logins", "Data lost")
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,15 +44,27 @@ class Summary:
     format: int = 1
 
 
+@dataclass(frozen=True, slots=True)
+class _Row:
+    """A fault of a gate. Each cell comes with its figures in earlier nights, the latest first."""
+
+    title: str
+    rounds: int
+    cells: list[tuple[Cell, list[str]]]
+
+
 def write(night: Night, results: dict[str, Result]) -> Summary:
     """Write the three files."""
     word = worst([each.word for each in results.values()])
     answers = [_answer(night, question, results) for question in QUESTIONS]
     summary = Summary(word, CODES[word], " · ".join(_about(night, results)), answers)
     nights.write(night.folder / "summary.json", summary)
-    text_files.write_text(night.folder / "summary.md", "\n".join(_markdown(summary)) + "\n")
+    tables = {name: rows for name, result in results.items() if (rows := list(_rows(night, name, result)))}
+    limits = _limits(results)
+    text_files.write_text(night.folder / "summary.md", "\n".join(_markdown(summary, tables, limits)) + "\n")
     looks = {PASSED: "pass", FAILED: "fail", INCOMPLETE: "unknown"}
     values = {"results": results, "parts": PARTS, "looks": looks, "took": took, "shown": _SHOWN}
+    values |= {"tables": tables, "columns": _COLUMNS, "limits": limits}
     write_page(night.folder, Path(__file__).with_name("night.html.j2"), night=night, summary=summary, **values)
     return summary
 
@@ -69,34 +86,75 @@ def details(result: Result) -> list[str]:
 def _answer(night: Night, question: str, results: dict[str, Result]) -> Answer:
     own = {name: result for name, result in results.items() if PARTS[name].question == question}
     needed = [name for name, part in PARTS.items() if part.question == question and (name in own or not part.group)]
-    if not own:
-        answer = "Not asked."
-    elif failed := [name for name, result in own.items() if result.word == FAILED]:
-        answer = f"No: {', '.join(failed)} failed."
-    elif missing := [name for name in needed if name not in own or own[name].word != PASSED]:
-        answer = f"Not known without {', '.join(missing)}."
-    elif night.size.is_short and any(isinstance(PARTS[name], Experiments) for name in own):
-        answer = "Not known: nothing failed, but this was a short night."
-    else:
-        answer = "Yes, as far as this machine can tell." if any(each.not_run for each in own.values()) else "Yes."
-    return Answer(QUESTIONS[question], answer, own)
+    words = {name: result.word for name, result in own.items()}
+    is_short = night.size.is_short and any(isinstance(PARTS[name], Experiments) for name in own)
+    yes = "Yes, as far as this machine can tell" if any(each.not_run for each in own.values()) else "Yes"
+    known = sum(len(each.known) for each in own.values())
+    answers = {
+        Reply.NOT_ASKED: "Not asked.",
+        Reply.NO: f"No: {', '.join(name for name in own if words[name] == FAILED)} failed.",
+        Reply.PARTS_MISSING: f"Not known without {', '.join(name for name in needed if words.get(name) != PASSED)}.",
+        Reply.SHORT_NIGHT: "Not known: nothing failed, but this was a short night.",
+        Reply.YES: f"{yes}, with {counted(known, 'known failure')}." if known else f"{yes}.",
+    }
+    return Answer(QUESTIONS[question], answers[rules.reply(words, needed, is_short=is_short)], own)
+
+
+def _rows(night: Night, name: str, result: Result) -> Iterator[_Row]:
+    if not result.recorded or not result.recorded.faults:
+        return
+    earlier = (stored(each, name) for each in night.earlier() if each.size == night.size)
+    before = [each.recorded.faults for each in earlier if each and each.recorded][:_TREND]
+    for experiment, fault in result.recorded.faults.items():
+        past = [each[experiment].cells for each in before if experiment in each]
+        cells = [(cell, [each[column].measured for each in past]) for column, cell in enumerate(fault.cells)]
+        yield _Row(fault.title, result.recorded.rounds.get(experiment, 0), cells)
+
+
+def _limits(results: dict[str, Result]) -> dict[str, list[str]]:
+    """Return what a signer must know besides the results, by heading."""
+    recorded = {name: each.recorded for name, each in results.items() if each.recorded}
+    stand_ins = (f"{real}: {ours}" for each in recorded.values() for real, ours in each.stand_ins.items())
+    changed = {name: ", ".join(each.changed_values) for name, each in recorded.items()}
+    found = {
+        "Known failures": [line for each in results.values() for line in each.known],
+        "Stand-ins": list(dict.fromkeys(stand_ins)),
+        "Values that differ from the chart's": [f"{name}: {values}" for name, values in changed.items() if values],
+    }
+    return {heading: lines for heading, lines in found.items() if lines}
 
 
 def _about(night: Night, results: dict[str, Result]) -> Iterator[str]:
     yield f"{sum(each.word == PASSED for each in results.values())} of {counted(len(results), 'part')} passed"
-    if any(isinstance(part := PARTS[name], Experiments) and part.is_gate for name in results):
-        yield f"the gate has {counted(night.size.rounds, 'round')} at {night.size.load} requests a second"
+    recorded = {name: each.recorded for name, each in results.items() if each.recorded}
+    if (gate := recorded.get("gate")) and (counts := [gate.rounds.get(name, 0) for name in gate.faults]):
+        fewest = f"{min(counts)} to " if min(counts) < max(counts) else ""
+        yield f"the gate has {fewest}{counted(max(counts), 'round')} at {gate.load:g} requests a second"
     if night.size.only:
         yield f"only {', '.join(night.size.only)}"
-    yield f"commit {night.plan.tested.commit}"
+    yield f"commit {' and '.join(sorted({each.commit for each in recorded.values()})) or night.plan.tested.commit}"
+    if night.plan.tested.new_files:
+        yield "with code that git does not track"
     yield took(sum(each.seconds for each in results.values()))
     yield f"{nights.megabytes(night.folder):.0f} MB on disk"
 
 
-def _markdown(summary: Summary) -> Iterator[str]:
+def _markdown(summary: Summary, tables: dict[str, list[_Row]], limits: dict[str, list[str]]) -> Iterator[str]:
     yield f"## {summary.result}\n\n{plain(summary.about)}"
     for each in summary.answers:
         yield f"\n### {each.question} {plain(each.answer)}\n"
         for name, result in each.parts.items():
             yield f"- **{name}: {result.word}** ({took(result.seconds)})"
             yield from (f"  - {plain(line)}" for line in details(result))
+    for name, rows in tables.items():
+        yield f"\n### {PARTS[name].title}\n\n| Fault | Rounds | {' | '.join(_COLUMNS)} |\n|---|---|---|---|---|"
+        for row in rows:
+            yield f"| {plain(row.title)} | {row.rounds} | {' | '.join(_cell(*each) for each in row.cells)} |"
+    for heading, lines in limits.items():
+        yield f"\n### {heading}\n"
+        yield from (f"- {plain(line)}" for line in lines)
+
+
+def _cell(cell: Cell, before: list[str]) -> str:
+    trend = f"; before: {' · '.join(before)}" if before else ""
+    return plain(f"{SYMBOLS[cell.verdict]} {cell.measured} (limit: {cell.limit}{trend})")

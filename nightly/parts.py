@@ -27,9 +27,8 @@ ROUNDS, LOAD = 20, int(DEFAULT_LOADS[0])
 NAME = "nightly"
 """The name of a night's local platforms, so that it leaves the user's own alone."""
 CHAOSBLINK = (sys.executable, "-m", "chaosblink")
-_STEP_S = 15 * 60
-"""The seconds of planned rounds that a step should have. Each step starts a platform of its own; on kind that is slow,
-so a step there is five times as long."""
+_STEP_S, _KIND_STEP_S = 15 * 60, 25 * 60
+"""The seconds of planned rounds that a step should have. Each step starts its own platform, which is slow on kind."""
 _HOUR_S = 3600
 
 
@@ -45,6 +44,11 @@ class Size:
     def is_short(self) -> bool:
         """Whether it is less than a whole night."""
         return self.rounds < ROUNDS or bool(self.only)
+
+    def covers(self, other: Size) -> bool:
+        """Return whether a night of this size has enough experiments and rounds to be the baseline of the other."""
+        has_all = not self.only or (bool(other.only) and {*other.only} <= {*self.only})
+        return has_all and self.rounds >= min(other.rounds, ROUNDS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,12 +125,13 @@ class Experiments(Part):
     def steps(self, size: Size, values: Sequence[str] = ()) -> list[Step]:
         rounds = size.rounds if self.is_gate else self.rounds
         usable = [each for each in self.chosen(size) if not each.broken]
-        count = ceil(shards.seconds(usable, rounds) / (5 * _STEP_S if self.on_kind else _STEP_S))
+        count = ceil(shards.seconds(usable, rounds) / (_KIND_STEP_S if self.on_kind else _STEP_S))
         run = [*CHAOSBLINK, "run", *self.options(size), *values, *([f"--rounds={rounds}"] if rounds else [])]
         packages = [["make", "packages-kind-only"]] if self.on_kind else []
         steps: list[Step] = []
-        for shard in filter(None, shards.split(usable, max(count, 1), rounds)):
-            suites = ["--conformance"] if self.has_conformance(size) and not steps else []
+        every = list(filter(None, shards.split(usable, max(count, 1), rounds)))
+        for shard in every:
+            suites = ["--conformance"] if self.has_conformance(size) and shard is every[-1] else []  # the shortest
             commands = [*packages, [*run, *suites, *(each.name for each in shard)]]
             planned_s, planned = shards.seconds(shard, rounds), sum(rounds or each.rounds for each in shard)
             steps.append(Step(commands, _HOUR_S + 4 * planned_s, planned, planned_s))  # a round may be repeated twice

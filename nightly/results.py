@@ -1,7 +1,8 @@
-"""Decides a part's result from its steps, combines their runs, and compares it with the last night."""
+"""Gathers a part's result: from its steps, from their combined runs, and from the comparison with its baseline."""
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import sys
 import time
@@ -10,23 +11,21 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import RUN
-from chaosblink.locations import RUNS
 from chaosblink.report import comparison_view, highest_load, summary
 from chaosblink.report.combining import SUITES
-from chaosblink.report.earlier import snapshot_of
-from chaosblink.report.verdict_view import FAIL, read_rows, sentence
-from chaosblink.signoff import comparison
-from chaosblink.signoff.signature import check_unsigned
-from nightly import nights, steps
-from nightly.nights import Night
+from chaosblink.report.outcome import Outcome, decide, key
+from chaosblink.report.verdict_view import FAIL, WORDS, Row, sentence, word_of
+from chaosblink.signoff import _gate, comparison
+from chaosblink.signoff.signature import check_unsigned, is_signed
+from nightly import baselines, nights, recorded, rules, steps
+from nightly.nights import REPORT, Night
 from nightly.parts import CHAOSBLINK, Experiments, Part, Search
-from nightly.steps import ENDED, INTERRUPTED, LOG, Ended
+from nightly.recorded import Recorded
+from nightly.rules import CODES, PASSED, Rule
+from nightly.steps import ENDED, INTERRUPTED, LOG, TIMED_OUT, Ended
 
-FAILED, INCOMPLETE, PASSED = "FAILED", "INCOMPLETE", "PASSED"
-CODES = {FAILED: 1, INCOMPLETE: 2, PASSED: 0}
-"""The exit code of each result, the worst first."""
-_REPORT = "report"
 _COMBINED_WITHIN_S = 5400
 
 
@@ -41,24 +40,33 @@ class Result:
     compared_with: str = ""
     changes: list[str] = field(default_factory=list)
     links: dict[str, str] = field(default_factory=dict)
+    recorded: Recorded | None = None
+    known: list[str] = field(default_factory=list)
+    """A sentence on each failure that `--known` lets pass."""
+    unmet: dict[Rule, str] = field(default_factory=dict)
+    """The rules for which `sign` needs a waiver, besides the promises of the report."""
 
-    def add(self, word: str, why: str = "") -> None:
-        """Note a finding. It can only make the result worse."""
-        self.word = worst([self.word, word])
-        lines = self.not_run if word == INCOMPLETE else self.said
-        if why and why not in lines:
-            lines.append(why)
-
-
-def worst(words: list[str]) -> str:
-    """Return the worst of some results."""
-    return min(words, key=list(CODES).index)
+    def add(self, rule: Rule, why: str) -> None:
+        """Note a rule that is not met. That can only make the result worse."""
+        self.word = rules.worst([self.word, rules.word_for(rule)])
+        if rule not in (Rule.PROMISES_KEPT, Rule.PROMISES_JUDGED):
+            self.unmet.setdefault(rule, why)
+        if why not in self.said:
+            self.said.append(why)
 
 
 def stored(night: Night, name: str) -> Result | None:
     """Return the result of a part that has ended."""
     found = nights.read(night.folder / name / nights.RESULT, Result)
     return found if found and found.word in CODES else None
+
+
+def reopen(night: Night, parts: list[Part]) -> None:
+    """Let the parts that did not pass be judged again, as after a new baseline or a full disk. Their steps stay."""
+    for part in parts:
+        found, home = stored(night, part.name), night.folder / part.name
+        if found and found.word != PASSED and not is_signed(home / REPORT):
+            (home / nights.RESULT).unlink()
 
 
 def step_folder(night: Night, part: Part, number: int) -> Path:
@@ -71,7 +79,10 @@ def so_far(night: Night, part: Part) -> Result:
     if found := stored(night, part.name):
         return found
     result = _of_steps(night, part, _ends(night, part))
-    result.add(INCOMPLETE, "" if result.not_run else "its steps have not been judged")
+    for run in _runs(night.folder / part.name) if isinstance(part, Experiments) else ():
+        _add_failures(result, decide(run))
+    if Rule.STEPS_END not in result.unmet:
+        result.add(Rule.STEPS_END, "Its steps have not been judged.")
     return result
 
 
@@ -85,10 +96,13 @@ def concluded(night: Night, part: Part) -> Result:
         if isinstance(part, Experiments):
             _combine(night, part, result)
         if search := _search(night, part):
-            result.said = [" ".join(search.sentences())]
+            result.said.insert(0, " ".join(search.sentences()))
     except PlatformError as error:
-        result.add(INCOMPLETE, str(error))
-    _compare(night, part, result)
+        result.add(Rule.STEPS_END, str(error))
+    try:
+        _compare(night, part, result)
+    except PlatformError as error:
+        result.add(Rule.COMPARABLE, f"It was not compared: {error}")
     result.seconds += round(time.monotonic() - began, 1)
     if all(ends.values()):
         nights.write(night.folder / part.name / nights.RESULT, result)
@@ -102,62 +116,100 @@ def _ends(night: Night, part: Part) -> dict[Path, Ended | None]:
 
 def _of_steps(night: Night, part: Part, ends: dict[Path, Ended | None]) -> Result:
     result, home = Result(), night.folder / part.name
-    for ended in filter(None, ends.values()):
-        result.seconds += ended.seconds
-        if ended.code is None or (isinstance(part, Experiments | Search) and ended.code not in (0, 1)):
-            result.add(INCOMPLETE, ended.said or f"a step ended with exit code {ended.code}")
-        else:  # make exits with 2 for any failure
-            result.add(FAILED if ended.code else PASSED, "" if isinstance(part, Experiments) else ended.said)
+    for folder, ended in ends.items():
+        if ended:
+            _add_step(night, part, folder, ended, result)
     if missing := list(ends.values()).count(None):
-        result.add(INCOMPLETE, f"{missing} of {len(ends)} steps did not end" if len(ends) > 1 else "it did not end")
+        result.add(Rule.STEPS_END, f"{missing} of {len(ends)} steps did not end" if len(ends) > 1 else "it did not end")
     for file in sorted(home.glob(f"*/{LOG}")):
         result.links[f"log of {file.parent.name}"] = str(file.relative_to(night.folder))
     if isinstance(part, Experiments):
-        for file in sorted(home.glob(f"{INTERRUPTED}-*/*/{RUN}")):  # a second attempt must not hide a failure
-            for broken in _broken(file.parent):
-                result.add(FAILED, f"Before an interruption, {broken}")
+        for run in _runs(home, f"{INTERRUPTED}-*"):  # a second attempt must not hide a failure
+            for row in (row for row in _failing(decide(run)) if word_of(row) == FAIL and row["experiment"]):
+                result.add(Rule.STEPS_PASS, f"Before an interruption, {_worded(row)}")
     else:
         pages = sorted(home.glob("step-*/*/index.html"))
         result.links |= {page.parent.name: str(page.relative_to(night.folder)) for page in pages}
     return result
 
 
-def _broken(run: Path) -> list[str]:
-    rows = [row for row in read_rows(run, []) if row["verdict"] == FAIL]
-    return [f'{row["experiment"] or SUITES} broke "{sentence(row)}": {row["why"]}' for row in rows]
+def _add_step(night: Night, part: Part, folder: Path, ended: Ended, result: Result) -> None:
+    result.seconds += ended.seconds
+    how = "took too long, and was stopped" if ended.code == TIMED_OUT else f"ended with exit code {ended.code}"
+    why = ended.said or f"{folder.name} {how}; see its log."
+    if ended.tested != night.plan.tested and (
+        ended.tested or not isinstance(part, Experiments)
+    ):  # a run states its own
+        result.add(Rule.SAME_CODE, f"{folder.name} ran with other code or options than this night.")
+    if isinstance(part, Experiments):  # the combined report decides, unless something else went wrong
+        if ended.code != 0 and ended.code not in (decide(run).code for run in _runs(folder.parent, folder.name)):
+            result.add(Rule.STEPS_END, why)
+    elif ended.code is None or (isinstance(part, Search) and ended.code not in (0, 1)):
+        result.add(Rule.STEPS_END, why)
+    elif ended.code:  # make exits with 2 for any failure
+        result.add(Rule.STEPS_PASS, why)
+    elif ended.said:
+        result.said.append(ended.said)
+
+
+def _runs(home: Path, folders: str = "step-*") -> list[Path]:
+    return [file.parent for file in sorted(home.glob(f"{folders}/*/{RUN}"))]
+
+
+def _failing(outcome: Outcome) -> list[Row]:
+    return [row for row in outcome.rows if key(row) in outcome.failing]
+
+
+def _worded(row: Row) -> str:
+    return f"{row['experiment'] or 'the run'}: “{sentence(row)}” is {WORDS[word_of(row)]}: {row['why']}"
+
+
+def _add_failures(result: Result, outcome: Outcome) -> None:
+    for row in _failing(outcome):
+        result.add(rules.of_verdict(word_of(row)), _worded(row))
 
 
 def _combine(night: Night, part: Experiments, result: Result) -> None:
     home = night.folder / part.name
-    report, log = home / _REPORT, home / LOG
+    report, log = home / REPORT, home / LOG
     result.not_run += [f"{name}: {why}" for name, why in part.left_out(night.size).items()]
-    runs = [str(file.parent) for file in sorted(home.glob(f"step-*/*/{RUN}"))]
-    if not runs:
+    if not (runs := [*map(str, _runs(home))]):
         raise PlatformError("it recorded no run")
     check_unsigned(report)
     shutil.rmtree(report, ignore_errors=True)
-    expected = [each.name for each in part.chosen(night.size)] + [SUITES] * part.has_conformance(night.size)
-    options = [f"--into={report}", *(f"--expect={name}" for name in expected)]
-    options.append(f"--history={night.folder.with_name(f'trend-{part.name}.jsonl')}")
-    signed = RUNS.with_name(f"signed-{part.name}")
-    if signed.exists() and not night.size.only:
-        options.append(f"--baseline={signed}")
-    code = steps.call([*CHAOSBLINK, "combine", *runs, *options], log, _COMBINED_WITHIN_S)
+    code = steps.call([*CHAOSBLINK, "combine", *runs, *_options(night, part)], log, _COMBINED_WITHIN_S)
     result.links["log of the report"] = f"{part.name}/{LOG}"
-    if not (report / summary.FILE).exists():
-        raise PlatformError(steps.last_words(log))
-    told, broken = summary.read(report), _broken(report)
-    result.links = {_REPORT: f"{part.name}/{_REPORT}/index.html"} | result.links
-    result.said += filter(None, [f"{told.verdict}: {told.sentence}", told.comparison, *broken])
-    result.not_run += [f"{'; '.join(names)}: {why}" for why, names in told.not_run.items()]
-    if part.is_gate and not signed.exists():
-        result.said.append(f"There is no signed baseline in reports/{signed.name}.")
-    if code == 1 and (broken or result.word != INCOMPLETE):
-        result.add(FAILED)
-    elif code:
-        result.add(INCOMPLETE, "not all of it could be judged or compared; see its report")
+    if not (report / summary.FILE).exists() or code != (outcome := decide(report)).code:
+        for run in _runs(home):
+            _add_failures(result, decide(run))
+        raise PlatformError(steps.error_in(log) or f"its runs could not be combined (exit code {code})")
+    told = summary.read(report)
+    result.links = {REPORT: f"{part.name}/{REPORT}/index.html"} | result.links
+    result.said += filter(None, [f"{told.verdict}: {told.sentence}", told.comparison])
+    result.not_run += [f"{'; '.join(what)}: {why}" for why, what in (told.not_run | told.skipped_tests).items()]
+    result.known = [f"{name}: {why}" for name, why in outcome.let_pass.items()]
+    result.recorded, unmet = recorded.read(night, part, report)
+    for rule, why in unmet.items():
+        result.add(rule, why)
+    _add_failures(result, outcome)
+    result.said += outcome.warnings
+    if f"/{Rule.NOTHING_IS_WORSE}" in outcome.failing:
+        result.said.append(f"If that is deliberate, replace the baseline in reports/{baselines.fixed(part.name).name}.")
     if part.has_conformance(night.size):
         steps.call([sys.executable, "-m", "defects.false_alarms", *runs], log, _COMBINED_WITHIN_S)
+
+
+def _options(night: Night, part: Experiments) -> list[str]:
+    """Return the options of `chaosblink combine`."""
+    expected = [each.name for each in part.chosen(night.size)] + [SUITES] * part.has_conformance(night.size)
+    signed = baselines.fixed(part.name)
+    return [
+        f"--into={night.folder / part.name / REPORT}",
+        f"--known={night.plan.known}",
+        f"--history={night.folder.with_name(f'trend-{part.name}.jsonl')}",
+        *(f"--expect={name}" for name in expected),
+        *([f"--baseline={signed}"] if signed.exists() and not night.size.only else []),
+    ]
 
 
 def _search(night: Night, part: Part) -> highest_load.Search | None:
@@ -166,25 +218,38 @@ def _search(night: Night, part: Part) -> highest_load.Search | None:
 
 
 def _compare(night: Night, part: Part, result: Result) -> None:
-    """Compare with the last night that ran the whole part. A worse figure of an experiment fails the part."""
-    earlier = ((each, stored(each, part.name)) for each in night.earlier())
-    last, was = next(((each, was) for each, was in earlier if was and was.word != INCOMPLETE), (None, None))
-    if not last or not was:
+    """Compare with the last night in which the part passed or was signed."""
+    if not (last := baselines.last(night, part.name)):
         return
-    result.compared_with = last.folder.name
-    try:
-        if _REPORT in result.links:
-            old, new = (snapshot_of(each.folder / part.name / _REPORT) for each in (last, night))
-            compared = comparison.compare(old, new)
-            result.changes = _changes(compared)
-            if compared.of(comparison.WORSE):
-                result.add(FAILED, "A figure is worse than in the last night.")
-        elif (before := _search(last, part)) and (now := _search(night, part)):
+    if isinstance(part, Experiments):
+        if not result.recorded:
+            return
+        _compare_figures(night, last, part, result)
+    elif (before := _search(last, part)) and (now := _search(night, part)):
+        try:
             result.changes, _ = highest_load.compared(before, now)
-    except PlatformError as error:
-        result.changes = [f"The figures were not compared: {error}"]
-    if was.word != result.word:
+        except PlatformError as error:  # a search is only reported
+            result.changes = [f"The figures were not compared: {error}"]
+    result.compared_with = last.folder.name
+    if (was := stored(last, part.name)) and was.word != result.word:
         result.changes.insert(0, f"The result went from {was.word} to {result.word}.")
+
+
+def _compare_figures(night: Night, last: Night, part: Experiments, result: Result) -> None:
+    old, new = (baselines.figures(each, part.name) for each in (last, night))
+    known = decide(night.folder / part.name / REPORT).let_pass
+    timed = part.is_gate and not night.size.is_short
+    compared = _gate.compared(old, new, known, timed=timed, partial=bool(night.size.only))
+    result.changes = _changes(compared)
+    if worse := [each.key for each in compared.of(comparison.WORSE)]:
+        rule, why = Rule.NOTHING_IS_WORSE, f"Worse than in the night {last.folder.name}: {names(worse)}."
+    elif compared.obstacle:
+        rule, why = Rule.COMPARABLE, f"Not comparable with the night {last.folder.name}: {compared.obstacle}."
+    else:
+        return
+    result.add(rule, why)
+    command = f"chaosblink sign {shlex.quote(str(night.folder))} --waive {rule} YYYY-MM-DD REASON"
+    result.said.append(f"If that is deliberate, make this night the baseline: {command}")
 
 
 def _changes(compared: comparison.Comparison) -> list[str]:
@@ -199,4 +264,4 @@ def _changes(compared: comparison.Comparison) -> list[str]:
 
 def _change(row: dict[str, Any]) -> str:
     figures = ": its worst round went from {old_worst} to {new_worst}" if row["old_worst"] != row["new_worst"] else ""
-    return ("{key} is {word}" + figures).format(**row)
+    return ("{key} is {word}" + (figures or (row["why"] and ": {why}"))).format(**row)

@@ -14,13 +14,18 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blinkchamber.local.target import state_of
+from chaosblink.instances import PlatformError
 from chaosblink.interrupts import undisturbed
+from chaosblink.judgement.recorded_run import RUN
 from chaosblink.locations import ROOT, RUNS
+from chaosblink.report.outcome import NOT_POSSIBLE
 from nightly import nights
-from nightly.parts import CHAOSBLINK, NAME, Part, Step
+from nightly.parts import CHAOSBLINK, NAME, Experiments, Part, Search, Step
 
 LOG, ENDED, INTERRUPTED = "log.txt", "ended.json", "interrupted"
 TIMED_OUT = 124
+_CTRL_C = (130, -signal.SIGINT, -signal.SIGTERM)
+"""The exit codes of a command that was interrupted, as at a shutdown that reaches it before the night."""
 _CLEAN_UP_S = 600
 """Seconds for an interrupted command to undo its fault, write its report and remove its platform."""
 _OF_MAKE = ("MAKEFLAGS", "MAKELEVEL", "MAKEOVERRIDES", "MFLAGS", "OPTIONS", "PARTS", "ROUNDS", "ZITADEL")
@@ -36,29 +41,47 @@ class Ended:
     code: int | None
     seconds: float = 0
     said: str = ""
+    tested: nights.Tested | None = None
+    """What the night that ran it was testing; the step may come from another machine."""
 
 
-def run(part: Part, step: Step, folder: Path) -> None:
+def is_due(part: Part, folder: Path) -> bool:
+    """Return whether a step has not ended, or could not begin its run. A step with a result is never repeated."""
+    if not (ended := nights.read(folder / ENDED, Ended)):
+        return True
+    return isinstance(part, Experiments) and ended.code == NOT_POSSIBLE and not any(folder.glob(f"*/{RUN}"))
+
+
+def run(part: Part, step: Step, folder: Path, tested: nights.Tested) -> None:
     """Run a step. If it was interrupted before, that attempt is kept beside it."""
+    _check_code(tested)
+    folder.with_name(nights.RESULT).unlink(missing_ok=True)
     if (folder / LOG).exists():  # a night that was killed could not take its runs
         _take_runs({each for each in RUNS.glob("*") if each.lstat().st_mtime >= folder.stat().st_mtime}, folder)
         attempts = len(list(folder.parent.glob(f"{INTERRUPTED}-*")))
         folder.rename(folder.with_name(f"{INTERRUPTED}-{attempts + 1}"))
     folder.mkdir(parents=True, exist_ok=True)
     if lacking := part.lacks():
-        nights.write(folder / ENDED, Ended(None, said=f"it needs {' and '.join(lacking)}"))
+        nights.write(folder / ENDED, Ended(None, said=f"it needs {' and '.join(lacking)}", tested=tested))
         return
     log, before, began = folder / LOG, set(RUNS.glob("*")), time.monotonic()
     log.touch()
     try:
         if any(f"--name={NAME}" in each for each in step.commands) and state_of(NAME).exists():  # of a killed night
             call([*CHAOSBLINK, "down", "--target=local", f"--name={NAME}"], log, _CLEAN_UP_S)
-        ends = [(call(command, log, step.within_s), last_words(log)) for command in step.commands]
+        words = error_in if isinstance(part, Experiments | Search) else last_words
+        ends = [(call(command, log, step.within_s), words(log)) for command in step.commands]
     finally:
         with undisturbed():
             _take_runs(set(RUNS.glob("*")) - before, folder)
     code, said = next((end for end in ends if end[0]), ends[-1])
-    nights.write(folder / ENDED, Ended(code, round(time.monotonic() - began, 1), said))
+    _check_code(tested)
+    nights.write(folder / ENDED, Ended(code, round(time.monotonic() - began, 1), said, tested))
+
+
+def _check_code(tested: nights.Tested) -> None:
+    if nights.code() != (tested.commit, tested.new_files):
+        raise PlatformError("the checkout has changed during the night: undo that to go on, or begin a new night")
 
 
 def call(command: Sequence[str], log: Path, within_s: float) -> int:
@@ -77,7 +100,9 @@ def call(command: Sequence[str], log: Path, within_s: float) -> int:
     ):
         try:
             with suppress(subprocess.TimeoutExpired):
-                return process.wait(within_s)
+                if process.wait(within_s) in _CTRL_C:
+                    raise KeyboardInterrupt
+                return process.returncode
         finally:
             _stop(process)
         print(f"\nit was stopped after {within_s / 60:.0f} minutes", file=output)
@@ -94,9 +119,17 @@ def _stop(process: subprocess.Popen[bytes]) -> None:
 
 def last_words(log: Path) -> str:
     """Return the line of a log that most likely says how its command ended."""
-    lines = [line for line in log.read_text(errors="replace").splitlines() if not _NOISE.match(line)]
-    errors = [line for line in lines[-20:] if line.startswith("chaosblink: ") and "interrupted" not in line]
-    return (errors or lines or [""])[-1].strip("= ")[:400]
+    return error_in(log) or (_last_lines(log) or [""])[-1].strip("= ")[:400]
+
+
+def error_in(log: Path) -> str:
+    """Return the error with which `chaosblink` ended; empty if it printed none."""
+    errors = [line for line in _last_lines(log) if line.startswith("chaosblink: ") and "interrupted" not in line]
+    return errors[-1][:400] if errors else ""
+
+
+def _last_lines(log: Path) -> list[str]:
+    return [line for line in log.read_text(errors="replace").splitlines() if not _NOISE.match(line)][-20:]
 
 
 def _take_runs(new: set[Path], folder: Path) -> None:

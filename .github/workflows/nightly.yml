@@ -11,7 +11,7 @@ on:
         description: Rounds of each default experiment
         default: "20"
       everything:
-        description: Also run the weekly parts
+        description: Run every part, as on Sundays
         type: boolean
         default: false
 permissions:
@@ -23,11 +23,9 @@ jobs:
     with:
       rounds: ${{ inputs.rounds || '20' }}
       in-debian: >-
-        ["gate 1 3", "gate 2 3", "gate 3 3", "local 1 4", "local 2 4", "local 3 4", "local 4 4", "highest-load",
-        "defects", "track-record", "test-long", "openbao 1 3", "openbao 2 3", "openbao 3 3",
-        "staged 1 3", "staged 2 3", "staged 3 3", "hunt", "zitadel", "test", "ordinary-user"]
+        ["gate 1 3", "gate 2 3", "gate 3 3", "local 1 4", "local 2 4", "local 3 4", "local 4 4", "highest-load"]
       on-the-runner: >-
-        ["cluster", "test-hosts", "kind", "test-kind", "bitnami", "your-platform"]
+        ["cluster 1 2", "cluster 2 2"]
   weekly:
     if: inputs.everything || github.event.schedule == '17 2 * * 0'
     uses: ./.github/workflows/shards.yml
@@ -35,10 +33,12 @@ jobs:
       rounds: ${{ inputs.rounds || '20' }}
       in-debian: >-
         ["all-local 1 8", "all-local 2 8", "all-local 3 8", "all-local 4 8", "all-local 5 8", "all-local 6 8",
-        "all-local 7 8", "all-local 8 8", "newest-libraries"]
+        "all-local 7 8", "all-local 8 8", "newest-libraries", "defects", "track-record", "test-long",
+        "openbao 1 3", "openbao 2 3", "openbao 3 3", "staged 1 3", "staged 2 3", "staged 3 3",
+        "hunt", "zitadel", "test", "ordinary-user"]
       on-the-runner: >-
-        ["all-kind 1 6", "all-kind 2 6", "all-kind 3 6", "all-kind 4 6", "all-kind 5 6", "all-kind 6 6",
-        "chaos-container"]
+        ["all-kind 1 7", "all-kind 2 7", "all-kind 3 7", "all-kind 4 7", "all-kind 5 7", "all-kind 6 7", "all-kind 7 7",
+        "chaos-container", "test-hosts", "kind", "test-kind", "bitnami", "your-platform"]
   page:
     needs: [daily, weekly]
     if: ${{ !cancelled() }}
@@ -68,7 +68,7 @@ jobs:
           pattern: part *
           merge-multiple: true
           path: reports/nights/${{ env.NIGHT }}
-      - run: .ci/nightly.sh run platform suite extras ${WEEKLY:+"$WEEKLY"} --rounds "$ROUNDS" --night "$NIGHT" --page-only
+      - run: .ci/nightly.sh run platform ${WEEKLY:+suite extras weekly} --rounds "$ROUNDS" --night "$NIGHT" --page-only
       - run: cat "reports/nights/$NIGHT/summary.md" >>"$GITHUB_STEP_SUMMARY"
         if: always()
       - uses: actions/cache/save@v5
@@ -82,4 +82,4 @@ jobs:
           name: night
           path: reports/nights/${{ env.NIGHT }}
           overwrite: true
-          retention-days: 90
+          retention-days: 14

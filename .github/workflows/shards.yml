@@ -49,14 +49,14 @@ jobs:
             reports/nights/parts
             !reports/nights/parts/night.json
           overwrite: true
-          retention-days: 7
+          retention-days: 2
       - uses: actions/upload-artifact@v7
         if: always() && (matrix.part == 'defects' || (failure() && matrix.part == 'track-record'))
         with:
           name: ${{ matrix.part }}
           path: ${{ matrix.part == 'defects' && 'reports/defects' || '.tox/track-record/tmp/trials' }}
           overwrite: true
-          retention-days: 90
+          retention-days: 14
   runner:
     runs-on: ubuntu-24.04 # it has Docker, so kind uses its stock node image
     timeout-minutes: 360
@@ -86,4 +86,4 @@ jobs:
             reports/nights/parts
             !reports/nights/parts/night.json
           overwrite: true
-          retention-days: 7
+          retention-days: 2

@@ -5,17 +5,17 @@ from __future__ import annotations
 import json
 import shlex
 import shutil
-import signal
+import subprocess
 from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
+from chaosblink import version
 from chaosblink.signoff.files import SIGNATURE
-from nightly import nights, results, steps
+from nightly import nights, steps
 from nightly.__main__ import main
 from nightly.parts import PARTS, Experiments, Part, Step
-from tests.support import synthetic_run
 
 INTERRUPT_ONCE = (
     "[ -e seen ] || { touch seen; trap 'touch cleaned; exit 130' INT; kill -TERM $PPID; "
@@ -23,19 +23,6 @@ INTERRUPT_ONCE = (
 )
 KILL = "postgresql-primary-kill"
 SHORT = ("--only", KILL, "--rounds", "1")
-
-
-@pytest.fixture
-def home(tmp_path, monkeypatch):
-    """The folder of the nights. Commands run in the folder above it."""
-    (tmp_path / "runs").mkdir()
-    monkeypatch.setattr(steps, "ROOT", tmp_path)
-    for module in (steps, results):
-        monkeypatch.setattr(module, "RUNS", tmp_path / "runs")
-    handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
-    yield tmp_path / "nights"
-    for number, handler in handlers.items():
-        signal.signal(number, handler)
 
 
 @pytest.fixture
@@ -171,6 +158,8 @@ def runs(monkeypatch):
         (f"gate local --only {KILL}", "local has no experiment"),
         ("gate --load 10", "22<="),
         ("gate --night ../x", "give a name"),
+        ("gate --known absent.yaml", "absent.yaml"),
+        ("gate --steps 1 --prune 1", "do not go together"),
         ("gate --page-only", "add --night"),
         ("gate --night x --shard 3 2", "no shard 3 of 2"),
         ("gate --night x --prune 1", "do not go together"),
@@ -198,18 +187,70 @@ def test_experiments_without_a_run_are_incomplete(home, runs, script, why):
     assert why in latest(home)
 
 
-@pytest.mark.long
-def test_nights_are_compared_and_a_loss_counts_even_before_an_interruption(home, runs):
-    for name, broken in (("sound", None), ("lossy", "lost")):
-        synthetic_run.build(home.with_name(name), [KILL], 1, broken)
-    runs("cp -r sound runs; echo sound")
-    assert [night(home, *SHORT).exit_code for _ in range(2)] == [0, 0]
-    assert "gate, since" in latest(home)
-    runs("cp -r lossy runs; echo lossy; exit 1")
-    assert night(home, *SHORT).exit_code == 1
-    assert f"{KILL}/nothing-acknowledged-is-lost is newly broken" in latest(home)
-    runs(f"cp -r lossy runs; echo lossy; {INTERRUPT_ONCE}")
-    assert night(home, *SHORT).exit_code == 130
-    runs("cp -r sound runs; echo sound")
-    assert night(home, *SHORT).exit_code == 1
-    assert "Before an interruption" in latest(home)
+def test_a_run_that_could_not_begin_is_tried_again_and_its_log_is_no_reason(home, runs):
+    runs("echo gate >>ran; echo round 3 begins; exit 2")
+    for _ in range(2):
+        assert night(home, *SHORT, "--night=7").exit_code == 2
+    assert (ran(home), "round 3" in latest(home), "exit code 2" in latest(home)) == (["gate"] * 2, False, True)
+
+
+@pytest.mark.usefixtures("scripts")
+def test_a_night_runs_in_pieces_and_repeats_no_step(home):
+    assert [(night(home, "suite", "--steps=3").exit_code, len(ran(home))) for _ in range(2)] == [(2, 3), (0, 4)]
+
+
+def test_a_step_that_was_interrupted_before_its_night_is_repeated(home, scripts):
+    scripts("[ -e seen ] || { touch seen; exit 130; }")
+    assert [night(home, "defects", "--night=7").exit_code for _ in range(2)] == [130, 0]
+
+
+def test_a_night_stops_when_its_code_changes_and_goes_on_when_that_is_undone(home, scripts, monkeypatch):
+    edit = home.with_name("edit")
+    monkeypatch.setattr(nights, "code", lambda: ("abc1234", "changed" * edit.exists()))
+    scripts("true", "[ -e seen ] || touch seen edit")
+    assert "the checkout has changed" in night(home, "suite", "--night=7").output
+    assert "another commit" in night(home, "suite", "--night=7").output
+    edit.unlink()
+    assert night(home, "suite").exit_code == 0
+    assert ran(home) == ["defects", "track-record", "track-record", "test-long", "test-hosts"]
+
+
+def test_new_code_counts_by_its_content_and_a_log_does_not(tmp_path, monkeypatch):
+    subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
+    monkeypatch.setattr(version, "_ROOT", tmp_path)
+    (tmp_path / "suites").mkdir()
+    seen = []
+    for name, text in (("nohup.out", "a"), ("suites/new.py", "a"), ("suites/new.py", "b")):
+        (tmp_path / name).write_text(text)
+        seen.append(nights.code()[1])
+    version.commit.cache_clear()
+    assert (seen[0], len({*seen})) == ("", 3)
+
+
+@pytest.mark.usefixtures("scripts")
+def test_a_step_of_another_night_does_not_count(home):
+    night(home, "defects", "--night=other", "--set=edge.replicaCount=3")
+    shutil.copytree(home / "other/defects/step-1", home / "7/defects/step-1")
+    assert night(home, "defects", "--night=7", "--page-only").exit_code == 2
+    assert "step-1 ran with other code or options" in latest(home)
+
+
+def test_pruning_spares_the_last_night_that_passed(home, scripts):
+    for name, script in (("older", "true"), ("baseline", "true"), ("red", "false"), ("last", "false")):
+        scripts(script)
+        night(home, "defects", "--night", name)
+    night(home, "--prune=1")
+    assert [each.folder.name for each in nights.every(home)] == ["last", "baseline"]
+
+
+@pytest.mark.usefixtures("scripts")
+def test_a_night_of_release_0_5_0_opens_and_is_a_baseline(home):
+    tested = {"commit": "e03e8de9", "subject": "", "size": {"rounds": 20, "load": 22, "only": []}}
+    plan = {"tested": tested | {"values_digest": "2e38e77b"}, "parts": ["defects"], "began": "2020-01-02T03:00:00Z"}
+    nights.write(home / "old/night.json", plan)
+    nights.write(home / "old/defects/result.json", {"word": "PASSED", "seconds": 5, "said": ["38 passed"]})
+    assert night(home, "defects", "--night=old", "--page-only").exit_code == 0
+    assert ("commit e03e8de9" in latest(home), "38 passed" in latest(home)) == (True, True)
+    assert night(home, "defects", "--night=old", "--page-only", "--rounds=30").exit_code == 2
+    night(home, "defects")
+    assert "the same result as in old" in latest(home)

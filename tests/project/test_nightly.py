@@ -20,7 +20,7 @@ from click.testing import CliRunner
 from chaosblink import cli
 from chaosblink.locations import ROOT
 from chaosblink.runs import experiment
-from nightly.parts import CHAOSBLINK, PARTS, WEEKLY, Experiments, Size
+from nightly.parts import CHAOSBLINK, PARTS, PLATFORM, Experiments, Size
 from nightly.shards import split
 from tests.support.no_skips import VARIABLE
 
@@ -43,8 +43,8 @@ def names(part: str) -> set[str]:
     return {each.name for each in EXPERIMENTS[part].chosen(Size())}
 
 
-def test_the_workflow_calls_every_part_and_nothing_else() -> None:
-    weekly = {name for name, part in PARTS.items() if part.group == WEEKLY}
+def test_the_workflow_asks_the_platforms_question_every_night_and_the_rest_weekly() -> None:
+    weekly = {name for name, part in PARTS.items() if part.group or part.question != PLATFORM}
     assert [{name for name, *_ in called(job)} for job in ("daily", "weekly")] == [PARTS.keys() - weekly, weekly]
     own = [
         command for name, job in JOBS.items() if name.startswith(("nightly/", "shards/")) for command in commands(job)
@@ -104,6 +104,11 @@ def test_the_clusters_job_fits_the_runners_cores(tmp_path: Path, cores: int, las
 def test_a_hand_over_runs_beside_the_crash_that_it_is_compared_with(report: str) -> None:
     together = [{*step.commands[-1]} for step in PARTS[report].steps(Size())]
     assert any({"postgresql-switchover", "postgresql-primary-kill"} <= names for names in together)
+
+
+@pytest.mark.parametrize(("part", "minutes"), [("gate", 45), ("local", 45), ("cluster", 30)])
+def test_a_step_of_the_default_night_leaves_time_for_its_platform_within_an_hour(part: str, minutes: int) -> None:
+    assert max(step.planned_s for step in PARTS[part].steps(Size())) <= 60 * minutes
 
 
 def test_shards_are_balanced_by_time() -> None:

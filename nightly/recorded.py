@@ -1,0 +1,122 @@
+"""Reads what a part's combined run has recorded, and holds it against what the night asked for."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from blinkchamber.local.layout import load_values
+from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.recorded_run import Run, read_run
+from chaosblink.report import conditions, signing, summary
+from chaosblink.report.combining import SUITES
+from chaosblink.report.earlier import snapshot_of
+from chaosblink.report.verdict_view import read_rows
+from chaosblink.runs.run_folder import SECRET
+from chaosblink.signoff.snapshot import GENERATED_VALUES
+from nightly import rules
+from nightly.nights import Night
+from nightly.parts import Experiments
+from nightly.rules import Rule, Scope
+
+_PACE, _VAULT = "rates.pace", "vault.product"
+"""The values that the night sets itself."""
+
+
+@dataclass(frozen=True, slots=True)
+class Cell:
+    """One figure of a fault, as its report words it."""
+
+    measured: str
+    limit: str
+    verdict: str
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    """An experiment's row on the page: its outage, logins and loss."""
+
+    title: str
+    cells: list[Cell]
+
+
+@dataclass(frozen=True, slots=True)
+class Recorded:
+    """What the page states about a part's runs. `faults` has only those of a gate."""
+
+    commit: str
+    rounds: dict[str, int]
+    load: float
+    faults: dict[str, Fault]
+    stand_ins: dict[str, str]
+    changed_values: list[str]
+
+
+def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[Rule, str]]:
+    """Return what a report has recorded, and why it is less than the night asked for."""
+    run = read_run(report)
+    asked, found = _asked(night, part, run), _scope(run)
+    faults = {
+        each.experiment: Fault(
+            each.title, [Cell(one.measured, one.promised, one.verdict) for one in (each.writes, each.logins, each.data)]
+        )
+        for each in (summary.read(report).faults if part.is_gate else ())
+    }
+    stand_ins = dict(conditions.stand_ins(run))
+    told = Recorded(found.commit, dict(found.rounds), found.load, faults, stand_ins, list(_changed_values(found)))
+    return told, {rule: _why(rule, short, asked, found) for rule, short in rules.out_of_scope(asked, found).items()}
+
+
+def _scope(run: Run) -> Scope:
+    signed = signing.completed(signing._scope(read_rows(run.folder, [])), run.folder)
+    return Scope(
+        commit=str(run.facts.get("commit")),
+        subject=signed.subject,
+        values=dict(conditions.pairs(run.facts.get("values"))),
+        rounds=signed.rounds,
+        load=snapshot_of(run.folder).offered or 0,
+        strict=all(each.get("options", {}).get("strict") for each in run.facts_with_shards),
+        conformance=SUITES in signed.experiments,
+    )
+
+
+def _asked(night: Night, part: Experiments, run: Run) -> Scope:
+    """Return the night's demands. Only a gate needs every experiment, and kind adapts the chart's defaults."""
+    size, tested = night.size, night.plan.tested
+    chosen = {name: value for each in night.overrides for name, value in conditions.pairs(json.loads(each))}
+    every = dict(conditions.pairs(load_values(night.overrides)))
+    values = {name: value for name, value in every.items() if name in chosen or not part.on_kind}
+    impossible = {} if part.is_gate else run.plan.get("not_run") or {}
+    rounds = size.rounds if part.is_gate else part.rounds
+    return Scope(
+        commit=tested.commit,
+        subject=tested.subject,
+        # An empty section is listed as one value, until a run adds a key to it.
+        values={name: value for name, value in values.items() if not _PACE.startswith(f"{name}.")}
+        | {_VAULT: chosen.get(_VAULT, part.vault)},
+        rounds={each.name: rounds or each.rounds for each in part.chosen(size) if each.name not in impossible},
+        load=size.load if part.is_gate else 0,
+        conformance=part.has_conformance(size),
+    )
+
+
+def _changed_values(found: Scope) -> Iterator[str]:
+    defaults = dict(conditions.pairs(load_values()))
+    for name, value in found.values.items():
+        if value != defaults.get(name) and name not in GENERATED_VALUES:
+            yield f"{name}=..." if SECRET.search(f"{name}={value}") else f"{name}={value}"
+
+
+def _why(rule: Rule, short: list[str], asked: Scope, found: Scope) -> str:
+    ours, theirs = (asked.commit, found.commit) if "commit" in short else (asked.subject, found.subject)
+    rounds = [f"{name} has {found.rounds.get(name, 0)} of {asked.rounds.get(name)}" for name in short]
+    return {
+        Rule.SAME_CODE: f"Its runs tested {theirs or 'no stated version'}, but the night tests {ours or 'none'}.",
+        Rule.SAME_VALUES: f"Its runs had other values than the night: {names(short)}.",
+        Rule.ALL_ROUNDS: f"Rounds are missing: {names(rounds)}.",
+        Rule.FULL_LOAD: f"A run had {found.load:g} of {asked.load:g} requests a second.",
+        Rule.STRICT: "A run was not strict.",
+        Rule.CONFORMANCE_RAN: "Conformance tests that apply to this platform did not run.",
+    }[rule]
