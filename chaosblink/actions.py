@@ -35,6 +35,11 @@ def kill(victim: str, ttl: float = TTL_S, stays_down: bool = False) -> dict[str,
     return inject_fault("kill", victim, ttl, stays_down=stays_down)
 
 
+def power_off(victim: str, ttl: float = TTL_S) -> dict[str, Any]:
+    """Kill the instance `victim` names and drop all its packets until `revert`, so that no connection is reset."""
+    return inject_fault("power-off", victim, ttl)
+
+
 def staged(
     victim: str,
     fault: str = "pause",
@@ -134,6 +139,11 @@ def slow_disk(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
 def packet_loss(victim: str, ttl: float = TTL_S, percent: int = 10) -> dict[str, Any]:
     """Drop `percent` (1 to 99) of the packets to and from `victim` until `revert`."""
     return inject_fault("packet-loss", victim, ttl, percent=percent)
+
+
+def delay(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
+    """Delay every packet that `victim` sends by `ms` (1 to 2000) until `revert`."""
+    return inject_fault("delay", victim, ttl, ms=ms)
 
 
 def full_disk(victim: str, ttl: float = TTL_S) -> dict[str, Any]:

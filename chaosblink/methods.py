@@ -37,7 +37,9 @@ __all__ = ["SETTINGS_SCHEMA", "Description", "complete", "completed", "new", "sh
 Content = dict[str, Any]
 BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE = "by-itself", "after-its-steps", "after-a-while"
 AFTER_FAILOVER, AFTER_RESTART = "after-the-failover", "after-the-restart"
-ENDINGS = (BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE, AFTER_FAILOVER, AFTER_RESTART)
+_AFTER_SERVICE = "after-the-clients-are-served"
+"""Like AFTER_FAILOVER, but it also waits for the clients if no leader is hit, because the undo would end a hang."""
+ENDINGS = (BY_ITSELF, AFTER_STEPS, AFTER_A_WHILE, AFTER_FAILOVER, AFTER_RESTART, _AFTER_SERVICE)
 HELD, HEALS = "held-then-undone", "heals-itself"
 UNTIL_SERVED = "held-until-served"
 """The tag of an experiment that undoes its fault only when the clients are served without the victim."""
@@ -191,7 +193,7 @@ class _Use:
             return BY_ITSELF
         if self.method.ends == AFTER_FAILOVER and not self._hits_leader:
             return AFTER_A_WHILE
-        return self.method.ends
+        return AFTER_FAILOVER if self.method.ends == _AFTER_SERVICE and self._hits_leader else self.method.ends
 
     @property
     def tags(self) -> list[str]:
@@ -200,7 +202,7 @@ class _Use:
         if self._kind.all_write and "default" in self.method.leader_tags:  # any server stands for the leader
             of_role = ["default", *of_role]
         ending = HEALS if self.ends == BY_ITSELF and HELD not in self.method.tags else HELD
-        served = [UNTIL_SERVED] if self.ends == AFTER_FAILOVER else []
+        served = [UNTIL_SERVED] if self.ends in (AFTER_FAILOVER, _AFTER_SERVICE) else []
         return list(dict.fromkeys([self._component, *self.method.tags, *of_role, ending, *served]))
 
     @property
@@ -264,7 +266,7 @@ class _Use:
         steps = deepcopy(self.method.steps)
         if "method" in extension(self._content):
             steps = substitute([_in_full(step) for step in steps], self._words(), None)
-        if self.ends == AFTER_A_WHILE or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
+        if self.ends in (AFTER_A_WHILE, _AFTER_SERVICE) or (self.ends == AFTER_FAILOVER and self.settings.hold_for):
             steps[-1]["pauses"] = {"after": self.settings.hold_for or HELD_S}
         yield from steps
         if self.ends == AFTER_RESTART:
@@ -273,6 +275,7 @@ class _Use:
             arguments = {"component": self._component, "within": self.settings.back_within}
             failover = _probe("another server leads, or no failover comes", "fails_over", **arguments)
             yield failover | {"pauses": {"after": BOTH_LEAD_S}} if "leader-returns" in self.tags else failover
+        if self.ends in (AFTER_FAILOVER, _AFTER_SERVICE):
             yield _probe("the clients are served, or the bound has passed", "clients_are_served")
         if self.ends != BY_ITSELF:
             yield _step("action", "end the fault", "chaosblink.actions", "revert", {})

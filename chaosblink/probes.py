@@ -148,9 +148,8 @@ def fails_over(component: str, within: float = 30.0) -> bool:
 
 def _until_no_dead_server_is_named(electors: str, within: float) -> None:
     """Wait until the failover is announced. A server that returned before that would still get the clients' writes."""
-    entries = [
-        entry for entry in map(journal.load, journal.open_faults(_target())) if entry.arguments.get("stays_down")
-    ]
+    opened = map(journal.load, journal.open_faults(_target()))
+    entries = [entry for entry in opened if entry.arguments.get("stays_down") or entry.fault == "power-off"]
     dead, asked = {victim.instance for entry in entries for victim in entry.victims}, _component(electors)
 
     def announced() -> bool:

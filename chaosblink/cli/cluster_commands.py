@@ -83,7 +83,7 @@ def check(name: str, file: Path | None) -> None:
 @click.option(
     "--also",
     multiple=True,
-    type=click.Choice(["pod-delete", "drain", "hand-over"]),
+    type=click.Choice(["pod-delete", "drain", "hand-over", "power-off", "delay"]),
     help="With --platform: also grant the rights for these faults (repeatable).",
 )
 @click.option("--yes", is_flag=True, help="With --platform: grant the listed rights without asking.")

@@ -47,6 +47,8 @@ class Advice:
     """The likely cause if a server closes a connection without a reason."""
     helps: Mapping[str, str] = field(default_factory=dict)
     """What a server needs after a start, by a pattern of the reason why it is not in service."""
+    if_silent: str = "a timeout for connecting and for each request"
+    """What its clients need so that they give up on a machine that has fallen silent."""
 
     def help_for(self, why: str) -> str:
         """Return what the user must do for a server that is not in service; empty if it may return by itself."""

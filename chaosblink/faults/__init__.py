@@ -12,7 +12,18 @@ from typing import Any
 from chaosblink import plugins
 from chaosblink.faults.effect import Fault, FaultError, Needs, Victim, snapshot
 
-OF_AGENTS = ("full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk", "switchover")
+OF_AGENTS = (
+    "delay",
+    "full-disk",
+    "isolate",
+    "kill",
+    "lag",
+    "packet-loss",
+    "pause",
+    "power-off",
+    "slow-disk",
+    "switchover",
+)
 """Faults that a node's agent injects. `stop` is missing because a kubelet restarts stopped servers."""
 
 

@@ -1,4 +1,4 @@
-"""Kill: end every process of an instance with SIGKILL, as if its machine lost power."""
+"""Kill: end every process of an instance with SIGKILL. Its kernel lives on, and resets the connections."""
 
 from __future__ import annotations
 

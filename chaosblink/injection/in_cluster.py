@@ -14,10 +14,12 @@ from typing import Any, TypeVar
 
 from chaosblink import components, faults
 from chaosblink.faults import _storage
+from chaosblink.faults.delay import check_late
 from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, instances_of
 from chaosblink.faults.isolate import check_answers
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.pods import PodFault
+from chaosblink.faults.power_off import check_silent
 from chaosblink.faults.switchover import SIGNAL, ByCommand, way_to_hand_over
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places, own_addresses
@@ -59,7 +61,7 @@ class AgentFault:
 
     def inject(self, victims: list[Victim]) -> Effect:
         """Have every agent inject at the same time; t0 is the earliest moment of the first effect."""
-        peers = self._peers(victims) if self._name == "isolate" else {}
+        peers = self._peers(victims) if self._name in ("isolate", "power-off") else {}
         proxies = self._proxies(victims) if self._name == "isolate" else []
 
         def one(agent: Agent, own: list[Victim]) -> Reply:
@@ -69,10 +71,9 @@ class AgentFault:
             return agent.ask(self._name, self._body(own) | more, INJECTING_S)
 
         replies = self._each_node(victims, one)
-        if self._name == "isolate" and not self._arguments.get("clients", True):
-            self._check_served(victims)
         t0 = min(reply.earliest(reply.result["t0"]) for reply in replies.values())
         proofs = [_on_our_clock(reply.result["proof"], reply) for reply in replies.values()]
+        self._check_clients(victims, proofs[0])
         widest = max(reply.bracket_ns for reply in replies.values())
         entries = [entry for proof in proofs for entry in proof["victims"]]
         whole = {"victims": entries, "bracket": bracket(t0, t0 + widest)}
@@ -81,10 +82,11 @@ class AgentFault:
     def revert(self, effect: Effect) -> None:
         """Have every agent undo the fault and prove it; FaultError also if a server ran while it was held down."""
         held = [victim for victim in effect.victims if "server" in victim.place]  # an earlier agent has no hold
-        escaped = self._restarted(held) if held and self._arguments.get("stays_down") else []
+        stays_down = self._arguments.get("stays_down") or self._name == "power-off"
+        escaped = self._restarted(held) if held and stays_down else []
         self._each_node(effect.victims, lambda agent, own: agent.ask("undo", self._body(own), UNDOING_S))
         if escaped:
-            raise FaultError(f"kill: {', '.join(escaped)} restarted although it should stay down")
+            raise FaultError(f"{self._name}: {', '.join(escaped)} restarted although it should stay down")
 
     def restore(self, effect: Effect) -> _storage.Undone:
         """Have every agent undo a disk fault, and return what they say about the victims."""
@@ -104,6 +106,19 @@ class AgentFault:
         replies = self._each_node(victims, lambda agent, own: agent.ask("end-hold", self._body(own), UNDOING_S))
         until(lambda: not self.residue(victims), BACK_OFF_S, "the kubelet restarts the victim", every=0.5)
         return [name for reply in replies.values() for name in reply.result]
+
+    def _check_clients(self, victims: list[Victim], proof: dict[str, Any]) -> None:
+        """Raise FaultError unless the run's clients meet a fault of the network as they should."""
+        if self._name == "isolate" and not self._arguments.get("clients", True):
+            self._check_served(victims)
+        if self._name not in ("power-off", "delay"):
+            return
+        hit = {victim.instance for victim in victims}
+        for instance in (each for each in self._target.instances() if each.name in hit and each.address and each.port):
+            if self._name == "delay":
+                check_late(self._target, instance, proof["ms"])
+            else:
+                check_silent(instance)
 
     def _check_served(self, victims: list[Victim]) -> None:
         """Ask the servers of stores. Others may have no answer without the servers behind them."""

@@ -8,6 +8,7 @@ from chaosblink import faults
 from chaosblink.faults.effect import Fault, FaultError, Needs
 from chaosblink.faults.switchover import ByCommand
 from chaosblink.injection import _prompting
+from chaosblink.injection._hosted.delay import Delay
 from chaosblink.injection._hosted.disks import FullDisk, SlowDisk
 from chaosblink.injection._hosted.fault import (
     FAILED,
@@ -17,6 +18,7 @@ from chaosblink.injection._hosted.fault import (
     reworded,
 )
 from chaosblink.injection._hosted.network import TRIAL_S, Isolate, Lag, PacketLoss
+from chaosblink.injection._hosted.power import PowerOff
 from chaosblink.injection._hosted.processes import EFFECT_S, SHUTDOWN_S, Kill, Pause, Stop
 from chaosblink.injection.at_endpoint import Failover
 from chaosblink.platforms.place_keys import FAILOVER
@@ -46,7 +48,8 @@ class Switchover(ByCommand, HostedFault):
 
 
 FAULTS: dict[str, type[HostedFault]] = {
-    each.name: each for each in (Kill, Stop, Pause, Isolate, PacketLoss, Lag, FullDisk, SlowDisk, Switchover)
+    each.name: each
+    for each in (Kill, Stop, Pause, Isolate, PacketLoss, Lag, FullDisk, SlowDisk, Switchover, PowerOff, Delay)
 }
 """The engine's own. A plug-in names its subclass in the entry point `chaosblink.faults`."""
 
@@ -67,9 +70,12 @@ class HostsDriver(faults.Driver):
         return why or _prompting.refusal(self.target, name, servers)
 
     def warnings(self) -> list[str]:
-        """Return why any fault of this place is impossible for the stores."""
+        """Return why any fault of this place is impossible for the stores.
+
+        A power-off needs only what other faults need, and the trial of a delay would load kernel modules.
+        """
         stores = [kind for kind, part in self.target.parts.items() if part.entry.has_data] or [""]
-        names = _all_kinds()
+        names = [name for name in _all_kinds() if name not in (PowerOff.name, Delay.name)]
         return list(dict.fromkeys(why for name in names for store in stores if (why := self.refusal_for(name, store))))
 
     def fault(self, name: str, arguments: dict[str, Any], ttl: float) -> Fault:

@@ -113,7 +113,7 @@ promises:
   - id: leader-does-not-flap
     like: no-leader-changes
     sentence: A bad link or a full disk causes at most one leader change
-    applies_to: {methods: [packet-loss, full-disk]}
+    applies_to: {methods: [packet-loss, delay, full-disk]}
     arguments: {returns: true}
     bound: 1
     reason: It may be right to replace such a leader. If the lead keeps moving, each change interrupts writes again.

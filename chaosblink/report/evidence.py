@@ -12,6 +12,7 @@ from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.report.losses import Loss, losses
 from chaosblink.report.recovery import Course, hit_stores, victims_of
+from chaosblink.report.verdict_view import class_of
 
 _STUCK_MS = 5000.0
 """A write that still waits this long after new connections work again is not just late."""
@@ -40,7 +41,7 @@ def evidence(recorded: Round, course: Course) -> Evidence:
     bad = (op for op in (*recorded.operations, *recorded.patient) if op.said and op.end > t0)
     errors = [((op.end - t0) / 1e6, op.said) for op in bad]
     sentences = [*_times(recorded, course), *(each.sentence for each in lost), *_commonest_error(errors)]
-    remedies = list(_open_connections(recorded, course))
+    remedies = list(_hung_clients(recorded) if course.fault == "power-off" else _open_connections(recorded, course))
     sentences += [*remedies, *_states(recorded), *_files(recorded)]
     obstacles = (line for event in recorded.events if event.kind == STATES for line in event.data.get("obstacles", ()))
     components = sorted({recorded.component, *hit_stores(recorded).values()})
@@ -59,6 +60,22 @@ def _times(recorded: Round, course: Course) -> Iterator[str]:
 def _commonest_error(errors: list[tuple[float, str]]) -> Iterator[str]:
     for said, count in Counter(said for _, said in errors).most_common(1):
         yield f'The servers\' most frequent error ({count:,} x) was "{said}".'
+
+
+def _hung_clients(recorded: Round) -> Iterator[str]:
+    """Name the stock clients whose write went on waiting while their store took other writes, and what they need."""
+    hung: dict[str, set[str]] = {}
+    stuck_ns = _STUCK_MS * 1e6
+    for op in (op for op in recorded.applications if op.path in recorded.clients and op.end - op.start > stuck_ns):
+        since, until = max(op.start, recorded.hit_at), min(op.end, recorded.reverted or op.end) - stuck_ns
+        served = (each for each in recorded.written if each.outcome == "ok" and since < each.start < each.end < until)
+        if any(store_of(each.path) == store_of(op.path) and each.end > until - stuck_ns for each in served):
+            hung.setdefault(store_of(op.path), set()).add(kind_of(op.path))
+    for store, clients in sorted(hung.items()):
+        yield (
+            f"{names(sorted(clients))} hung while other writes succeeded: a machine without power resets no "
+            f"connection. Clients need {class_of(store).advice().if_silent}."
+        )
 
 
 def _open_connections(recorded: Round, course: Course) -> Iterator[str]:

@@ -28,7 +28,7 @@ MEANINGS = {
 }
 BRIEF_MS = 1000.0
 """A stage of an outage that is shorter needs no explanation."""
-SUDDEN = re.compile("kill|pause|isolate")
+SUDDEN = re.compile("kill|pause|isolate|power-off")
 """The faults that leave a leader no time to say goodbye, also as part of a fault's name."""
 
 

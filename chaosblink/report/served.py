@@ -20,7 +20,7 @@ from chaosblink.report.verdict_view import amount
 USERS = {LOGIN: "login prober", LOCUST: "Locust's requests", OWN_LOAD: "your locustfile"}
 """The clients that stand for users, and their names in a table."""
 SLOW, FAILING = "stayed slow", "kept failing"
-AWAY = ("kill", "stop", "pause", "isolate")
+AWAY = ("kill", "stop", "pause", "isolate", "power-off")
 """The faults that take a server away."""
 PHASES = ("before", "during", "after")
 COLUMNS = {

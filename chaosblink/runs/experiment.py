@@ -37,8 +37,7 @@ STORM_IS_LOCAL = "a storm needs a local platform"
 ANY_STATE = {"title": "The platform may be in any state", "probes": []}
 """The steady state of an experiment that has none and does not use our control."""
 _OF_BLINKCHAMBER = re.compile(
-    "clock_jump|delay|disk_loss|injector_down|kill_mid_batch|node_(isolate|kill|pause)|"
-    "replace_ca|scale|token_revoke|upgrade"
+    "clock_jump|disk_loss|injector_down|kill_mid_batch|node_(isolate|kill|pause)|replace_ca|scale|token_revoke|upgrade"
 )
 """The actions that its plug-in adds. The manual lists them, so users of the engine alone try them too."""
 

@@ -91,7 +91,8 @@ def patient_paths(spec: Spec) -> list[PathSpec]:
 def left_out(target: Target) -> dict[str, str]:
     """Return the faults that this platform does not allow, and why."""
     # A disk fault fails on a store that keeps its data in memory, and a seed must give the same waves in every release.
-    spared = {"hosts": ("packet-loss", "slow-disk", "full-disk"), "kubernetes": ("packet-loss", "full-disk")}
+    in_both = ("delay", "packet-loss", "full-disk")
+    spared = {"hosts": (*in_both, "slow-disk"), "kubernetes": in_both}
     own = dict.fromkeys(spared.get(target.kind, ()), "on your servers, it runs only as an experiment of its own")
     return {name: why for name, _ in KINDS if (why := own.get(name) or faults.refusal(name, target))}
 

@@ -22,14 +22,14 @@ from chaosblink.platforms.server_keys import ACCEPTED, GROUPS
 from chaosblink.probes import LONGEST_FAILOVER_S
 from chaosblink.schemas import did_you_mean
 
-Fault = Literal["kill", "pause", "isolate"]
+Fault = Literal["kill", "pause", "isolate", "power-off"]
 ARGUMENTS: dict[str, dict[str, Any]] = {"kill": {"stays_down": True}}
 
 
 def take_away(
     fault: Fault, victim: str = "", group: str = "", whole_machine: bool = False, ttl: float = TTL_S
 ) -> list[dict[str, Any]]:
-    """Kill, freeze or cut off a `victim` or a `group` of the platform file until `revert`, and return the effects.
+    """Kill, freeze, cut off or power off a `victim` or a `group` of the file until `revert`, and return the effects.
 
     With `whole_machine`, the fault also hits all that the file has on the same machine or node.
     """

@@ -55,8 +55,13 @@ class _Way(NamedTuple):
     """What happens to the victim, in a sentence."""
 
 
-WAYS = {"kill": _Way("kill", "killed"), "freeze": _Way("pause", "frozen"), "isolate": _Way("isolate", "cut off")}
-TOGETHER = ("kill", "freeze")
+WAYS = {
+    "kill": _Way("kill", "killed"),
+    "freeze": _Way("pause", "frozen"),
+    "isolate": _Way("isolate", "cut off"),
+    "power-off": _Way("power-off", "powered off"),
+}
+TOGETHER = ("kill", "freeze", "power-off")
 """The ways to take away several servers. A partition would also separate them from each other."""
 
 
@@ -82,7 +87,7 @@ def _of_file(parts: Parts) -> Iterator[Experiment]:
 
 def of_one_server(name: str, parts: Parts) -> Experiment | None:
     """Return a placeholder for a name like `server-db1-kill`: pods are known only in their cluster."""
-    subject, _, way = name.rpartition("-")
+    subject, way = _split(name)
     if not subject.startswith(f"{ONE}-") or way not in TOGETHER or parts.managed:
         return None
     return _made(parts, subject, way, subject.removeprefix(f"{ONE}-"))
@@ -101,10 +106,16 @@ def numbered(ordered: list[Experiment]) -> list[Experiment]:
     return [turns.get(each.name, each) for each in ordered] if len(single) > 1 else ordered
 
 
+def _split(name: str) -> tuple[str, str]:
+    """Return the subject and the way in an experiment's name; the way is empty if it has none."""
+    way = next((each for each in WAYS if name.endswith(f"-{each}")), "")
+    return name.removesuffix(f"-{way}"), way
+
+
 def _filled(chosen: Experiment, target: FileTarget) -> list[Experiment]:
     if not isinstance(chosen, Without) or {"victim", "group"} & _arguments(chosen).keys():
         return [chosen]
-    subject, _, way = chosen.name.rpartition("-")
+    subject, way = _split(chosen.name)
     every: dict[str, Experiment] = {}
     for name in dict.fromkeys(each.name for each in target.instances()):  # a pod may have two of the file's servers
         victim = taking_away.selector_of([each for each in target.instances() if each.name == name])
@@ -127,7 +138,8 @@ def _with_victims(chosen: Without, target: FileTarget) -> Experiment:
     else:
         may_stop = bool(victims) and all(taking_away.names_of(target, each) & accepted for each in victims)
     tags = (*chosen.tags, MAY_STOP) if may_stop else chosen.tags
-    reasons = [refusal(target, each.name, arguments["fault"]) for each in victims if isinstance(target, HostsTarget)]
+    basic = ("isolate", "kill", "pause") if arguments["fault"] == "power-off" else (arguments["fault"],)
+    reasons = [refusal(target, each.name, one) for each in victims for one in basic if isinstance(target, HostsTarget)]
     why = next(filter(None, reasons), "")
     patience_s = 0 if may_stop else chosen.back_within_s  # a delayed outage gets its whole bound too
     content = chosen.content | {"tags": list(tags)}
@@ -179,6 +191,7 @@ def _made(parts: Parts, subject: str, way: str, whom: str, **victims: Any) -> Ex
     extension(content).update(event=event, round_takes_s=away_s + 2 * back_within + redundant_within)
     parsed = experiment.parsed(Path(name), content)
     made = Without(**{each.name: getattr(parsed, each.name) for each in fields(parsed)})
+    made = replace(made, only_if_named=fault == "power-off")  # it needs a consent that `--all` never asked for
     return replace(made, called=name, faults=frozenset([fault]), set_number=1, back_within_s=back_within)
 
 

@@ -147,10 +147,10 @@ def test_a_run_is_read_as_a_recording(earlier_run):
 
 
 def test_the_earlier_ways_to_ask_for_a_refusal_still_answer():
-    delay = experiment.find("redis-master-delay")
+    delay, jump = map(experiment.find, ("redis-master-delay", "vault-leader-clock-jump"))
     with retired("refused_by"):
         assert "needs a local" in experiment.find("storm").refused_by(SimpleNamespace(kind="kubernetes"))
     with retired("refused"):
-        assert from_job.refused(delay) == "delay needs a platform that BlinkChaos has deployed"
+        assert from_job.refused(jump) == "clock-jump needs a platform that BlinkChaos has deployed"
     with pytest.warns(DeprecationWarning, match="runs.refusals.lacking"):
         assert file_choice.lacking(delay, Parts({})) == "the platform file describes no redis"

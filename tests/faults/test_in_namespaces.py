@@ -34,7 +34,7 @@ from chaosblink.platforms import Instance
 from chaosblink.products.redis.server import connection
 from chaosblink.waiting import until
 from tests.faults.process_target import ProcessTarget
-from tests.hosts.support import repeated
+from tests.hosts.support import is_silent, repeated
 
 PASSWORD = "of-this-test"
 
@@ -100,6 +100,13 @@ def active(pair, fault, **arguments):
     driver.undo_all(pair)
     assert driver.residue(pair) == []
     until(lambda: len(pair.processes(pair.victim)) == 1, 10, "only the server is left")
+
+
+def test_a_power_off_leaves_a_dead_server_that_refuses_no_connection(pair):
+    with socket.create_connection((pair.victim.address, pair.victim.port)) as link, active(pair, "power-off"):
+        assert not pair.lifetime(pair.victim)
+        assert is_silent(link)
+    until(lambda: ask(pair.victim, "PING"), 30, "it answers again")
 
 
 def test_a_delay_slows_one_link_and_damages_nothing(pair):
@@ -270,7 +277,7 @@ def test_a_target_without_the_capability_refuses_before_anything_is_journaled(ta
     with pytest.raises(FaultError, match="needs namespaces"):
         inject(target, fault, "identity/any")
     assert not journal.folder(target).exists()
-    in_cluster = "" if fault in ("full-disk", "packet-loss") else f"{fault} needs a local platform"
+    in_cluster = "" if fault in ("delay", "full-disk", "packet-loss") else f"{fault} needs a local platform"
     assert faults.refusal(fault, object.__new__(ReleaseTarget)) == in_cluster
 
 

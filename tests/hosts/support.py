@@ -1,5 +1,6 @@
 """What the tests of servers outside a cluster share: the user's commands, and a look at what faults leave behind."""
 
+import ctypes
 import json
 import os
 import signal
@@ -84,6 +85,23 @@ def repeated(write):
     finally:
         over.set()
         thread.join(10)
+
+
+def enter_network(name):
+    """Move the calling thread into a named network namespace."""
+    with Path("/run/netns", name).open() as space:
+        assert ctypes.CDLL(None).setns(space.fileno(), 0) == 0
+
+
+def is_silent(link, seconds=1):
+    """Return whether a connection gets no answer to a line, and is neither closed nor reset."""
+    link.settimeout(seconds)
+    try:
+        link.sendall(b"PING\r\n")
+        link.recv(100)
+    except OSError as error:
+        return isinstance(error, TimeoutError)
+    return False
 
 
 def timer_of(victim):

@@ -68,12 +68,23 @@ def test_an_experiment_can_have_its_own_bound(tmp_path):
         assert bounds == {"postgresql-primary-isolate": 8000, "postgresql-primary-freeze": 40000}
 
 
+def test_a_followers_power_off_lasts_until_the_clients_are_served():
+    [one] = made(Description(SERVERS), "postgresql-standby-power-off")
+    assert [step["provider"]["func"] for step in one.content["method"]][:3] == [
+        "power_off",
+        "clients_are_served",
+        "revert",
+    ]
+    assert "recovers-by-itself" in {each.id for each in for_platform.promised([one], Description(SERVERS), {})}
+
+
 def test_every_method_is_valid_and_judged_by_its_data_and_its_outage():
     description = Description(SERVERS)
     chosen = for_platform.experiments(description, ["postgresql"]).values()
     promised = for_platform.promised(chosen, description, {})
     assert {each.name for each in chosen if each.only_if_named} == {
-        *(f"postgresql-{name}" for name in ("all-kill", "kill-again", "primary-full-disk", "switchover-again"))
+        *(f"postgresql-{name}" for name in ("all-kill", "kill-again", "primary-full-disk", "switchover-again")),
+        *(f"postgresql-{role}-{name}" for role in ("primary", "standby") for name in ("delay", "power-off")),
     }
     for each in chosen:
         ensure_experiment_is_valid(each.content)

@@ -69,5 +69,5 @@ def test_a_wave_whose_fault_fails_is_undone(monkeypatch):
     undone, target = [], SimpleNamespace(kind="kubernetes", cannot=lambda _: "")
     monkeypatch.setattr(storm, "rollback", undone.append)
     with pytest.raises(faults.FaultError, match="needs a local platform"):
-        storm._carry_out(target, Wave(1, [Drawn("delay", "vault/leader")], 6, 1))
+        storm._carry_out(target, Wave(1, [Drawn("clock-jump", "vault/leader")], 6, 1))
     assert undone == [target]

@@ -37,8 +37,11 @@ class _FirewallFault(HostedFault):
     """A fault made of firewall rules. Its victim's `place` has the way into the `network`."""
 
     def _definitions(self, victim: Victim) -> str:
-        variables = super()._definitions(victim) + assigned(**victim.place["network"])
+        variables = super()._definitions(victim) + assigned(**self._variables_of(victim))
         return variables + assigned(firewall=variables + script("firewall")) + script("partition")
+
+    def _variables_of(self, victim: Victim) -> dict[str, str]:
+        return dict(victim.place["network"])
 
     def _load(self, victim: Victim, shell: Shell, variables: dict[str, str]) -> None:
         """Bring the shell into the victim's network, where `cut_off` then applies the rules."""
@@ -46,9 +49,13 @@ class _FirewallFault(HostedFault):
             shell.enter("in_network")
         shell.run(f'{self._definitions(victim)}{assigned(**variables)}eval "$firewall"')
 
-    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+    def _apply(self, victim: Victim, shell: Shell) -> int:
+        """Apply the rules, and return when that was asked."""
         is_machine = victim.place["network"].get("cuts") == "machine"
-        sent = _cut_on_trial(shell) if is_machine else timed(shell, "cut_off")[0]
+        return _cut_on_trial(shell) if is_machine else timed(shell, "cut_off")[0]
+
+    def _hit(self, victim: Victim, shell: Shell) -> Hit:
+        sent = self._apply(victim, shell)
         proof = first_drop(victim.instance, lambda: int(shell.run("dropped")), sent, PROOF_S, every=0.01)
         return Hit(proof["first_drop_after"], proof["first_drop_before"], proof)
 

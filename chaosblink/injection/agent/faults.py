@@ -10,6 +10,7 @@ from chaosblink import faults
 from chaosblink.faults.effect import Effect, Fault, Victim, instances_of, pairs
 from chaosblink.faults.isolate import Isolate
 from chaosblink.faults.kill import DEATH_S, Kill
+from chaosblink.faults.power_off import PowerOff
 from chaosblink.injection.agent.node import Node
 from chaosblink.platforms import Instance, processes
 from chaosblink.platforms.interface import Supervised
@@ -24,6 +25,8 @@ class NodeDriver(faults.Driver):
             return HeldKill(self.target)
         if name == "isolate":
             return faults.made(name, IsolatePod, self.target, arguments)
+        if name == "power-off":
+            return faults.made(name, _PowerOffPod, self.target, arguments)
         return super().fault(name, arguments, ttl)
 
 
@@ -69,3 +72,19 @@ class IsolatePod(Isolate):
 
     def __init__(self, node: Node, inbound: bool = True, outbound: bool = True, clients: bool = True) -> None:
         super().__init__(node, inbound, outbound, clients)
+
+
+class _PowerOffPod(PowerOff):
+    """The pod's network outlives its server, and so stays silent."""
+
+    _kill: HeldKill
+
+    def __init__(self, node: Node) -> None:
+        super().__init__(cast(Supervised, node))
+        self._kill = HeldKill(node)
+
+    def end_hold(self, victims: list[Victim]) -> None:
+        """Reconnect the victims and let the kubelet restart them, without waiting for it."""
+        for instance in instances_of(self._target, victims):
+            self._target.rejoin(instance)
+        self._kill.end_hold(victims)

@@ -14,7 +14,7 @@ import psutil
 
 from chaosblink.injection import journal
 from chaosblink.injection.agent.hold import POD_LOGS, Hold
-from chaosblink.injection.agent.partition import Network, Partition, Places
+from chaosblink.injection.agent.partition import Network, Partition, Places, _is_own, own_addresses
 from chaosblink.observer.processes import Process, ProcessTable
 from chaosblink.platforms import Instance, Lifetime, PlatformError
 
@@ -237,6 +237,18 @@ class Node(Subjects[Pod]):
         """Run nft in the pod's network and return its output; do nothing if the pod is gone."""
         network = self._network(instance)
         return "" if network is None else self._partition.nft(network, script)
+
+    def in_network(self, instance: Instance, commands: str) -> str:
+        """Run shell commands in the pod's network and return their output; do nothing if it has none of its own."""
+        return self._partition.run(self._entered(instance), commands) if self.has_own_network(instance) else ""
+
+    def has_own_network(self, instance: Instance) -> bool:
+        """Return whether the pod is there, and does not use its node's network."""
+        return (network := self._network(instance)) is not None and not _is_own(network)
+
+    def spared(self) -> list[str]:
+        """Return the addresses from which the kubelet probes the pods."""
+        return own_addresses()
 
     def reached_by(self, instance: Instance) -> list[str]:
         """Return the peers that answer the pod, and the API if it does."""

@@ -82,6 +82,13 @@ class Partition:
             raise PlatformError("the victim uses its node's network, so the whole node would lose packets")
         return _nft(network, ["-f", "-"], script)
 
+    def run(self, network: Network, commands: str) -> str:
+        """Run shell commands in the pod's network and return their output."""
+        done = _inside(network, ["sh"], commands)
+        if done.returncode:
+            raise PlatformError(" ".join((done.stderr + done.stdout).split())[-300:])
+        return done.stdout.strip()
+
     def dropped(self, network: Network) -> int | None:
         try:
             said = json.loads(_nft(network, ["-j", "list", "table", *TABLE.split()]))["nftables"]

@@ -149,6 +149,8 @@ class PodVerbs(Verbs):
                 with suppress(FaultError):  # the pod is gone, or the API is
                     self._seen[victim.place["uid"]] = self._verify(victim.place)
                 instance = self._pods.know(cast(Pod, self._known(victim.place)))
+                if body.get("fault") == "power-off":
+                    self._pods.rejoin(instance)
                 if self._pods.is_held(instance):
                     if self._pods.subject(instance).restarts > victim.place["restarts"]:
                         escaped.append(victim.instance)

@@ -25,6 +25,11 @@ _FURTHER = {
     ("lag", "packet-loss"): "Some experiments drop a server's packets.",
     ("full-disk", "slow-disk"): "Some fail or delay its disk writes with strace, as root, and may restart it.",
 }
+_ON_REQUEST = {
+    "power-off": "A power-off kills a server and cuts it off from all its clients, which may hang until it returns.",
+    "delay": "A delay adds a netem qdisc to the server's network devices, unless you have set up a qdisc there.",
+}
+"""These are listed and allowed only when a run needs them."""
 
 
 def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[str] = ()) -> None:
@@ -32,15 +37,10 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
 
     `ttl_s` is the longest time to live of the run's faults, and `kinds` are their names.
     """
-    servers = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
-    servers += [f"{kind}: to hand over: {part.hand_over}" for kind, part in target.parts.items() if part.hand_over]
-    helps = {kind: part.written[AFTER_START] for kind, part in target.parts.items() if AFTER_START in part.written}
-    servers += [f"{kind}: after a start, on this machine: {command}" for kind, command in helps.items()]
-    checks = {kind: part.written[READY] for kind, part in target.parts.items() if READY in part.written}
-    servers += [f"{kind}: to see that it is ready: {command}" for kind, command in checks.items()]
-    file = target.state / "allowed.json"
+    servers, file = _servers_and_commands(target), target.state / "allowed.json"
     needed = set() if target.parts.managed else set(kinds) - _BASIC
-    if file.exists() and {*servers, *_lines(needed)} <= set(json.loads(file.read_text(encoding="utf-8"))):
+    stored = set(json.loads(file.read_text(encoding="utf-8"))) if file.exists() else set()
+    if {*servers, *_lines(needed)} <= stored:
         return
     places = {part.place for part in target.parts.values()}
     faults = (
@@ -54,13 +54,25 @@ def obtain(target: HostsTarget, yes: bool, ttl_s: float = 0, kinds: Collection[s
         listed.update(*_FURTHER)
     if others := sorted(needed - listed):
         click.echo(f"This run may also inject: {', '.join(others)}.")
+    for kind in sorted(needed & _ON_REQUEST.keys()):
+        click.echo(_ON_REQUEST[kind])
     if CONTAINERS in places or any("unit" in part.written for part in target.parts.values()):
         click.echo(DEPENDANTS)
     if ttl_s and not target.parts.managed:
         click.echo(f"If this run dies or loses its connection, a timer ends each fault after at most {ttl_s:g} s.")
     if not yes and not (sys.stdin.isatty() and click.confirm("Allow this?")):
         raise PlatformError("nothing was changed; --yes allows it")
-    write_private(file, json.dumps(servers + _lines(listed | needed)).encode())
+    earlier = stored if {*servers} <= stored else set()  # consent to one fault does not withdraw that to another
+    write_private(file, json.dumps(sorted({*earlier, *servers, *_lines(listed | needed)})).encode())
+
+
+def _servers_and_commands(target: HostsTarget) -> list[str]:
+    lines = [f"{kind}: {server.described()}" for kind, server in target.servers.values()]
+    lines += [f"{kind}: to hand over: {part.hand_over}" for kind, part in target.parts.items() if part.hand_over]
+    helps = {kind: part.written[AFTER_START] for kind, part in target.parts.items() if AFTER_START in part.written}
+    lines += [f"{kind}: after a start, on this machine: {command}" for kind, command in helps.items()]
+    checks = {kind: part.written[READY] for kind, part in target.parts.items() if READY in part.written}
+    return lines + [f"{kind}: to see that it is ready: {command}" for kind, command in checks.items()]
 
 
 def _lines(kinds: set[str]) -> list[str]:

@@ -78,6 +78,8 @@ class NetworkCut:
     """The ways in of the file's proxies and applications, which include their health checks."""
     percent: int = 100
     """The share of the other packets that is dropped."""
+    queue: str = ""
+    """A class of tc, as in `7cb0:2`, that gets the packets instead."""
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
@@ -110,7 +112,7 @@ class NetworkCut:
         yield f"icmpv6 type {_set(UPKEEP)} accept"
         yield from (f"{each.for_nft(way)} accept" for each in self._openings())
         yield from _passing(self.percent, way)
-        yield "counter drop"
+        yield _fate(self.queue)
 
     def _silenced(self) -> Iterator[str]:
         """Keep it from claiming a floating address, which keepalived does as soon as it hears no other machine."""
@@ -131,7 +133,8 @@ class NetworkCut:
             yield f":{chain} - [0:0]"
             yield from (f"-A {chain} {spared} -j RETURN" for spared in self._spared(way, version))
             chance = f" -m statistic --mode random --probability {self.percent / 100}" if self.percent < 100 else ""
-            yield f"-A {chain}{chance} -j DROP"
+            fate = f"CLASSIFY --set-class {self.queue}" if self.queue else "DROP"
+            yield f"-A {chain}{chance} -j {fate}"
             yield f"-I {self._hook(way).upper()} 1 -j {chain}"
         yield "COMMIT"
 
@@ -228,6 +231,8 @@ class ProcessCut:
     """The server's UDP sockets."""
     percent: int = 100
     """The share of its packets that is dropped."""
+    queue: str = ""
+    """A class of tc, as in `7cb0:2`, that gets the packets instead."""
 
     def variables(self) -> dict[str, str]:
         """Return the variables of `cut_off` in scripts/firewall.sh."""
@@ -242,7 +247,7 @@ class ProcessCut:
             ends = [end.matched(way.near) for end in (*listeners, *sorted(outgoing))]
             ends += [each.local.matched(way.near, "udp") for each in self.datagrams if each.local != each.peer]
             chains[way.hook] += _passing(self.percent, way)
-            chains[way.hook] += [f"{each} counter drop" for each in (*ends, self.server.matched())]
+            chains[way.hook] += [f"{each} {_fate(self.queue)}" for each in (*ends, self.server.matched())]
         return {"nft_rules": _table(self.token, chains, priority=-150)}  # after connection tracking
 
     def _spared(self, listeners: list[End], way: Direction) -> Iterator[str]:
@@ -281,6 +286,10 @@ class ConnectionCut:
                 ports = f"--sport {near.port} --dport {far.port}"
                 yield f"-A {chain} -s {near.address} -d {far.address} -p tcp {ports} -j DROP"
         yield from (f"-I OUTPUT 1 -j {chain}", "COMMIT")
+
+
+def _fate(queue: str) -> str:
+    return f'meta priority set "{queue}"' if queue else "counter drop"
 
 
 def _passing(percent: int, way: Direction) -> list[str]:

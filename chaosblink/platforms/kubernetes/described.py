@@ -29,7 +29,14 @@ from chaosblink.platforms.platform_file import Part, Parts
 from chaosblink.state import write_private
 
 BY_AGENTS = ("full-disk", "isolate", "kill", "lag", "packet-loss", "pause", "slow-disk")
-RIGHTS = {"pod-delete": "pod-delete", "rolling-restart": "pod-delete", "drain": "drain", "switchover": "hand-over"}
+RIGHTS = {
+    "pod-delete": "pod-delete",
+    "rolling-restart": "pod-delete",
+    "drain": "drain",
+    "switchover": "hand-over",
+    "power-off": "power-off",
+    "delay": "delay",
+}
 """The other possible faults, and the value of `allow --also` that each one needs."""
 POLICIES = "let the namespace chaosblink pass your NetworkPolicies"
 KEEPS_DEAD_PODS = (

@@ -1,4 +1,4 @@
-"""Writes to Vault through hvac with its own defaults."""
+"""Writes to Vault through hvac with its own defaults and the user's timeout."""
 
 from __future__ import annotations
 
@@ -10,8 +10,11 @@ from chaosblink.clients.search import Search
 from chaosblink.clients.spec import Spec, secret
 from chaosblink.clients.stores import Acknowledged, Write, stock_id
 from chaosblink.components.https import Named
-from chaosblink.instances import authority
+from chaosblink.instances import Service, authority
 from chaosblink.products.vault.writer import VaultRoute, _newer_token, folder
+
+_HVAC_TIMEOUT_S = 30
+"""hvac's own default."""
 
 
 def hvac_client(spec: Spec) -> Write:
@@ -29,8 +32,9 @@ def hvac_client(spec: Spec) -> Write:
 def _client(spec: Spec, route: VaultRoute) -> Write:
     """Return a write through one hvac session, with the token of its first login."""
     url = f"{'https' if route.ca_file else 'http'}://{authority(route.address.split(',')[0], route.port)}"
+    timeout = int(spec.services.get("vault", Service()).value("timeout") or _HVAC_TIMEOUT_S)
     client = hvac.Client(
-        url, token=route.token_file and secret(route.token_file), cert=(), verify=route.ca_file or True
+        url, token=route.token_file and secret(route.token_file), cert=(), verify=route.ca_file or True, timeout=timeout
     )
     client.session.headers["Host"] = route.host
     client.session.mount("https://", Named(route.host))

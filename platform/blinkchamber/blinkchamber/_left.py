@@ -4,7 +4,7 @@ RETIRED = "blinkchamber._retired"
 CLIENTS = "blinkchamber._retired_clients"
 OUTCOME = "blinkchamber._retired_outcome"
 LEFT: dict[str, dict[str, str]] = {
-    "blinkchamber.actions": {"actions": "full_disk packet_loss"},
+    "blinkchamber.actions": {"actions": "delay full_disk packet_loss"},
     "blinkchamber.chart.description": {"blinkchamber.chart.as_platform_file": "printed"},
     "blinkchamber.chart.vault_program": {"blinkchamber.chart.programs": "ANSWERS_WITHIN_S"},
     "blinkchamber.cli.platform_commands": {"blinkchamber.cli.extended": "rollback"},

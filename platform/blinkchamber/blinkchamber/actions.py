@@ -14,7 +14,6 @@ from chaosblink.platforms import Target, open_target
 
 __all__ = [
     "clock_jump",
-    "delay",
     "disk_loss",
     "injector_down",
     "kill_mid_batch",
@@ -49,11 +48,6 @@ def replace_ca(victim: str = "certificates/any", ttl: float = 600.0) -> dict[str
     Returns once each server shows its new certificate and the old CA is no longer trusted.
     """
     return inject_fault("replace-ca", victim, ttl)
-
-
-def delay(victim: str, ttl: float = TTL_S, ms: int = 100) -> dict[str, Any]:
-    """Delay every packet that `victim` sends by `ms` (1 to 2000) until `revert`; local platforms only."""
-    return inject_fault("delay", victim, ttl, ms=ms)
 
 
 def clock_jump(victim: str, ttl: float = TTL_S, seconds: int = 300) -> dict[str, Any]:

@@ -98,6 +98,7 @@ def test_the_default_run_touches_none_and_all_leaves_out_what_takes_longest(open
 def test_a_fault_hits_exactly_what_the_file_names(opened, monkeypatch):
     target = opened()
     assert hit(target, "proxy-isolate", monkeypatch) == [["proxy-7d.x/haproxy"]]
+    assert hit(target, "server-cache-1-power-off", monkeypatch) == [["cache-1/redis"], ["cache-1/sentinel"]]
     assert hit(target, "server-cache-1-freeze", monkeypatch) == [["cache-1/redis"], ["cache-1/sentinel"]]
     assert hit(target, "front-kill", monkeypatch) == [["cache-2/redis"], ["cache-2/sentinel", "proxy-7d.x/haproxy"]]
     on_the_node = [["cache-0/redis"], ["cache-0/sentinel", "proxy-7d.x/haproxy"]]

@@ -16,3 +16,12 @@ undo_lag() { undo_isolate; }
 left_lag() { left_isolate; }
 undo_packet_loss() { undo_isolate; }
 left_packet_loss() { left_isolate; }
+
+undo_delay() {
+  if has_network; then in_firewall remove_delay; fi
+  if has scatter; then scatter; fi
+}
+
+left_delay() {
+  if has_network; then in_firewall delay_traces 2>/dev/null || echo "its network cannot be entered"; fi
+}

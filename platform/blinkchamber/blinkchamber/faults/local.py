@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from chaosblink.injection.staged import Staging
 
 _OWN = {
+    "delay": "blinkchamber.faults.delay:Delay",
     "full-disk": "blinkchamber.faults.full_disk:FullDisk",
     "packet-loss": "blinkchamber.faults.packet_loss:PacketLoss",
 }
