@@ -98,7 +98,7 @@ def _open_connections(recorded: Round, course: Course) -> Iterator[str]:
     else:
         yield (
             f"{waited} the old leader until we ended the fault. Give the clients a timeout, or let the proxy close "
-            "such connections (in HAProxy: on-marked-down shutdown-sessions)."
+            "such connections (in HAProxy: on-marked-down shutdown-sessions, then a reload, not a restart)."
         )
 
 
