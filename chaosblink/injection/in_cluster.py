@@ -13,6 +13,7 @@ from dataclasses import asdict, replace
 from typing import Any, TypeVar
 
 from chaosblink import components, faults
+from chaosblink.components._deployment import Abilities
 from chaosblink.faults import _storage
 from chaosblink.faults.delay import check_late
 from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, instances_of
@@ -128,7 +129,7 @@ class AgentFault:
 
     def _proxies(self, victims: list[Victim]) -> list[str]:
         """Return the addresses of a platform file's proxies and applications, unless a peer is in the same pod."""
-        kinds = {kind for kind, part in getattr(self._target, "parts", {}).items() if part.is_client}
+        kinds = {kind for kind, part in Abilities(self._target).parts.items() if part.is_client}
         names, everyone = {victim.instance for victim in victims}, self._target.instances() if kinds else []
         kinds -= {each.component for each in everyone if each.name in names}
         taken = {"", *(each.address for each in everyone if each.component not in kinds)}

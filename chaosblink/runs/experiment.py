@@ -180,11 +180,7 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
     content = by_environment(content, file)
     victims, configuration = experiment_parts.victims(file, content, our_actions)
     content = experiment_parts.reworded(content, our_actions, configuration)
-    words = [*tags, *(victim.partition("/")[0] for victim in victims)]
-    component = next((name for name in words if name in components.KNOWN), "")
-    if not component:
-        wanted = f"of which the first is the component under fault: {', '.join(components.KNOWN)}"
-        raise PlatformError(f"{file} has no `tags`, {wanted}")
+    component = _component(file, tags, victims)
     stagings = [
         experiment_parts.staging(file, each["arguments"], configuration)
         for each in our_actions
@@ -219,6 +215,15 @@ def parsed(file: Path, content: dict[str, Any]) -> Experiment:
         staging=next(iter(stagings), None),
         hunt_at=tuple(map(str, extensions.get("hunt_at", ()))),
     )
+
+
+def _component(file: Path, tags: tuple[str, ...], victims: list[str]) -> str:
+    words = [*tags, *(victim.partition("/")[0] for victim in victims)]
+    component = next((name for name in words if name in components.KNOWN), "")
+    if not component:
+        wanted = f"of which the first is the component under fault: {', '.join(components.KNOWN)}"
+        raise PlatformError(f"{file} has no `tags`, {wanted}")
+    return component
 
 
 def known() -> dict[str, Path]:
