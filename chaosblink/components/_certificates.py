@@ -64,6 +64,8 @@ def certificate_rule(kind: str, experiment: str, reader: Reader[Presented | None
 
 
 def _expiring(servers: Servers, reader: Reader[Presented | None]) -> Found:
+    if servers.is_endpoint:  # its provider renews it
+        raise NotApplicable
     asked = [one for one, answer in servers.answers.items() if answer.role or "certificate" in answer.trouble]
     found = {name: its for name, its in replace(servers, answers={}).each(reader, asked).items() if its}
     if not found and not servers.gaps:

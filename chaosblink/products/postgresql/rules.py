@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import re
+import socket
+import struct
 from contextlib import suppress
 
+from chaosblink.components._certificates import Presented, certificate_rule, presented
 from chaosblink.components.rules import (
     LOSS,
     SILENT,
@@ -19,12 +22,13 @@ from chaosblink.components.rules import (
     differences,
     rule,
 )
+from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover import rules as _failover
 from chaosblink.products.postgresql._failover.manager import Manager, is_caught_up, network_of
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
 from chaosblink.products.postgresql._readings import HBA, HBA_IS_NEWER, RELOAD, STUCK_S, Row, application, state
 from chaosblink.products.postgresql.description import STANDBYS
-from chaosblink.products.postgresql.server import _why_asynchronous
+from chaosblink.products.postgresql.server import Postgresql, _why_asynchronous
 
 manager, _quorum, _members = _failover.manager, _failover.quorum, _failover.members
 candidate, _promotion = _failover.candidate, _failover.promotion
@@ -253,3 +257,16 @@ def logical_slots(servers: Servers) -> Found:
     for slot in slots:
         if lacking := [one for one in copies if slot not in copies[one]]:
             yield f"the logical slot {slot} has no copy on {', '.join(lacking)}"
+
+
+def _begins_tls(link: socket.socket) -> bool:
+    link.sendall(struct.pack("!IHH", 8, 1234, 5679))  # SSLRequest
+    return link.recv(1) == b"S"
+
+
+def _presented(servers: Postgresql, server: Instance) -> Presented | None:
+    """Return the certificate only if clients verify it; without a CA, they accept an expired one."""
+    return presented(server, servers.service.ca_file, begin=_begins_tls) if servers.service.ca_file else None
+
+
+_certificate = certificate_rule("postgresql", _KILL, _presented, "run `SELECT pg_reload_conf()`")

@@ -41,7 +41,7 @@ ROWS = (
     Row("Mailu (a stand-in of Postfix, Dovecot, Roundcube, nginx)", ("mail",), MAIL),
     Row("Longhorn", ("storage",), ("replica", "volume", "fileservice")),
     Row("Custom apps: video processing", ("videoapp",), ("videoapp",)),
-    Row("Values (outage bounds of the live configuration)", ("bounds",)),
+    Row("Values (outage bounds and rules of the live configuration)", ("bounds", "readiness")),
     Row("Metrics and alerts", ("monitoring",), ("prometheus", "alertmanager")),
     Row("Procedures: deploy, back up, restore, scale", ("backup", "procedures"), ("backup",)),
     Row("Where the document contradicts itself (docs/findings.md)", ("findings",)),
