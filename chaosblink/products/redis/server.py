@@ -47,6 +47,8 @@ class Commands(Question):
         return CommandLink(self, instance, known)
 
 
+_REMOVALS = re.compile(r"(?m)^cmdstat_(?:del|getdel|unlink|\w*pop\w*):calls=(\d+)")
+"""Counts the commands that can remove a key. A queue is expected to consume up to ten times as many in a round."""
 _LASTS_MS = 2 * 3600 * 1000
 """Keys with a longer average time to live are expected to outlast a round."""
 ROLES = {"master": "master", "slave": "replica"}
@@ -143,12 +145,15 @@ class Redis(_RedisOrSentinel):
 
     def _size_if_leading(self, instance: Instance) -> Size | None:
         """Return the keys of all databases, and the memory in use."""
-        [text] = self.ask(instance, Commands((("INFO",),)))
+        [text] = self.ask(instance, Commands((("INFO", "all"),), otherwise=(("INFO",),)))
         if (info := _fields(text))["role"] != "master":
             return None
         databases = re.findall(r"(?m)^db\d+:keys=(\d+),expires=(\d+)(?:,avg_ttl=(\d+))?", text)
         expiring = sum(int(expires) for _, expires, ttl in databases if int(ttl or 0) < _LASTS_MS)
-        return Size(int(info["used_memory"]), sum(int(keys) for keys, _, _ in databases), expiring)
+        total = sum(int(keys) for keys, _, _ in databases)
+        turnover = sum(int(expires) for _, expires, _ in databases) + 10 * sum(map(int, _REMOVALS.findall(text)))
+        is_cache = int(info.get("maxmemory", 0)) and info.get("maxmemory_policy", "").startswith("allkeys")
+        return Size(int(info["used_memory"]), total, expiring, total if is_cache else min(turnover, total))
 
     @property
     def has_administrator(self) -> bool:
