@@ -10,6 +10,9 @@ from types import ModuleType
 from typing import Any
 
 from chaosblink import components, plugins
+from chaosblink.components._deployment import Abilities
+from chaosblink.components._discovery import product_of
+from chaosblink.components._members import members_rule
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.questions import PATIENCE_S, Answer
 from chaosblink.components.rules import (
@@ -59,6 +62,8 @@ def rules_of(kind: type[Server]) -> list[Rule]:
         if not rules or any(each.component not in components.KNOWN for each in rules):
             raise PlatformError(f"the rules of {name} cannot be used: each needs @rule and a name like COMPONENT-TOPIC")
         found += [each for each in rules if each.component == kind.name]
+    if own and product_of(kind.name) and all(each.name != f"{kind.name}-members" for each in found):
+        found.append(members_rule(_in_service_rule(kind), kind.title))
     return list({each.name: each for each in found}.values())
 
 
@@ -81,7 +86,7 @@ def apply_rules(
     def judge(rule: Rule, component: Server) -> RuleResult | None:
         if rule.name in off:
             return _result(rule, OFF, off[rule.name])
-        parts, kept = getattr(target, "parts", {}), had.get(rule.name, ())
+        parts, kept = Abilities(target).parts, had.get(rule.name, ())
         sets = calls.result(calls.start(_roles, component, calls))
         return _judged(rule, [Servers(component, answers, parts, kept, calls) for answers in sets], kept)
 

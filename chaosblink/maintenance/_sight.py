@@ -16,7 +16,7 @@ from chaosblink.components.advice import WRONG_ACCOUNT
 from chaosblink.components.questions import Answer
 from chaosblink.components.server import Server
 from chaosblink.history import MAINTENANCE, FinalRead, Operation, store_of
-from chaosblink.instances import ENDPOINT, Instance
+from chaosblink.instances import ENDPOINT, Instance, PlatformError
 from chaosblink.judgement.checkers.round_facts import _Unseen
 from chaosblink.platforms import Target, _rotation, in_cluster
 from chaosblink.platforms.file_target import FileTarget
@@ -89,6 +89,9 @@ def _replaced(target: FileTarget, servers: Server, answers: dict[Instance, Answe
     new, dropped = differences(servers, [one for one in servers.instances() if one not in away])
     if dropped != away or len(new) - target.parts[servers.name].written.get(UNLISTED, 0) < len(away):
         return None
+    with suppress(PlatformError):  # its machine is gone
+        if any(map(target.lifetime, away)):  # it may be starting, under a name that the file does not use
+            return None
     retired, successors = [one.name for one in away], ", ".join(map(str, new))
     why = f"{servers.title} has replaced {', '.join(retired)} with {successors}, which the platform file does not list"
     return {"why": why, "retired": retired}
@@ -99,8 +102,9 @@ def newcomers(target: Target, unseen: Collection[str]) -> Iterator[str]:
     for kind, part in target.parts.items() if isinstance(target, FileTarget) else ():
         if product_of(kind) and part.place != ENDPOINT and components.store_for(kind) not in unseen:
             servers = components.of(target, kind)
-            new, unmatched = differences(servers, [one for one, said in servers.answers().items() if said.role])
-            if len(new) - len(unmatched) > part.written.get(UNLISTED, 0):
+            working = [one for one, said in servers.answers().items() if not said.trouble]
+            new, unmatched = differences(servers, working)
+            if len(new) - sum(one in working for one in unmatched) > part.written.get(UNLISTED, 0):
                 yield f"{servers.title} has members that the platform file does not list: {', '.join(map(str, new))}"
 
 

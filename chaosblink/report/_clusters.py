@@ -100,7 +100,7 @@ class Clusters:
         ready, code = gauge("ready", "1 if the verdict is READY."), gauge("exit_code", "The cluster's own exit code.")
         began = gauge("timestamp_seconds", "When the cluster was read.")
         failed = gauge("rule_failed", "1 if the rule is broken, or its question has failed.", "rule")
-        for each in self.every:
+        for each in sorted(self.every, key=lambda one: (one.exit_code, one.status != PASS)):  # the worst twin counts
             labels = printable(each.cluster), printable(each.source)
             ready.labels(*labels).set(each.status == PASS)
             code.labels(*labels).set(each.exit_code)

@@ -1,16 +1,21 @@
-"""`chaosblink watch` on real Redis servers."""
+"""`chaosblink watch` on real servers."""
 
 import json
+import os
 import re
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
 import yaml
 
+from chaosblink.maintenance import _sight
+from tests.hosts import moving_servers
 from tests.hosts.redis_servers import PASSWORD, on_loopback, until_steady
-from tests.hosts.support import chaosblink, holds, written
+from tests.hosts.support import chaosblink, holds, in_use, written
 from tests.hosts.test_pytest_plugin import session
+from tests.hosts.vault_servers import BAO, Vaults
 
 pytestmark = [pytest.mark.skipif(not shutil.which("redis-server"), reason="needs redis-server"), pytest.mark.long]
 CARELESS = """
@@ -92,3 +97,27 @@ def test_a_password_that_we_are_not_told_makes_the_run_unknown(file):
     assert verdicts["redis-loses-nothing"] == verdicts["total-outage-during-maintenance"] == "unknown"
     assert "fail" not in verdicts.values()
     assert "Redis no longer accepts our password" in done.stdout
+
+
+@pytest.mark.skipif(not BAO, reason="needs OpenBao")
+def test_a_replaced_server_is_named_with_its_successor_but_a_dead_one_stays_in_sight(tmp_path):
+    with Vaults(tmp_path).running() as vaults, in_use(written(tmp_path, vaults.content(("v1", "v2")))) as target:
+        assert "does not list: v3" in next(_sight.newcomers(target, ()))
+        os.kill(int((tmp_path / "v2.pid").read_text()), signal.SIGKILL)
+        assert not _sight.look(target)
+        vaults.ask("v1", "sys/storage/raft/remove-peer", server_id="v2").raise_for_status()
+        unseen = _sight.look(target)
+        assert "has replaced v2 with v3" in unseen["vault"]["why"]
+        assert [each.name for each in _sight.to_read(target.instances(), unseen)] == ["v1"]
+
+
+@pytest.mark.skipif(not BAO, reason="needs OpenBao")
+def test_a_ca_that_cannot_be_read_again_is_named(tmp_path, caller):
+    (tmp_path / "old").mkdir()
+    caller("OLD_CA", moving_servers.certify(tmp_path / "old").read_text())
+    with moving_servers.vault(tmp_path, BAO) as running:
+        places = {name: f"{host}:{port}" for name, (host, port) in running.places.items()}
+        entry = {"processes": places, "unit": "{name}", "service": [*places.values()]}
+        entry["account"] = {"token": "file:token", "ca.crt": "env:OLD_CA"}
+        with in_use(written(tmp_path, {"vault": entry})) as target:
+            assert "ca.crt no longer fits" in _sight.look(target)["vault"]["why"]

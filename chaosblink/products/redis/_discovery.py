@@ -16,8 +16,8 @@ from chaosblink.components.entry import TLS, Url, Values
 from chaosblink.components.server import PATIENCE_S, Server
 from chaosblink.environment import CALLERS
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.redis._replies import _asked
 from chaosblink.products.redis.description import URL_FILES, RedisEntry
-from chaosblink.products.redis.server import _asked
 
 SCHEMES = dict.fromkeys((*RedisEntry.schemes, "sentinel"), 26379)
 _PASSWORDS = ("REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_PASSWORD")
