@@ -18,7 +18,7 @@ INTRODUCTION = """\
 <!-- `make reference` writes this page from the help texts. -->
 # Commands
 
-This page lists every command of `chaosblink` with its options. `chaosblink COMMAND --help` prints the same text, \
+This page lists every command of `chaosblink` with its options. `chaosblink COMMAND --help` prints its whole help, \
 and `chaosblink --version` the version and its commit.
 
 Every command exits with 2 if its input cannot be used, and with 130 if it is interrupted. \
@@ -29,6 +29,20 @@ A dagger (†) marks what comes with BlinkChamber, so the engine alone lacks it.
 ENGINE = {command.name: command for lines in TASKS.values() for command in lines}
 SHARED = ("--name", "--context", "--target", "--keep", "--values", "--set", "--set-string")
 """These are explained once, in the words of `run`. So is any other option that two commands word alike."""
+GUIDES = {
+    "conformance": "guides/conformance.md",
+    "check": "safety.md#what-check-refuses",
+    "run": "guides/ci.md#exit-codes",
+    "watch": "guides/maintenance.md",
+    "report": "guides/sign-off.md#sign",
+    "combine": "guides/ci.md#shards",
+    "compare": "guides/compare.md",
+    "sign": "guides/sign-off.md#sign",
+    "verify": "guides/sign-off.md#verify",
+    "allow": "safety.md#in-a-cluster",
+    "hunt": "reference/experiments.md#a-hunt-on-a-local-blinkchamber",
+}
+"""The pages that say what these commands' help says after its first paragraph."""
 
 
 def markdown(text: str) -> str:
@@ -69,7 +83,8 @@ def section(name: str) -> Iterator[str]:
     yield f"### {name}"
     if arguments := command.collect_usage_pieces(context)[1:]:
         yield f"`chaosblink {name} [OPTIONS] {' '.join(arguments)}`"
-    for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
+    paragraphs = inspect.cleandoc(command.help or "").split("\n\n")
+    for paragraph in [f"{paragraphs[0]} [Details](../{GUIDES[name]})."] if name in GUIDES else paragraphs:
         yield f"```{paragraph[1:]}\n```" if paragraph.startswith("\b") else markdown(paragraph)
     common = [flag for flag, row in options(name).items() if flag in SHARED or shared().get(flag) == row]
     if own := [row for flag, row in options(name).items() if flag not in common]:
