@@ -29,3 +29,11 @@ def test_verdict(time, expected):
 
 def test_every_rule_has_a_row():
     assert {decide(time)[0] for time, _ in MANUAL.values()} == set(Rule)
+
+
+def test_a_time_that_even_the_allowance_cannot_judge_is_not_broken():
+    assert decide(Timing("fail", with_allowance="not timed")) == (Rule.WITHIN_ALLOWANCE, "not timed")
+
+
+def test_full_cores_excuse_only_lateness():
+    assert decide(Timing("fail", with_allowance="fail", no_idle_cpu=True)) == (Rule.BEYOND_ALLOWANCE, "fail")

@@ -1,9 +1,11 @@
 """Each rule of a night objects to its own shortfall, and to no other."""
 
+import re
 from dataclasses import replace
 
 import pytest
 
+from chaosblink.locations import ROOT
 from nightly import rules
 from nightly.parts import Size
 from nightly.rules import FAILED, INCOMPLETE, PASSED, Reply, Rule, Scope
@@ -65,3 +67,9 @@ def test_a_question_needs_every_part_in_full(words, is_short, reply):
 )
 def test_a_smaller_night_is_no_baseline(larger, smaller):
     assert (larger.covers(smaller), smaller.covers(larger)) == (True, False)
+
+
+def test_scripts_and_waivers_can_rely_on_the_guide():
+    guide = (ROOT / "docs/guides/nightly.md").read_text()
+    assert [rule for rule in Rule if not re.search(rf"`{rule}`.* {rules.word_for(rule)} \|", guide)] == []
+    assert all(f"{code} for {word}" in guide for word, code in rules.CODES.items())

@@ -69,6 +69,7 @@ def test_a_rule_that_held_must_still_hold(old, new, why):
         (run(SOUND), run(SOUND, verdict="not timed"), {"timed": False}, "too slow"),
         (run(SOUND), run(SOUND, verdict="not timed"), {"known": ["kill/0"]}, ""),
         (run(SOUND, verdict="not timed"), run(SOUND), {}, ""),
+        (run(SOUND, verdict="unknown"), run(SOUND), {}, ""),
         (with_tests("pause/a"), run(SOUND), {}, "lacks its experiment"),
         (with_tests("pause/a"), run(SOUND), {"partial": True}, ""),
         (replace(run(SOUND), target="other"), run(SOUND), {"timed": False}, "targets differ"),

@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from chaosblink.report import signing
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import publish
@@ -16,6 +17,7 @@ def sound(tmp_path_factory):
     return build(tmp_path_factory.mktemp("sound"), [EXPERIMENT], 1)
 
 
+@pytest.mark.long
 def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys):  # noqa: F811
     gate = tmp_path / "gate"
 
@@ -47,3 +49,10 @@ def test_sign_names_the_missing_package(sound, tmp_path, keys):  # noqa: F811
     (run / "promises.json").write_text('{"promises": [{"id": "back", "checker": "of_a_plug_in"}]}')
     said = call(2, "sign", run, "--key", keys / "own")
     assert (f"{run} needs the checker `of_a_plug_in`" in said, "BlinkChamber" in said) == (True, True)
+
+
+@pytest.mark.parametrize(("skipped", "counts"), [(1, True), (2, False)])
+def test_a_signature_rests_on_conformance_only_if_nine_tests_in_ten_ran(skipped, counts):
+    words = ["not run"] * skipped + ["pass"] * (10 - skipped)
+    rows = [{"experiment": "conformance", "promise": "a", "verdict": word, "why": "no module"} for word in words]
+    assert ("conformance" in signing._scope(rows).experiments) == counts
