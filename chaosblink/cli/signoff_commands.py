@@ -15,7 +15,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement._releases import rate_in
 
 if TYPE_CHECKING:
-    from chaosblink.signoff.signature import Decision, Scope
+    from chaosblink.signoff.signature import Decision, Scope, Statement
 
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
@@ -141,22 +141,12 @@ def verify(
     Exit code 0 when the run was accepted, is unchanged, has what you require and no waiver has expired,
     1 otherwise, 2 for bad input.
     """
-    from chaosblink.judgement.recorded_run import check_folder
     from chaosblink.signoff import signature
     from chaosblink.signoff.files import HARMLESS
-    from chaosblink.signoff.snapshot import FIGURES
 
     if not all(each.strip() for each in (subject, *expect) if each is not None):
         raise PlatformError("--subject or --expect is empty: give it a value, or leave it out")
-    if not (signature.is_signed(run) or signature._is_night(run) or (run / FIGURES).exists()):
-        check_folder(run)
-    if signers and signers.resolve().is_relative_to(run.resolve()):
-        raise PlatformError(f"{signers} is part of the run, so it proves nothing: use your own list of signers")
-    try:
-        statement, retired = signature.checked(run, signers)
-    except signature.NotVerified as error:
-        _print(f"NOT VERIFIED: {error}")
-        sys.exit(1)
+    statement, retired = _verified(run, signers)
     decision, differences = statement.decision, signature.differences(run, statement)
     absent = set() if complete else signature.beyond_baseline(statement, differences)
     differences = [each for each in differences if each not in absent]
@@ -184,6 +174,23 @@ def verify(
     _print(*_scope(scope))
     _print(_trust(signers, retired))
     sys.exit(1 if found else 0)
+
+
+def _verified(run: Path, signers: Path | None) -> tuple[Statement, bool]:
+    """Return what `signature.checked` does, or end the command."""
+    from chaosblink.judgement.recorded_run import check_folder
+    from chaosblink.signoff import signature
+    from chaosblink.signoff.snapshot import FIGURES
+
+    if not (signature.is_signed(run) or signature._is_night(run) or (run / FIGURES).exists()):
+        check_folder(run)
+    if signers and signers.resolve().is_relative_to(run.resolve()):
+        raise PlatformError(f"{signers} is part of the run, so it proves nothing: use your own list of signers")
+    try:
+        return signature.checked(run, signers)
+    except signature.NotVerified as error:
+        _print(f"NOT VERIFIED: {error}")
+        sys.exit(1)
 
 
 def _differences(differences: list[tuple[str, str]]) -> Iterator[str]:
