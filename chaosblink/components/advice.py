@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Self
 
 from chaosblink.instances import Instance
 from chaosblink.judgement._releases import LOST as LOST
@@ -32,6 +32,17 @@ class Failure:
     def lost_writes(self) -> bool:
         """Whether acknowledged writes are missing."""
         return says_lost(self.why) if self.lost is None else self.lost > 0
+
+
+class _Likely(str):
+    """A product's advice on a failure. It is one text, and a diagnosis shows its cause apart from its fix."""
+
+    parts: list[str]
+
+    def __new__(cls, *cause_and_fix: str) -> Self:
+        made = super().__new__(cls, " ".join(cause_and_fix))
+        made.parts = [*cause_and_fix]
+        return made
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from chaosblink.judgement.checkers.round_facts import RoundFacts
 
 RULES = (0, 6)
 """The release whose rules a new round states as `rules`. Raise it when a new rule would change a stored verdict."""
@@ -27,6 +30,12 @@ def applies(since: tuple[int, int], settings: Mapping[str, Any]) -> bool:
         case [int(major), int(minor)]:
             return (major, minor) >= since
     return next((release for key, release in _FIRST_STORED_BY.items() if key in settings), (0, 1)) >= since
+
+
+def implied(settings: RoundFacts) -> RoundFacts:
+    """Return what `described` stood for in a platform file's rounds. The first of them had no toolkit."""
+    older: RoundFacts = {"one_set": True, "under_load": False, "toolkit": "under_load" in settings}
+    return older if settings.get("described") else {}
 
 
 def facts_in(why: str) -> list[dict[str, Any]]:

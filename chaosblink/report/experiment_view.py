@@ -25,6 +25,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
     rounds = experiment.rounds
     longest = max(rounds, key=RoundFigures.worst_ms, default=None)
     paths = dict.fromkeys(_label(one, path.path) for one in rounds for path in one.paths if path.focus)
+    every = dict.fromkeys(path.path for one in rounds for path in one.paths)
     blames = {one.name: one.blame for one in rounds if one.blame}
     hits = {one.name: one.hits for one in rounds}
     outages = {path: [_outage_ms(one, path) for one in rounds] for path in paths}
@@ -49,13 +50,7 @@ def experiment_view(experiment: ExperimentFigures, verdicts: list[Row]) -> View:
             ("Work took", "% of the reference"),
         ],
         "rounds": [_round(one, list(paths)) for one in rounds],
-        "paths": [
-            _path(one, path)
-            for name in dict.fromkeys(path.path for one in rounds for path in one.paths)
-            for one in rounds
-            for path in one.paths
-            if path.path == name
-        ],
+        "paths": [_path(one, path) for name in every for one in rounds for path in one.paths if path.path == name],
         "service": served.rows((one.name, served.over_rounds([one.served])) for one in rounds),
         "stages": _stages(rounds),
         "stores": _stores(rounds),

@@ -175,8 +175,7 @@ def _without_recordings(one: RoundFigures) -> RoundFigures:
 def figures(recorded: Round) -> RoundFigures:
     """Return the figures of a round, as far as its files allow."""
     recorded, journal, missing = _readable(recorded)
-    load = recorded.clients.get(LOCUST)
-    shown, t0 = since_first_success(recorded), recorded.t0
+    shown, t0, load = since_first_success(recorded), recorded.t0, recorded.clients.get(LOCUST)
     paths = [_path(recorded, path, shown.on(path)) for path in shown.recorded_paths]
     paths.sort(key=lambda one: (not one.focus, one.path == "login", one.path))
     redundant = recorded.settings.get("redundant_ms")
@@ -186,7 +185,6 @@ def figures(recorded: Round) -> RoundFigures:
     maintenance = watched(recorded)  # which has no single failover to explain
     stages = None if maintenance else blame(recorded, None if up is None or t0 is None else (up - t0) / 1e6)
     way_back = course(recorded, stages)
-    stock = {op.path for op in recorded.applications} & recorded.clients.keys()
     return RoundFigures(
         shown,
         journal,
@@ -210,10 +208,13 @@ def figures(recorded: Round) -> RoundFigures:
         Counter() if t0 is None else people(recorded),
         maintenance=maintenance,
         sent=sent(recorded),
-        libraries={}
-        if t0 is None
-        else {path: outage_of(recorded.clients[path], t0).whole_at_least_ms for path in stock},
+        libraries={} if t0 is None else _libraries(recorded),
     )
+
+
+def _libraries(recorded: Round) -> dict[str, float]:
+    paths = {op.path for op in recorded.applications} & recorded.clients.keys()
+    return {path: outage_of(recorded.clients[path], recorded.hit_at).whole_at_least_ms for path in paths}
 
 
 def _readable(recorded: Round) -> tuple[Round, dict[str, Any], list[str]]:

@@ -26,9 +26,9 @@ RUN = "run"
 _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
-def junit(run: Path) -> Path:
+def junit(run: Path, outcome: Outcome | None = None) -> Path:
     """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case."""
-    outcome = decide(run)
+    outcome = outcome or decide(run)
     target = str(read_object(run / "run.json", {}).get("target", "local"))
     # CI systems track a test by its name, so a reworded promise keeps the released one.
     names = {promise.id: promise.on(target).case_name for promise in of_run(run)}

@@ -24,13 +24,13 @@ from chaosblink.report import comparison_view, conditions, first_page, served
 from chaosblink.report.downtime import downtimes
 from chaosblink.report.earlier import Earlier, comparison_of, take
 from chaosblink.report.experiment_view import experiment_view
-from chaosblink.report.figures import measure_run, measured_in_passing
+from chaosblink.report.figures import ExperimentFigures, measure_run, measured_in_passing
 from chaosblink.report.junit import junit
-from chaosblink.report.outcome import decide
+from chaosblink.report.outcome import Outcome, decide
 from chaosblink.report.strip import strip
 from chaosblink.report.summary import FILE, alike, headline, read, reasons, summarise, with_promises, write
 from chaosblink.report.terminal import WIDTH, markdown, print_summary
-from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, amount, anchor, folds, read_rows, unbroken
+from chaosblink.report.verdict_view import SYMBOLS, WHOLE, WORDS, Row, amount, anchor, folds, read_rows, unbroken
 from chaosblink.signoff import snapshot, trend
 from chaosblink.signoff.comparison import BROKEN, WORSE
 from chaosblink.signoff.files import SIGNATURE, STATEMENT
@@ -123,7 +123,8 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         earlier.judge(run.folder, own)
         summary = summarise(run, verdicts, experiments)
         own = replace(own, verdict=summary.verdict)
-    junit(run.folder)
+    outcome = decide(run.folder, verdicts or None)  # without verdicts, it finds out why
+    junit(run.folder, outcome)
     snapshot.write(run.folder / snapshot.FIGURES, own)
     if earlier:
         earlier.attach(run.folder, own)
@@ -133,38 +134,41 @@ def _render(run: Run, earlier: Earlier | None = None, decision: Decision | None 
         summary = replace(summary, comparison=comparison_view.sentence(compared))
     write(summary, run.folder)
     text_files.write_text(run.folder / "summary.md", "\n".join(markdown(summary)) + "\n")
-    blames = [one.blame for experiment in experiments for one in experiment.rounds if one.blame]
-    promised = with_promises(run, verdicts)
-    outcome = decide(run.folder, verdicts)
+    values = _details(run, verdicts, experiments, outcome) | {"summary": summary, "headline": headline(summary)}
     return write_page(
         run.folder,
         "report.html.j2",
-        summary=summary,
-        headline=headline(summary),
-        folder=run.folder.resolve().name,
+        **values,
         missing=missing,
-        platform=str(run.facts.get("platform") or "the platform"),
-        own_words=conditions.words(run),
-        stand_ins=conditions.stand_ins(run),
         service=served.rows((fault.title, fault.service) for fault in summary.faults),
-        warnings=conditions.warnings(run),
-        folds=folds(outcome.rows, {experiment.name: experiment.title for experiment in experiments}),
-        experiments=[experiment_view(experiment, verdicts) for experiment in experiments],
-        bracket=max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),
-        bounds=conditions.bounds(run),
-        conditions=conditions.tables(run),
-        commands=conditions.commands(run),
         compared=compared,
         regressed=compared and compared.of(WORSE, BROKEN),
-        changes=compared and list(comparison_view.rows(compared)),
-        headlines=compared and comparison_view.headlines(compared),
-        method=compared and comparison_view.method(compared),
+        comparison=comparison_view,
         trend=comparison_view.trend_view(own, runs),
         decision=decision,
-        suggestions=outcome.suggestions,
-        strips={each.name: strip(downtimes(promised.get(each.name, []), each.rounds)[0]) for each in experiments},
         first=first_page.view(summary, own, compared, decision),
     )
+
+
+def _details(run: Run, verdicts: list[Row], experiments: list[ExperimentFigures], outcome: Outcome) -> Row:
+    """Return what the page shows besides the summary and earlier runs."""
+    blames = [one.blame for experiment in experiments for one in experiment.rounds if one.blame]
+    promised = with_promises(run, verdicts)
+    return {
+        "folder": run.folder.resolve().name,
+        "platform": str(run.facts.get("platform") or "the platform"),
+        "own_words": conditions.words(run),
+        "stand_ins": conditions.stand_ins(run),
+        "warnings": conditions.warnings(run),
+        "folds": folds(outcome.rows, {experiment.name: experiment.title for experiment in experiments}),
+        "experiments": [experiment_view(experiment, verdicts) for experiment in experiments],
+        "bracket": max((stage.bracket_ms for blame in blames for stage in blame.stages), default=0),
+        "bounds": conditions.bounds(run),
+        "conditions": conditions.tables(run),
+        "commands": conditions.commands(run),
+        "suggestions": outcome.suggestions,
+        "strips": {each.name: strip(downtimes(promised.get(each.name, []), each.rounds)[0]) for each in experiments},
+    }
 
 
 def write_page(run: Path, template: str | Path, /, **values: Any) -> Path:

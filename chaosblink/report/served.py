@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from statistics import median
 from typing import Any
 
 from chaosblink.history import LOCUST, OWN_LOAD
 from chaosblink.judgement.checkers.coverage import LOGIN
+from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.logins import Logins, logins
 from chaosblink.judgement.checkers.outage import Outage, outage_of
 from chaosblink.judgement.checkers.rounds import Round
-from chaosblink.judgement.checkers.service import Phase, abnormal, calm_since, fault_begun, phases, still_failing
+from chaosblink.judgement.checkers.service import Phase, _abnormal, calm_since, fault_begun, phases, still_failing
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO, waited_for_undo
 from chaosblink.report.verdict_view import amount
 
@@ -64,11 +65,12 @@ def served(recorded: Round) -> Served:
         return Served()
     clients, begun = recorded.clients.values(), fault_begun(recorded)
     calm = calm_since(clients, max(recorded.t0, recorded.reverted or 0))
-    worse = still_failing(recorded) | {each.path: why for each in clients if (why := abnormal(each, begun, calm))}
+    worse = {each.path: fact.what for each in clients if (fact := _abnormal(each, begun, calm))}
     return Served(
         {path: found for path in USERS if (found := phases(recorded, path))},
         logins(recorded, LOCUST) if LOCUST in recorded.clients else None,
-        {path: SLOW if SLOW in why else FAILING for path, why in worse.items()},
+        dict.fromkeys(still_failing(recorded), FAILING)
+        | {path: SLOW if what is What.STAYED_SLOW else FAILING for path, what in worse.items()},
         [each.path for each in clients if waited_for_undo(recorded, each) == ONLY_AFTER_UNDO],
         _hit_a_majority(recorded),
         [outage_of(each, recorded.t0) for each in clients if each.path in (LOGIN, LOCUST) and each.operations],
@@ -99,7 +101,7 @@ def over_rounds(rounds: Sequence[Served]) -> Service:
 
 
 def _joined(rounds: list[Phase]) -> dict[str, float | None]:
-    known = {name: [value for one in rounds if (value := getattr(one, name)) is not None] for name in _OVER_ROUNDS}
+    known = {name: [value for one in rounds if (value := asdict(one)[name]) is not None] for name in _OVER_ROUNDS}
     return {name: round(join(known[name]), 1) if known[name] else None for name, join in _OVER_ROUNDS.items()}
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from chaosblink.report.answers import seconds
-from chaosblink.report.downtime import AFTER_HEAL, EACH, Downtime
+from chaosblink.report.downtime import AFTER_HEAL, EACH, Away, Downtime
 
 BOUND_AT, END_AT = 84.0, 98.0
 """Percent of the width. Bounds line up at the first unless something later needs the room up to the second."""
@@ -53,14 +53,8 @@ def strip(downtime: Downtime) -> Strip | None:
         start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
         led_ms = one.blame.stage("new leader").ms if one.blame else None
         first = worst.outage.ms or 0
-        later = [span for span in worst.outage.spans if span[1] > first]
-        spans = [(0.0, first), *later] if first else later
-        if downtime.checker == AFTER_HEAL:
-            t0, reverted = one.recorded.t0, one.recorded.reverted
-            end_ms = None if t0 is None or reverted is None else (reverted - t0) / 1e6
-            bound_ms = None if end_ms is None or bound_ms is None else end_ms + bound_ms
-        elif bound_ms and spans:  # time in which writes succeed does not count against the bound
-            bound_ms += max(spans[-1][1] - worst.ms, 0)
+        spans = [(0.0, first)] * bool(first) + [span for span in worst.outage.spans if span[1] > first]
+        bound_ms, end_ms = _limits(downtime, worst, spans)
     latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
     per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1
 
@@ -81,6 +75,15 @@ def strip(downtime: Downtime) -> Strip | None:
         fault_end=None if end_ms is None else place(end_ms),
         told=", ".join([f"{seconds(worst.ms)} without writes", *(mark.label for mark in (bound, leader) if mark)]),
     )
+
+
+def _limits(downtime: Downtime, worst: Away, spans: list[tuple[float, float]]) -> tuple[float | None, float | None]:
+    """Return when the bound runs out and, if it counts from there, when the fault ended."""
+    bound_ms, recorded = downtime.bound, worst.round.recorded
+    if downtime.checker != AFTER_HEAL:  # time in which writes succeed does not count against the bound
+        return bound_ms + max(spans[-1][1] - worst.ms, 0) if bound_ms and spans else bound_ms, None
+    end_ms = None if recorded.reverted is None else (recorded.reverted - recorded.hit_at) / 1e6
+    return None if end_ms is None or bound_ms is None else end_ms + bound_ms, end_ms
 
 
 def _mark(at: float, label: str) -> Mark:

@@ -104,7 +104,7 @@ def test_the_terminal_and_the_job_page_match_the_first_page(broken: Path, capsys
 
 def test_a_reason_that_many_promises_share_is_shown_once(broken: Path) -> None:
     summary = read(broken)
-    alike = replace(summary.faults[0].broken[0], why="history.jsonl is missing")
+    alike = replace(summary.faults[0].broken[0], told="history.jsonl is missing")
     faults = [replace(summary.faults[0], broken=[alike, alike, alike], diagnoses=[])]
     told = io.StringIO()
     print_summary(replace(summary, faults=faults, broken=[]), Console(file=told, width=80))

@@ -159,17 +159,6 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
         return sentence if self.wave is None else f"wave {self.wave}: {sentence}"
 
 
-class _Likely(str):
-    """A product's advice on a failure. It is one text, and a diagnosis shows its cause apart from its fix."""
-
-    parts: list[str]
-
-    def __new__(cls, *cause_and_fix: str) -> Self:
-        made = super().__new__(cls, " ".join(cause_and_fix))
-        made.parts = [*cause_and_fix]
-        return made
-
-
 def is_about(stored: Mapping[str, Any], *kinds: Wording) -> bool:
     """Return whether a fact of verdicts.json has one of these kinds."""
     return any(stored["what"] == kind.name.lower() for kind in kinds)

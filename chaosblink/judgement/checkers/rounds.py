@@ -43,6 +43,7 @@ from chaosblink.history import (
     read_transfers,
     store_of,
 )
+from chaosblink.judgement._releases import implied
 from chaosblink.judgement.checkers._unseen import locked_out, without_bypasses
 from chaosblink.judgement.checkers.clients import Client, by_path, gathered
 from chaosblink.judgement.checkers.round_facts import RoundFacts
@@ -247,10 +248,7 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     """Read a round's folder. A missing or unreadable file is noted in `problems` and raises no error."""
     recorded = Round(experiment or folder.parent.name, number or _number(folder), folder)
     recorded.settings = _read(recorded, "round.json", _object, {})
-    # Earlier releases mark a platform file's rounds so; the first had no toolkit.
-    if recorded.settings.get("described"):
-        implied: RoundFacts = {"one_set": True, "under_load": False, "toolkit": "under_load" in recorded.settings}
-        recorded.settings = implied | recorded.settings
+    recorded.settings = implied(recorded.settings) | recorded.settings
     if (folder / HOLD).exists():
         recorded.settings["held_until"] = _read(recorded, HOLD, _object, {}).get("until")
     if (folder / READINESS).exists():

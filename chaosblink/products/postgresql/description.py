@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure, _Likely
 from chaosblink.components.entry import (
     _BUDGET,
     _BUDGET_SETTING,
@@ -26,7 +26,6 @@ from chaosblink.components.entry import (
 )
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
-from chaosblink.judgement.checkers.facts import _Likely
 
 if TYPE_CHECKING:
     from chaosblink.products.postgresql import survey

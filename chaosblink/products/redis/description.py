@@ -9,13 +9,12 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
-from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure
+from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure, _Likely
 from chaosblink.components.entry import _BUDGET, _BUDGET_SETTING, CA, TLS, Entry, Setting, Url, Values, with_system_ca
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
 from chaosblink.instances import ENDPOINT, Service
-from chaosblink.judgement.checkers.facts import _Likely
 
 if TYPE_CHECKING:
     from chaosblink.products.redis import survey

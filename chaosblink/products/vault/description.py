@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from chaosblink.components.advice import Advice, Failure
+from chaosblink.components.advice import Advice, Failure, _Likely
 from chaosblink.components.entry import (
     _BUDGET,
     _BUDGET_SETTING,
@@ -20,7 +20,6 @@ from chaosblink.components.entry import (
 )
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import INSTANCE, NAME, Door, Members, Product, Seen, Signs, Told
-from chaosblink.judgement.checkers.facts import _Likely
 
 if TYPE_CHECKING:
     from chaosblink.products.vault import survey

@@ -20,16 +20,7 @@ from chaosblink.judgement.verdicts import MACHINE_CARRIES, OVERRULED
 from chaosblink.report import circumstances
 from chaosblink.report.circumstances import ENDS, Circumstances, Failure
 from chaosblink.report.known import Known
-from chaosblink.report.verdict_view import (
-    FAIL,
-    NOT_TIMED,
-    UNKNOWN,
-    Row,
-    _follows_promises,
-    amount,
-    read_rows,
-    word_of,
-)
+from chaosblink.report.verdict_view import FAIL, NOT_TIMED, UNKNOWN, Row, _follows_promises, amount, read_rows, word_of
 from chaosblink.signoff.signature import Waiver
 
 AMISS = (FAIL, UNKNOWN, NOT_TIMED)

@@ -12,10 +12,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from chaosblink.components.advice import _Likely
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement._releases import cause_and_fix
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import NAMED, Errors, What, _Likely, is_about
+from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.report._findings import clues, harms
 from chaosblink.report.downtime import Downtime, Judged, downtimes
@@ -113,9 +114,7 @@ def _data(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
     if happened:
         step = "Check that a write is acknowledged only after a second server has stored it."
     else:
-        step = (
-            "Run `chaosblink report --verbose` on this run to see the operations, and find them in the servers' logs."
-        )
+        step = "Run `chaosblink report --verbose` on this run to see the operations, and find them in the logs."
     if not happened and broken[1].checker not in harms.READS:
         happened = _reason(broken, one)
     evidence = _file(one, LOST_WRITES, WALL_EVENTS)

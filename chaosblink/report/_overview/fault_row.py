@@ -16,30 +16,12 @@ from chaosblink.report._findings import clues
 from chaosblink.report._findings.broken import Broken, _broken, _with_one_cause
 from chaosblink.report._findings.diagnosis import Diagnosis, diagnose
 from chaosblink.report._overview import stated_load
-from chaosblink.report.answers import (
-    Answer,
-    Application,
-    _counts_losses,
-    applications,
-    data,
-    logins,
-    seconds,
-    writes,
-)
+from chaosblink.report.answers import Answer, Application, _counts_losses, applications, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for, evidence_of
-from chaosblink.report.verdict_view import (
-    FAIL,
-    NOT_RUN,
-    ORDER,
-    PASS,
-    UNKNOWN,
-    Row,
-    class_of,
-    word_of,
-)
+from chaosblink.report.verdict_view import FAIL, NOT_RUN, ORDER, PASS, UNKNOWN, Row, class_of, word_of
 
 
 @dataclass(frozen=True, slots=True)

@@ -74,4 +74,4 @@ def test_the_first_page_states_what_a_storm_promises_for_logins() -> None:
     [promise] = [each for each in promises.load() if each.checker == "storm_logins"]
     answer = answers.logins([({"verdict": "fail", "bound": 20000, "measured": {"max": 21000}}, promise)], [])
     assert (answer.promised, answer.verdict) == ("20 s after a wave", "fail")
-    assert answer.details == ["down for 21 s after a wave"]
+    assert answer.remarks == ["logins down after a wave: 21 s (limit 20 s)"]
