@@ -134,7 +134,7 @@ def _night(home: Path, chosen: list[Part], size: Size, options: dict[str, Any]) 
 
 
 def _steps(night: Night, part: Part) -> list[tuple[Path, Step]]:
-    listed = [f"--known={night.plan.known}"] if isinstance(part, Experiments) else []
+    listed = [f"--known={night.plan.known}"] if isinstance(part, Experiments) and night.plan.known != "[]" else []
     planned = enumerate(part.steps(night.size, [*_values(), *listed]), 1)
     return [(results.step_folder(night, part, number), step) for number, step in planned]
 

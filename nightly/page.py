@@ -21,7 +21,7 @@ _SHOWN = 12
 """The most lines of a part's list that are shown at once."""
 _TREND = 5
 """The most earlier nights whose figures are shown."""
-_COLUMNS = ("Time without writes", "Logins", "Data lost")
+_COLUMNS = ("Time without writes", "Time without logins", "Data lost")
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,5 +156,5 @@ def _markdown(summary: Summary, tables: dict[str, list[_Row]], limits: dict[str,
 
 
 def _cell(cell: Cell, before: list[str]) -> str:
-    trend = f"; before: {' · '.join(before)}" if before else ""
-    return plain(f"{SYMBOLS[cell.verdict]} {cell.measured} (limit: {cell.limit}{trend})")
+    notes = [cell.limit, *cell.remarks, f"before: {' · '.join(before)}" if before else ""]
+    return plain(f"{SYMBOLS[cell.verdict]} {'; '.join(filter(None, [cell.measured, *notes]))}")

@@ -11,6 +11,7 @@ from blinkchamber.local.layout import load_values
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.report import conditions, signing, summary
+from chaosblink.report._overview.view import cell
 from chaosblink.report.combining import SUITES
 from chaosblink.report.earlier import snapshot_of
 from chaosblink.report.verdict_view import read_rows
@@ -32,6 +33,8 @@ class Cell:
     measured: str
     limit: str
     verdict: str
+    remarks: list[str]
+    """What the figure alone would hide."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +63,7 @@ def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[
     asked, found = _asked(night, part, run), _scope(run)
     faults = {
         each.experiment: Fault(
-            each.title, [Cell(one.measured, one.promised, one.verdict) for one in (each.writes, each.logins, each.data)]
+            each.title, [Cell(*cell(one), one.verdict, one.remarks) for one in (each.writes, each.logins, each.data)]
         )
         for each in (summary.read(report).faults if part.is_gate else ())
     }

@@ -79,7 +79,7 @@ def test_the_page_states_what_was_recorded_and_each_shortfall(home, gate):
     assert result.word == "INCOMPLETE"
     assert {*result.unmet} == {"same-code", "same-values", "all-rounds", "full-load", "strict", "conformance-ran"}
     assert "no folder has conformance" in latest(home, "gate/log.txt")
-    for words in ("has 1 round at 10 requests", "commit fff0000", "replicaCount=7", "ZITADEL stand-in", "limit: 8"):
+    for words in ("has 1 round at 10 requests", "commit fff0000", "replicaCount=7", "ZITADEL stand-in", "promised: 8"):
         assert words in latest(home)
         assert words in latest(home, "summary.md").replace("\\", "")
     assert "hunter2" not in latest(home)
