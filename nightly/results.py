@@ -161,7 +161,7 @@ def _failing(outcome: Outcome) -> list[Row]:
 
 
 def _worded(row: Row) -> str:
-    return f"{row['experiment'] or 'the run'}: “{sentence(row)}” is {WORDS[word_of(row)]}: {row['why']}"
+    return f"{row['experiment'] or 'the run'}: “{sentence(row)}” ({WORDS[word_of(row)]}): {row['why']}"
 
 
 def _add_failures(result: Result, outcome: Outcome) -> None:
