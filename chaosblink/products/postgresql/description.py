@@ -279,5 +279,9 @@ ADVICE = PostgresqlAdvice(
         "serializable mode in a hot standby": "use an account whose default_transaction_isolation is 'read committed'",
         "server does not support SSL": "the server speaks no TLS, so leave out ca.crt, tls and sslmode",
         "does not match host name": "name the host that is in the certificate, or set sslmode to verify-ca",
-    }
+    },
+    if_silent=(
+        "`connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=1 keepalives_interval=1 keepalives_count=3`, "
+        "also in the platform file's URL or entry"
+    ),
 )

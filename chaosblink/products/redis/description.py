@@ -223,4 +223,5 @@ ADVICE = RedisAdvice(
         "loading the dataset": "wait until it has loaded its data; a restart would begin that again",
     },
     "Redis closes a connection without a reason if it expects TLS: check ca.crt, tls.crt and tls.key",
+    if_silent="`socket_connect_timeout=1` and `socket_timeout=2`, also in the platform file's URL or entry",
 )

@@ -38,6 +38,7 @@ class VaultEntry(Entry):
         "host": Setting("a name in lower case", "[a-z0-9][a-z0-9.-]*"),
         _BUDGET: _BUDGET_SETTING,
         TLS: TLS_SETTING,
+        "timeout": Setting("whole seconds, as in 5", r"[1-9]\d{0,4}"),
     }
     _usual_budget = 100
     needs_account = True
@@ -118,4 +119,5 @@ ADVICE = VaultAdvice(
         r"\bis sealed": "unseal it",
     },
     helps={r"\bis sealed": "unseal it now; outside a cluster, vault.after_start can name a command for that"},
+    if_silent="`timeout=5`, also in the platform file's entry",
 )
