@@ -130,6 +130,8 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
         try:
             if rule.check is not _in_service and not any(answer.role for answer in servers.answers.values()):
                 raise ConnectionError(NO_ANSWER)
+            if rule.name != f"{rule.component}-members":  # it may name the missing leader
+                _need_listed_leader(servers)
             said.extend(rule.check(servers))  # it keeps what was yielded before an error
         except NotApplicable:
             applies -= 1
@@ -151,6 +153,14 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
         successors=tuple(each for each in said if isinstance(each, Successor) and each.names),
         unexamined=tuple(dict.fromkeys(each.what for each in said if isinstance(each, Unexamined))),
     )
+
+
+def _need_listed_leader(servers: Servers) -> None:
+    """Raise NotChecked for a sound set of followers, such as the standby cluster of a second site."""
+    all_work = servers.answers and all(answer.role and not answer.trouble for answer in servers.answers.values())
+    if all_work and servers.component.leading and not (servers.leaders or servers.is_endpoint):
+        why = "every server follows a leader that the platform file does not name"
+        raise NotChecked(why, "add that leader, or ask about its own cluster")
 
 
 def _with_status(rule: Rule, wrong: list[Finding], gaps: list[Exception]) -> RuleResult:

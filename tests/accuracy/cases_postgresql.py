@@ -49,7 +49,11 @@ CASES = [
     Patroni("failover_priority 0", version=4, local=PRIORITY_0),
     Patroni("strict with two servers", version=4, dynamic=STRICT),
     Patroni(
-        "quorum mode with a voter that has nofailover", version=4, servers=3, dynamic=QUORUM, local={"db3": NOFAILOVER}
+        "quorum mode with a standby that has nofailover",
+        version=4,
+        servers=3,
+        dynamic=QUORUM,
+        local={"db3": NOFAILOVER},
     ),
     Patroni(
         "one of three etcd members is down", version=4, etcd=("db1", "db2", "other1"), then=lambda it: it.kill("other1")

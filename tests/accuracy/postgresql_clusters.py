@@ -335,9 +335,11 @@ class RepmgrCluster(Cluster):
 
     def _rejoin(self, new):
         """Do what repmgr's manual tells the operator to do."""
-        with suppress(ChildProcessError):
+        try:
             self.run("postgres --single -F -D db1/data postgres", input="")
             self.repmgr("db1", f"node rejoin -d '{self.conninfo(new)}' --force-rewind --no-wait")
+        except ChildProcessError as error:
+            (self.folder / "rejoin.log").write_text(str(error))
 
 
 @dataclass

@@ -118,6 +118,13 @@ def test_a_frozen_member_that_the_file_lacks(servers, rules):
         rules.content["postgresql"]["unlisted"] = 1
 
 
+def test_a_cluster_of_standbys_needs_no_repair(servers, rules):
+    rules.content["postgresql"]["processes"] = {"db2": servers.entry["processes"]["db2"]}
+    said = rules.command(1)[0]
+    assert "INCONCLUSIVE" in said
+    assert "every server follows a leader that the platform file does not name" in said
+
+
 def test_an_archive_command_that_discards_the_wal(servers, rules):
     servers.set("db2", "archive_command", "'/bin/true'")
     with rules.until_fixed("postgresql-archiving", "not set up on"):

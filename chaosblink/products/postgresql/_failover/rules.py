@@ -85,6 +85,8 @@ def members(servers: Servers) -> Found:
     yield Present("the list of servers")
     if servers.had:  # a watched command may have added a standby
         return
+    if not servers.leaders:
+        raise NotApplicable
     if len(strangers := manager_of(servers).strangers()) > servers.unlisted:
         yield f"the platform file lacks {', '.join(strangers)}"
     elif servers.unlisted:
