@@ -94,7 +94,8 @@ def details(fault: Fault, in_full: bool = False) -> list[str]:
         for name, answer in line.cells.items()
         if answer.details
     ]
-    return list(filter(None, [*figures, *story(fault, in_full), fault.load]))
+    both = fault.two_leaders if any(one.names_two_leaders for one in fault.diagnoses) else ""  # else it is a warning
+    return list(filter(None, [*figures, both, *story(fault, in_full), fault.load]))
 
 
 def above(summary: Summary) -> list[Note]:
