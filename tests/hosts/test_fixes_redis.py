@@ -145,3 +145,11 @@ def test_no_command_is_offered_that_would_harm(tmp_path, rule, declared):
 def test_a_red_run_leaves_the_commands_to_a_fresh_reading(why):
     [said] = ADVICE.likely_settings({"appendonly": "no"}, Failure("", why, {}, 0, restarted=True))
     assert re.findall("`(.+?)`", said) == ["chaosblink conformance"]
+
+
+def test_the_fix_for_a_lone_master_names_the_loss_that_remains(tmp_path):
+    with SentinelSet(tmp_path, settings={"redis": ["min-replicas-to-write 0"]}).running() as servers:
+        fix = Rules(tmp_path, servers.content()).until("redis-lone-master", "fail").fix
+        paste(servers, fix)
+        servers.do("r2 r3: freeze")
+        until(lambda: not servers.write(), int(re.search(r"may_lose: (\d+)s", fix)[1]), "the master refuses writes")

@@ -1,5 +1,6 @@
 """The rules of Redis and Sentinel on real servers, and the command that applies them."""
 
+import hashlib
 import os
 import re
 import shutil
@@ -7,6 +8,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 import xml.etree.ElementTree as ElementTree
 from contextlib import ExitStack, contextmanager
 from importlib.metadata import EntryPoint
@@ -17,7 +19,7 @@ import pytest
 import redis
 
 from chaosblink import plugins
-from chaosblink.components.rules import LOSS, rule
+from chaosblink.components.rules import LOSS, _Calls, rule
 from chaosblink.waiting import until
 from tests.hosts import forwarding_api
 from tests.hosts.claims import free_port
@@ -339,3 +341,22 @@ def test_a_command_that_gets_little_cpu_calls_no_server_silent(tmp_path):
                 command.wait(8)
             command.resume()
             assert "\nREADY" in command.stdout.read()
+
+
+@pytest.mark.long
+def test_questions_that_wait_for_a_core_get_more_time():
+    def starved():
+        os.sched_setaffinity(0, core)  # this thread only
+        os.setpriority(os.PRIO_PROCESS, 0, 10)
+        while time.thread_time() < 0.2:
+            hashlib.sha256(bytes(1 << 20))  # without Python's lock, as when CAs are loaded
+        return "answered"
+
+    core = {min(os.sched_getaffinity(0))}
+    with subprocess.Popen(["sh", "-c", "while :; do :; done"]) as rival:
+        try:
+            os.sched_setaffinity(rival.pid, core)
+            calls = _Calls(1)
+            assert calls.result(calls.start(calls.fairly, starved)) == "answered"
+        finally:
+            rival.kill()

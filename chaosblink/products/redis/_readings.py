@@ -137,7 +137,7 @@ def state(servers: Redis, server: Instance) -> State:
     with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
         first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_NAMES))
         ask({words[0]: words for words in first} | {"calls": ("INFO", "commandstats")})
-        with suppress(NotChecked):
+        with suppress(NotChecked, TypeError, ValueError):  # a provider's proxy may answer anything
             ask({"COMMAND LIST": ("COMMAND LIST",)} if found.hidden(_NAMES) else {})
         with suppress(NotChecked, KeyError):  # only a hardened server gets the costlier questions
             if found.info.get("replica_announced") == 0 or found.restricted:

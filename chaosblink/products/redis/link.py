@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ssl
 import threading
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -80,6 +81,9 @@ class CommandLink(Link):
             self._username, self._password = "", known.secret(question.needs[0]) if question.needs else ""
         self._password_file = service.files.get("password", "") if service else ""
         self._link: RedisConnection | None = None
+        if (secured := for_redis()).pop("ssl", False):
+            with suppress(OSError):  # `reply` reports that; here, making the context does not use the server's time
+                _context("" if self._connection is connection else instance.address, secured)
 
     async def reply(self) -> list[Any]:
         """RedisError or OSError when there is no answer."""

@@ -205,6 +205,8 @@ def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
     """Return a command that only adds a user or a password. Any other could lock clients out, or let strangers in."""
     passwords = {one: its.users.get(user, frozenset()) for one, its in states.items()}
     lacking = [one for one, its in passwords.items() if its < passwords[master]]
+    if any({*states[one].acl.get(user, ())} - {*states[master].acl[user]} for one in lacking):
+        return ""
     if not lacking or any("nopass" in its for its in passwords.values()):
         return ""
     return (

@@ -64,21 +64,12 @@ def quorum(servers: Servers) -> Found:
 def _election(servers: Servers, members: list[Member], working: set[str]) -> Found:
     """Count the voters that outlive the leader. Raft needs a majority of all voters, dead ones included."""
     voters = [each for each in members if each.votes]
-    sure = {each.name for each in voters if each.name in working and not each.is_lost}
     unnamed = [each for each in voters if not each.name and not each.is_lost]
-    unplaced = working - {each.name for each in members}
-    if len(unplaced) <= len(unnamed) and all(each.name or each in unnamed for each in members):
-        sure |= unplaced  # whichever members they are, they vote
-        unnamed = unnamed if len(unnamed) > len(unplaced) else []
-        others = max(0, sum(each.is_healthy for each in unnamed) - len(unplaced))
-    else:
-        others = sum(each.is_healthy for each in unnamed)
-    troubled = {one.name for one in servers.followers} - working - {each.name for each in members}
-    left, needed = len(sure) + max(0, others - len(troubled)), (len(voters) + 1) // 2 + 1
+    able, left = _survivors(members, working, {one.name for one in servers.followers})
+    needed = (len(voters) + 1) // 2 + 1
     refused = {one.name for one, answer in servers.answers.items() if "certificate" in answer.trouble}
     if left >= needed:
-        ids = [each.id for each in unnamed if each.is_healthy and others]
-        yield Successor(servers.leader.name, (*sorted(sure), *ids), lossless=True)
+        yield Successor(servers.leader.name, tuple(sorted(able)), lossless=True)
         yield Unexamined("whether Vault's standbys reach each other")
     elif left + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
         raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
@@ -89,6 +80,17 @@ def _election(servers: Servers, members: list[Member], working: set[str]) -> Fou
         why = f"the leader's failure would leave {left} of {len(voters) + 1} voters, which is no quorum"
         idle = ", ".join(each.name or each.id for each in members if not each.votes)
         yield Finding(why + (idle and f" (without a vote: {idle})"), _to_remove(servers, voters, left))
+
+
+def _survivors(members: list[Member], working: set[str], listed: set[str]) -> tuple[set[str], int]:
+    """Return the voters that may be elected, and how many of them are sure to work."""
+    able = {each.name for each in members if each.votes and each.name in working and not each.is_lost}
+    unnamed, unplaced = [each for each in members if not each.name], listed - {each.name for each in members}
+    if len(unnamed) == len(unplaced) and all(each.votes and not each.is_lost for each in unnamed):
+        able |= unplaced & working  # whichever members they are, they vote
+        return able, len(able)
+    healthy = {each.id for each in unnamed if each.votes and each.is_healthy}
+    return able | healthy, len(able) + max(0, min(len(healthy), len(unnamed) - len(unplaced - working)))
 
 
 def _to_remove(servers: Servers, voters: list[Member], left: int) -> str:
