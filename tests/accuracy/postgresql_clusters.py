@@ -16,6 +16,7 @@ from pathlib import Path
 import httpx
 import psutil
 import psycopg
+import pytest
 
 from chaosblink.components import https
 from chaosblink.waiting import until
@@ -337,7 +338,8 @@ class RepmgrCluster(Cluster):
         """Do what repmgr's manual tells the operator to do."""
         try:
             self.run("postgres --single -F -D db1/data postgres", input="")
-            self.repmgr("db1", f"node rejoin -d '{self.conninfo(new)}' --force-rewind --no-wait")
+            own = f"--config-archive-dir={self.folder}"  # by default, all clusters would share one
+            self.repmgr("db1", f"node rejoin -d '{self.conninfo(new)}' --force-rewind --no-wait {own}")
         except ChildProcessError as error:
             (self.folder / "rejoin.log").write_text(str(error))
 
@@ -360,6 +362,8 @@ class _Case:
 
     @contextmanager
     def running(self, folder, chance):
+        if missing := [name for name in self.programs if not shutil.which(name, path=PATH)]:
+            pytest.skip(f"needs {' and '.join(missing)}")
         with _preparing:
             _template()
         _give_to_postgres(folder)
@@ -385,7 +389,7 @@ class Patroni(_Case):
     api_port: int = 8008
     tls: bool = False
     """Whether the API demands TLS and a client certificate."""
-    cluster = PatroniCluster
+    cluster, programs = PatroniCluster, ("postgres", "patroni", "etcd")
 
     @property
     def product(self):
@@ -402,4 +406,4 @@ class Repmgr(_Case):
     upstream: dict = field(default_factory=dict)
     witness: bool = False
     """Whether there is a witness, on the machine witness9."""
-    cluster, product = RepmgrCluster, "repmgr"
+    cluster, product, programs = RepmgrCluster, "repmgr", ("postgres", "repmgrd")

@@ -7,6 +7,7 @@ from tests.accuracy.harness import Outcome
 
 
 @pytest.mark.long
+@pytest.mark.timeout(2400)
 @pytest.mark.parametrize("product", sorted({case.product for case in harness.cases()}))
 def test_there_is_no_false_ready_and_no_false_alarm(product):
     assert harness.measure([case for case in harness.cases() if case.product == product]) == {}
