@@ -6,6 +6,7 @@ Prints one JSON line a second: {"seconds": n, "cpu_percent": n}, the cost of thi
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 import sys
 import time
@@ -27,6 +28,8 @@ from chaosblink.observer.watches import Watches
 FLUSH_S = 0.2
 PACE_EVERY_S = 0.25
 """Seconds between two samples of the machine's speed, which take about 1 ms each."""
+_AGENTS_EVERY = 4
+"""The agents are asked at every fourth sample. Their figures only feed a chart, and each costs a request to the API."""
 
 
 async def run(spec: ObserverSpec) -> None:
@@ -68,8 +71,8 @@ async def _sample(spec: ObserverSpec, recorder: Recorder) -> None:
             await asyncio.sleep(1 / spec.cpu_hz)
     if spec.agents:
         agents, stolen = AgentSampler(spec.agents), machine.StealSampler()
-        while True:
-            for event in [*stolen.sample(), *await asyncio.to_thread(agents.sample)]:
+        for turn in itertools.cycle(range(_AGENTS_EVERY)):
+            for event in [*stolen.sample(), *([] if turn else await asyncio.to_thread(agents.sample))]:
                 recorder.event(event)
             await asyncio.sleep(1 / spec.cpu_hz)
     await asyncio.Event().wait()

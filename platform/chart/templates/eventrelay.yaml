@@ -2,7 +2,7 @@
 {{- $consumer := dict "name" "eventconsumer" "program" "consumer" "secret" "chaos-password" "replicas" .Values.eventrelay.consumer.replicaCount -}}
 {{- $common := dict "root" $ "component" "eventrelay" "account" "eventrelay" "image" "eventrelay" -}}
 {{- $edge := include "blinkchamber.host" (dict "root" $ "component" "edge" "service" "edge") -}}
-{{- $probes := include "blinkchamber.httpProbes" (dict "port" 9464 "ready" "/healthz" "alive" "/metrics") -}}
+{{- $probes := include "blinkchamber.httpProbes" (dict "port" 9464 "every" 10 "ready" "/healthz" "alive" "/metrics") -}}
 {{ include "blinkchamber.filesMap" $common }}
 ---
 {{ include "blinkchamber.account" $common }}

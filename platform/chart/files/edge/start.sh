@@ -257,7 +257,7 @@ resolvers() {
 resolvers dns
   parse-resolv-conf
   hold valid 1s
-  timeout resolve 1s
+  timeout resolve 2s
 CFG
 }
 
