@@ -102,8 +102,8 @@ if [ "${VAULT_PRODUCT:-openbao}" = vault ]; then
 fi
 
 # Limits for a small machine: without them, every server keeps a heap for all cores of the host. Garbage is collected
-# only near the memory limit. On two cores, waking a second thread costs more than it gains.
-export GOMAXPROCS="${GOMAXPROCS:-$(($(nproc) > 2 ? 2 : 1))}" GOMEMLIMIT="${GOMEMLIMIT:-96MiB}" GOGC="${GOGC:-400}"
+# only near the memory limit.
+export GOMAXPROCS="${GOMAXPROCS:-2}" GOMEMLIMIT="${GOMEMLIMIT:-96MiB}" GOGC="${GOGC:-400}"
 # After each of Raft's frequent wake-ups, Go's runtime polls every 20 microseconds. Timers that may be 2 ms late make that
 # rare, which saves a third of an idle server's CPU. The server inherits the setting.
 echo 2000000 2>/dev/null >/proc/self/timerslack_ns || true
