@@ -15,12 +15,12 @@ from typing import Any, TypeVar
 from chaosblink import components, faults
 from chaosblink.components._deployment import Abilities
 from chaosblink.faults import _storage
-from chaosblink.faults.delay import check_late
 from chaosblink.faults.effect import Effect, Fault, FaultError, Needs, Victim, bracket, instances_of
 from chaosblink.faults.isolate import check_answers
 from chaosblink.faults.kill import BACK_OFF_S
 from chaosblink.faults.pods import PodFault
 from chaosblink.faults.power_off import check_silent
+from chaosblink.faults.slow_link import check_late
 from chaosblink.faults.switchover import SIGNAL, ByCommand, way_to_hand_over
 from chaosblink.injection import journal
 from chaosblink.injection.agent.partition import Places, own_addresses

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from chaosblink.faults.delay import LONGEST_MS, check_late, first_delay
 from chaosblink.faults.effect import Effect, FaultError, Victim, whole_number
+from chaosblink.faults.slow_link import LONGEST_MS, check_late, first_delay
 from chaosblink.injection._hosted.fault import Hit, HostedFault, reworded, timed
 from chaosblink.injection._hosted.network import Isolate
 from chaosblink.instances import PlatformError
