@@ -4,14 +4,10 @@ import json
 import shlex
 import shutil
 import subprocess
-import tempfile
 import threading
-import venv
 from collections.abc import Callable
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from functools import cache
-from pathlib import Path
 
 import httpx
 import psutil
@@ -21,11 +17,10 @@ import pytest
 from chaosblink.components import https
 from chaosblink.waiting import until
 from tests.accuracy.harness import Outcome, within
+from tests.accuracy.postgresql_template import as_postgres, give_to_postgres, patroni_4, template
 from tests.hosts.claims import claimed, free_port
 from tests.hosts.patroni_servers import AS_POSTGRES, BIN, PATH
 
-PATRONI_4 = "4.1.0"
-"""It comes from PyPI, and uses the libraries of the installed Patroni 3."""
 STARTS_S, FAILS_OVER_S, FOLLOWS_S = 180, 60, 60
 HBA = ("host all all 127.0.0.0/8 trust", "host replication all 127.0.0.0/8 trust")
 SETTINGS = {
@@ -45,40 +40,6 @@ HARMLESS = {
     "max_connections": (100, 120),
 }
 _preparing = threading.Lock()
-
-
-def _run(command, folder, **options):
-    words, variables = shlex.split(f"{AS_POSTGRES} {command}"), {"PATH": PATH, "HOME": str(folder)}
-    done = subprocess.run(words, cwd=folder, env=variables, capture_output=True, text=True, check=False, **options)
-    if done.returncode:
-        raise ChildProcessError(f"{command}: {done.stdout}{done.stderr}")
-    return done.stdout
-
-
-def _give_to_postgres(folder):
-    if AS_POSTGRES:
-        shutil.chown(folder, "postgres")
-
-
-@cache
-def _template():
-    """Return a folder with the one data directory of which every server gets a copy."""
-    kept = tempfile.TemporaryDirectory(prefix="accuracy-")
-    _give_to_postgres(kept.name)
-    _run("initdb --no-sync --auth trust --username postgres --wal-segsize 1 --encoding UTF8 data", kept.name)
-    script = "CREATE ROLE copier LOGIN REPLICATION\nCREATE TABLE orders (id int)\n"
-    script += "ALTER DATABASE template0 IS_TEMPLATE false\nDROP DATABASE template0\n"  # fewer files to copy
-    _run("postgres --single -F -D data postgres", kept.name, input=script)
-    return kept
-
-
-@cache
-def _patroni_4():
-    folder = Path(_template().name)
-    venv.create(folder / "pip", with_pip=True)  # tox's environments have none
-    into = ["--quiet", "--no-deps", "--target", folder / "packages"]
-    subprocess.run([folder / "pip/bin/pip", "install", *into, f"patroni=={PATRONI_4}"], check=True)
-    return str(folder / "packages")
 
 
 def _merged(base, changes):
@@ -132,7 +93,7 @@ class Cluster:
         self.sql(name, f"ALTER SYSTEM SET {setting} = '{value}'", "SELECT pg_reload_conf()")
 
     def run(self, command, **options):
-        return _run(command, self.folder, **options)
+        return as_postgres(command, self.folder, **options)
 
     def spawn(self, name, command, **variables):
         """Start a process. It dies with the machine with which its name begins."""
@@ -198,7 +159,7 @@ class Cluster:
             psutil.Process(pid).suspend()
 
     def _copy(self, name):
-        self.run(f"sh -c 'mkdir {name} && cp -a {_template().name}/data {name}'")
+        self.run(f"sh -c 'mkdir {name} && cp -a {template().name}/data {name}'")
         (self.folder / name / "data/pg_hba.conf").write_text("\n".join([*self.case.hba.get(name, HBA), ""]))
         if name != "db1":
             self.run(f"touch {name}/data/standby.signal")
@@ -224,7 +185,7 @@ class PatroniCluster(Cluster):
 
     def _start(self):
         with _preparing:
-            self._packages = _patroni_4() if self.case.version == 4 else ""
+            self._packages = patroni_4() if self.case.version == 4 else ""
         self._start_etcd()
         if self.case.api_port != 8008:
             self.entry["patroni_api"] = self.case.api_port
@@ -365,8 +326,8 @@ class _Case:
         if missing := [name for name in self.programs if not shutil.which(name, path=PATH)]:
             pytest.skip(f"needs {' and '.join(missing)}")
         with _preparing:
-            _template()
-        _give_to_postgres(folder)
+            template()
+        give_to_postgres(folder)
         cluster = self.cluster(self, folder, chance)
         try:
             cluster._start()
