@@ -12,6 +12,7 @@ from chaosblink.injection import driver
 from chaosblink.instances import PlatformError
 from chaosblink.platforms.hosts import consent
 from chaosblink.platforms.selectors import resolve
+from chaosblink.products.postgresql.description import ADVICE
 from chaosblink.waiting import until
 from tests.hosts import patroni_servers, redis_servers, support, test_machines
 from tests.hosts.support import call, in_use, inject, injected, is_silent, one_round, written
@@ -32,6 +33,7 @@ def test_the_servers_of_a_machine_die_in_silence_and_start_again(file):
     assert all(each["unreachable"] and each["gone_at"] for each in effect.proof["victims"])
 
 
+@pytest.mark.long
 def test_a_kill_does_not_pass_as_silence(file):
     with in_use(file) as target, injected(target, "kill", "redis/=redis-r3", stays_down=True) as effect:
         victim = test_machines.hit(target, effect)
@@ -88,16 +90,17 @@ def test_it_hangs_the_clients_that_survive_a_kill_until_they_have_the_advised_se
         servers.until_synchronous()
         hosts = ",".join(servers.entry["processes"].values())
         url = f"postgresql://{hosts}/postgres?target_session_attrs=read-write&{options}".rstrip("&")
-        own = written(tmp_path, {"postgresql": servers.entry | {"service": url, "back_within": "45s"}})
+        own = written(tmp_path, {"postgresql": servers.entry | {"service": url, "back_within": "40s"}})
         done, _, verdicts = one_round(own, f"postgresql-primary-{fault}")
-        print(done.stdout)
+        print(done.stdout, flush=True)
         assert verdicts["fault-bites"] == verdicts["fault-is-gone"] == "pass"
         return verdicts["recovers-by-itself"], " ".join(done.stdout.split())
 
+    advised = re.findall(r"\w+=\d+", ADVICE.if_silent)
     with patroni_servers.on_loopback(ttl=20, synchronous_mode=True) as servers:
-        assert stock_clients("kill")[0] == "pass"
-        verdict, said = stock_clients("power-off")
-        assert verdict == "fail"
-        assert "SQLAlchemy and psycopg_pool hung" in said
-        advised = re.search(r"connect_timeout=[\w =]+\d", said)[0]
-        assert stock_clients("power-off", advised.replace(" ", "&"))[0] == "pass"
+        hung, said = stock_clients("power-off")
+        cured, _ = stock_clients("power-off", "&".join(advised))
+        killed, _ = stock_clients("kill")
+    assert (killed, hung, cured) == ("pass", "fail", "pass")
+    assert "SQLAlchemy, psycopg_pool hung" in said
+    assert " ".join(advised) in said
