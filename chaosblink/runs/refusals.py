@@ -11,7 +11,7 @@ from chaosblink import components, faults
 from chaosblink.components.other_servers import SERVERS, is_other
 from chaosblink.injection.staged import NEEDS_LOCAL
 from chaosblink.instances import ENDPOINT, Service
-from chaosblink.platforms import Target, in_cluster
+from chaosblink.platforms import Target, in_cluster, selectors
 from chaosblink.platforms.file_target import FileTarget
 from chaosblink.platforms.hosts.endpoint import NEEDS_ENDPOINT, ONLY_FAILOVER
 from chaosblink.platforms.place_keys import CLUSTER, FAILOVER
@@ -44,6 +44,7 @@ def on(chosen: Experiment, target: Target, options: Options | None = None) -> st
     if isinstance(chosen, Maintenance):  # it needs no fault
         return chosen.file_lacks
     why = _with_file(chosen, target) if isinstance(target, FileTarget) else _without_file(chosen, target)
+    why = why or _of_names(chosen, target)
     spares_machine = options and options.everything and not options.slow_machine  # a named one runs on any machine
     return why or (target.too_small(chosen.kind_cores) if spares_machine else "")
 
@@ -69,6 +70,21 @@ def _without_file(chosen: Experiment, target: Target) -> str:
         or _of_service(chosen, target)
         or of_faults(chosen, target)
     )
+
+
+def _of_names(chosen: Experiment, target: Target) -> str:
+    """Return which of the servers that the experiment names is missing, so that no fault comes before that error."""
+    steps = [step.get("provider", {}) for step in chosen.content.get("method", ())]
+    victims = [
+        str(each.get("arguments", {}).get("victim")) for each in steps if each.get("module") == "chaosblink.actions"
+    ]
+    named = [each for each in victims if "/=" in each and "$" not in each and not selectors.mistake(each)]
+    try:
+        for victim in () if isinstance(target, UnopenedCluster) else named:
+            selectors.resolve(target, victim)
+    except selectors.SelectorError as error:
+        return str(error)
+    return ""
 
 
 def _components(chosen: Experiment) -> list[str]:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -18,8 +19,8 @@ from chaoslib.provider.process import run_process_activity
 from chaoslib.secret import load_secrets
 
 from chaosblink import environment
-from chaosblink.platforms import PlatformError
-from chaosblink.runs import experiment, experiment_environment, plan
+from chaosblink.platforms import Instance, PlatformError
+from chaosblink.runs import experiment, experiment_environment, plan, refusals
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.options import Options
 
@@ -142,6 +143,13 @@ def test_it_is_refused_with_one_line(content: dict[str, Any], why: str, tmp_path
 @pytest.mark.parametrize("victim", ["vault/=vault-0", "vault/=vault-0 and redis/=cache.example.org"])
 def test_it_may_name_its_servers(victim: str, tmp_path: Path) -> None:
     assert _found(tmp_path, method=[_kill(victim)], tags=[]).component == "vault"
+
+
+def test_an_unknown_server_is_refused_before_the_first_fault(tmp_path: Path) -> None:
+    servers = [Instance("vault-0", "vault", 0, "", 0, "")]
+    target: Any = SimpleNamespace(kind="other", instances=lambda *_: servers, cannot=lambda _: "")
+    chosen = _found(tmp_path, method=[_kill("vault/=vault-0"), _kill("vault/=vault-7")])
+    assert refusals.on(chosen, target) == "vault/=vault-7 names no server; there are vault/=vault-0"
 
 
 def test_a_url_must_be_downloaded_first() -> None:
