@@ -1,27 +1,15 @@
 # Delays the packets that the firewall puts into the class $handle:2, in the network in which it runs.
 # Needs firewall.sh, $handle, $ms, and $spared_devices with a space between two names.
-# shellcheck shell=sh disable=SC2154,SC2015,SC2016
+# shellcheck shell=sh disable=SC2154,SC2015
 
 slow_devices() {
   ip -o address show up | awk -v spared=" $spared_devices " '
     !/ inet6 fe80:/ && !index(spared, " " $2 " ") && !seen[$2]++ { print $2 }'
 }
 
-# Print a qdisc's kind and settings, without those that depend on its device.
-settings() { sed -E 's/ [0-9a-f]+: (root|parent [^ ]+)//; s/ (refcnt|quantum|initial_quantum) [^ ]+//g'; }
-
-# The kernel's own qdiscs have the handle 0, and return by themselves, but only with their default settings.
+# The kernel's own qdiscs have the handle 0. They cannot be tuned, and return by themselves.
 foreign_qdiscs() {
-  tc qdisc show dev "$1" | while read -r _ kind number rest; do
-    case $kind/$number in
-      ingress/* | clsact/* | noqueue/0: | mq/0: | pfifo_fast/0:) ;;
-      */0:)
-        usual=$(unshare -n sh -c 'tc qdisc add dev lo root "$0" && tc qdisc show dev lo' "$kind" 2>/dev/null | settings)
-        [ "${usual% }" = "$(echo "qdisc $kind $number $rest" | settings)" ] || echo "$kind"
-        ;;
-      *) echo "$kind" ;;
-    esac
-  done
+  tc qdisc show dev "$1" | awk '$1 == "qdisc" && $3 != "0:" && $2 != "ingress" && $2 != "clsact" { print $2 }'
 }
 
 # Print what the fault needs and this network lacks. The trial has a network of its own.
