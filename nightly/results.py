@@ -142,7 +142,7 @@ def _add_step(night: Night, part: Part, folder: Path, ended: Ended, result: Resu
     ):  # a run states its own
         result.add(Rule.SAME_CODE, f"{folder.name} ran with other code or options than this night.")
     if isinstance(part, Experiments):  # the combined report decides, unless something else went wrong
-        if ended.code != 0 and ended.code not in (decide(run).code for run in _runs(folder.parent, folder.name)):
+        if ended.code != 0 and ended.code not in [decide(run).code for run in _runs(folder.parent, folder.name)]:
             result.add(Rule.STEPS_END, why)
     elif ended.code is None or (isinstance(part, Search) and ended.code not in (0, 1)):
         result.add(Rule.STEPS_END, why)

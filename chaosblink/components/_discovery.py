@@ -135,7 +135,7 @@ def is_a_member(host: str, port: int, members: Iterable[Member]) -> bool:
 def machines(members: Iterable[Member]) -> dict[str, dict[str, str]]:
     """Return the key of an entry that lists these members, under names that are unique and fit for a file."""
     found = list(dict.fromkeys(members))
-    uses, listed = Counter(each.name or each.host for each in found), {}
+    uses, listed = Counter(each.name or each.host for each in found), dict[str, str]()
     for name, host, port in found:
         unique = (name or host) if uses[name or host] == 1 else f"{host}-{port}"
         plain = re.sub(r"(?a)^\W|[^\w.-]", "_", unique)

@@ -66,8 +66,8 @@ def mistake(selector: str) -> str:
     if AND in selector and all(map(_BY_NAME.fullmatch, selector.split(AND))):
         return next(filter(None, map(mistake, selector.split(AND))), "")
     if not (parts := PATTERN.fullmatch(selector) or _BY_NAME.fullmatch(selector)):
-        examples = "vault/leader, redis/master@2 or vault/=vault-0"
-        return f"{selector!r} is not a selector; write component/role or component/=name, like {examples}"
+        examples = "like vault/leader, redis/master@2 or vault/=vault-0"
+        return f"{selector!r} is not a selector; write component/role or component/=name, {examples}"
     if not (kind := components.KNOWN.get(parts["component"])):
         return f"{selector}: no component {parts['component']!r}; there are {', '.join(components.KNOWN)}"
     roles = (*kind.working, "any", "nearest", "*")

@@ -296,7 +296,8 @@ def _failed_logins(rounds: Measured) -> Answer:
     numbers: Numbers = {"tried": tried, "failed": failed, "under_way": sum(len(one.in_flight) for one in probed)}
     numbers |= {"locust_tried": sent, "locust_failed": bad} if sent else {}
     said = f"{failed:,} of {tried:,}" if failed else "none" if tried else NOT_MEASURED
-    told = [f"{said} logins"] * bool(failed) + [f"{bad:,} of {sent:,} background requests"] * bool(bad)
+    told = [f"{said} logins"] if failed else []
+    told += [f"{bad:,} of {sent:,} background requests"] if bad else []
     if bad and bad / sent > failed / (tried or 1):
         said = f"{bad:,} of {sent:,} Locust requests"
     return Answer(said, NOTHING, NOT_RUN, numbers, remarks=[f"{' and '.join(told)} failed"] if told else [])
@@ -337,7 +338,9 @@ def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
         [f"{name}: {_losses(rounds, kind)}" for kind, name in KINDS_OF_WRITES.items() if kinds] + _by_way(rounds),
     )
     hides = numbers["phantom"] or numbers["duplicate"] or answer.measured == nothing != "none"
-    return _but(_with_loss(answer, verdict, bool(with_wait)), [f"data lost: {answer.measured}"] * bool(hides), NOT_RUN)
+    return _but(
+        _with_loss(answer, verdict, bool(with_wait)), [f"data lost: {answer.measured}"] if hides else [], NOT_RUN
+    )
 
 
 def _by_way(rounds: Measured) -> list[str]:

@@ -53,7 +53,7 @@ def strip(downtime: Downtime) -> Strip | None:
         start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
         led_ms = one.blame.stage("new leader").ms if one.blame else None
         first = worst.outage.ms or 0
-        spans = [(0.0, first)] * bool(first) + [span for span in worst.outage.spans if span[1] > first]
+        spans = ([(0.0, first)] if first else []) + [span for span in worst.outage.spans if span[1] > first]
         bound_ms, end_ms = _limits(downtime, worst, spans)
     latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
     per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1

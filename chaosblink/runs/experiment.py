@@ -94,8 +94,8 @@ class Experiment:
 
     @property
     def needs_cluster(self) -> bool:
-        """Whether it breaks what only a cluster has."""
-        return any(map(faults.needs_cluster, self.faults))
+        """Whether it breaks or relies on what only a cluster has."""
+        return "cluster-only" in self.tags or any(map(faults.needs_cluster, self.faults))
 
     @property
     def needs_local(self) -> bool:

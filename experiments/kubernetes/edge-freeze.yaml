@@ -2,7 +2,7 @@ title: The clients' own edge hangs
 description: >-
   SIGSTOP for the edge on the clients' node. Its kernel still acknowledges every packet, so open sessions hang. Kubernetes
   must send new connections to another edge, and kill this one.
-tags: [edge, freeze, kubernetes, every-store, edge-hangs, held-until-served]
+tags: [edge, freeze, kubernetes, cluster-only, every-store, edge-hangs, held-until-served]
 extensions: [{name: chaosblink, ends: after-its-steps, round_takes_s: 90}]
 runtime: {hypothesis: {strategy: before-method-only}} # Kubernetes reports a pod ready seconds after it serves
 controls: [{name: chaosblink, provider: {type: python, module: chaosblink.controls}}]

@@ -59,13 +59,18 @@ def only_read(link):
     assert link.info()["rdb_changes_since_last_save"] == 0
 
 
+def knows_all(content, name):
+    """A Sentinel asks the master for its replicas only every 10 s."""
+    with client(content, name, "sentinel") as sentinel:
+        linked = [each for each in sentinel.sentinel_slaves("mymaster") if each["master-link-status"] == "ok"]
+        return (sentinel.info()["master0"]["sentinels"], len(linked)) == (3, 2)
+
+
 @pytest.fixture(scope="module")
 def content(tmp_path_factory):
     with on_loopback(tmp_path_factory.mktemp("redis")) as (made, _):
         until(lambda: all(client(made, name).info()["master_link_status"] == "up" for name in NAMES[1:]), 60, "linked")
-        until(
-            lambda: all(client(made, name, "sentinel").info()["master0"]["sentinels"] == 3 for name in NAMES), 60, "all"
-        )
+        until(lambda: all(knows_all(made, name) for name in NAMES), 60, "the Sentinels know every server")
         send(made, NAMES, "SENTINEL SET mymaster down-after-milliseconds 25000")  # no failover on a busy machine
         send(made, NAMES, SOUND)
         send(made, NAMES, "CONFIG REWRITE")

@@ -346,7 +346,7 @@ def test_unknown_and_no_verdict_at_all_keep_nothing() -> None:
 
 def test_a_verdict_has_the_fields_of_the_contract() -> None:
     named = {"experiment", "promise", "bound", "configured_bound", "unit", "measured", "verdict", "why", "evidence"}
-    assert set(asdict(_verdict())) == named | {"reproduce", "sentence", "component", "not_counted", "seconds"}
+    assert set(asdict(_verdict())) == named | {"reproduce", "sentence", "component", "not_counted", "seconds", "facts"}
 
 
 def test_a_promise_names_the_bound_of_the_target() -> None:

@@ -73,10 +73,10 @@ def test_a_night_and_the_weekly_parts_each_cover_every_experiment(monkeypatch: p
     assert ("storm" in local - kind, "node-kill" in kind - local, "redis-master-kill" in local & kind) == (True,) * 3
 
 
-def test_two_cores_leave_out_the_loss_of_a_node_and_say_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_two_cores_leave_out_the_loss_of_the_control_plane_and_say_so(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 2)
-    assert {"node-kill", "control-plane-kill", "node-pause"} - names("cluster") == {"node-kill", "control-plane-kill"}
-    assert EXPERIMENTS["cluster"].left_out(Size())["node-kill"] == "it needs 3 cores on kind"
+    assert {"node-kill", "control-plane-kill", "node-pause"} - names("cluster") == {"control-plane-kill"}
+    assert EXPERIMENTS["cluster"].left_out(Size())["control-plane-kill"] == "it needs 3 cores on kind"
 
 
 def test_the_gate_is_strict_at_a_fixed_load_and_has_conformance_once() -> None:

@@ -235,9 +235,8 @@ def _of_replication(login: _Login, first: _Seen, url: Url) -> list[Member]:
     if len(found) < expected:
         lacking = f"some standbys ({', '.join(each.name for each in fed)})" if has_primary else "the primary"
         why = "".join(f" ({one_line(error)})" for error in list(errors.values())[:1])
-        steps = ["name Patroni's API instead"] * first.has_patroni + [
-            "list every server in the URL, as in db1,db2:5433"
-        ]
+        steps = ["name Patroni's API instead"] if first.has_patroni else []
+        steps.append("list every server in the URL, as in db1,db2:5433")
         if not (first.upstream or any(each.host for each in fed)):
             steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
         raise PlatformError(f"{lacking} could not be located{why}; {', or '.join(steps)}")
@@ -246,7 +245,7 @@ def _of_replication(login: _Login, first: _Seen, url: Url) -> list[Member]:
 
 def _crawled(login: _Login, first: _Seen, given: list[Member]) -> tuple[list[_Seen], dict[Member, BaseException]]:
     """Return each server's answer, if possible from its own address, and the error at each other address."""
-    answers, errors, asked = {first.identity: first}, {}, {first.asked}
+    answers, errors, asked = {first.identity: first}, dict[Member, BaseException](), {first.asked}
     while True:
         named = [at._replace(name="") for each in answers.values() for at in (each.own, *each.upstream, *each.fed)]
         if not (due := [at for at in dict.fromkeys([*given, *named]) if at.host and at not in asked]):

@@ -238,7 +238,7 @@ def test_redis_works_with_acl_users_certificates_and_a_service_per_pod(
     [
         ("redis", {"keys": {"ca.crt": "tls/crt"}}, "tls.crt and tls.key"),
         ("redis", {"username": "stranger"}, "correct the account in its Secret"),
-        ("redis", {"username": "keeper"}, "RPUSH, LRANGE and DEL on chaos:*"),
+        ("redis", {"username": "keeper"}, "DEL on chaos:* on every server, and save that in their files"),
         ("sentinel", {"username": "stranger"}, "correct the account in its Secret"),
         ("sentinel", {"master": "other"}, "set sentinel.master to mymaster"),
     ],

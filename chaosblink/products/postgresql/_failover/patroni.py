@@ -42,7 +42,7 @@ class Patroni(Manager):
         if self.servers.is_endpoint:
             raise NotChecked("Patroni's API is not behind the endpoint", ADMINISTRATOR)
         running = [one for one in answering(self.servers) if self.state(one).manager]
-        named, pages = addresses(self.servers.component.service, "patroni_api"), {}
+        named, pages = addresses(self.servers.component.service, "patroni_api"), dict[Instance, Row]()
         for at in named or [Address(PATRONI_PORT)]:
             pages |= self._read(PatroniPages(at, not named), running[:1] if at.host else running)
         if not pages:

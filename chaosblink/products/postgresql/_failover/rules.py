@@ -193,7 +193,8 @@ def service(servers: Servers) -> Found:
         raise NotApplicable
     yield Present("the service")
     is_fixed = entrances == [(leader.address, leader.port)]
-    yield Unexamined(f"how clients find a new primary{', since `service` is the address of one server' * is_fixed}")
+    reason = ", since `service` is the address of one server" if is_fixed else ""
+    yield Unexamined(f"how clients find a new primary{reason}")
     for reached in servers.read(behind_service, leader):
         if "error" in reached:
             yield f"the service does not answer ({reached['error']})"
