@@ -1,6 +1,7 @@
 """Each of PostgreSQL's fixes is pasted while a client writes, and is withheld where it would cause an outage."""
 
 import json
+import os
 import random
 import re
 import shutil
@@ -9,7 +10,7 @@ import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import psycopg
@@ -105,6 +106,35 @@ def three():
 def test_a_setting(three, rule, server, setting, value):
     three.set(server, setting, value)
     paste(three, rule, setting, server)
+
+
+def test_commits_are_not_made_to_wait_for_standbys_that_have_stalled(three):
+    three.set("db1", NAMES, "")
+    with ExitStack() as stalled:
+        for name in ("db2", "db3"):
+            with psycopg.connect(three.conninfo(name)) as link:
+                [receiver] = link.execute("SELECT pid FROM pg_stat_wal_receiver").fetchone()
+            os.kill(receiver, signal.SIGSTOP)
+            stalled.callback(os.kill, receiver, signal.SIGCONT)
+        three.sql("db1", "INSERT INTO orders VALUES (8)")
+        three.wait_for("db1", "SELECT now() - max(reply_time) > '2 s' FROM pg_stat_replication")
+        assert commands(three, "synchronous", NAMES) == []
+    three.wait_for("db1", "SELECT min(flush_lsn) = pg_current_wal_flush_lsn() FROM pg_stat_replication")
+    paste(three, "synchronous", NAMES)
+
+
+def test_a_table_is_made_logged_before_those_that_refer_to_it(three):
+    three.sql("db1", "CREATE UNLOGGED TABLE b (id int PRIMARY KEY)", "CREATE UNLOGGED TABLE a (id int REFERENCES b)")
+    three.sql("db1", *commands(three, "unlogged", "public.b"))
+    paste(three, "unlogged", "public.a")
+
+
+def test_a_setting_on_the_command_line_gets_no_command():
+    with running(Repmgr("two servers", servers=2, entry={})) as cluster:
+        options = cluster.folder / "db2/data/postmaster.opts"
+        options.write_text(f'{options.read_text().strip()} "-c" "fsync=off"\n')
+        cluster.run("pg_ctl restart -D db2/data -l db2.log")
+        assert commands(cluster, "fsync", "db2") == []
 
 
 def test_a_standby_that_would_wait_for_its_own_name(three):

@@ -29,7 +29,7 @@ HBA, HBA_IS_NEWER = "pg_hba_file_rules()", "pg_stat_file(text, boolean)"
 _OF_FAILOVER = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
 """A managed service is not asked these, because it may refuse them."""
 QUERIES = {
-    "pg_settings": "SELECT name, current_setting(name) AS value FROM pg_settings",
+    "pg_settings": "SELECT name, current_setting(name) AS value, source FROM pg_settings",
     "pg_stat_activity": """SELECT application_name, datname, count(*) AS sessions FROM pg_stat_activity
         WHERE datname IS NOT NULL GROUP BY 1, 2""",
     "pg_replication_slots": """SELECT * FROM pg_replication_slots
@@ -46,8 +46,9 @@ QUERIES = {
         THEN (pg_stat_file(setting, true)).modification > pg_conf_load_time() END""",
     "pg_stat_replication": """SELECT application_name, usename, host(client_addr) AS address, state, sync_state,
             CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() - flush_lsn END AS lag,
-            replay_lsn IS NOT NULL AND pid IN (SELECT pid FROM pg_stat_activity WHERE datid IS NULL) AS is_standby
-        FROM pg_stat_replication ORDER BY 1""",
+            replay_lsn IS NOT NULL AND pid IN (SELECT pid FROM pg_stat_activity WHERE datid IS NULL) AS is_standby,
+            extract(epoch FROM now() - (to_jsonb(sender) ->> 'reply_time')::timestamptz) AS silent_s
+        FROM pg_stat_replication sender ORDER BY 1""",
     "pg_stat_wal_receiver": "SELECT sender_host FROM pg_stat_wal_receiver",
     "pg_current_wal_flush_lsn()": "SELECT pg_current_wal_flush_lsn() - '0/0' AS at WHERE NOT pg_is_in_recovery()",
 }
@@ -61,8 +62,11 @@ SELECT current_setting('synchronous_commit') AS synchronous_commit,
     quote_ident(current_user) AS role, quote_ident(current_database()) AS database,
     (SELECT source FROM pg_settings WHERE name = 'synchronous_commit') AS source,
     ARRAY(SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class
-        WHERE relpersistence = 'u' AND relkind = 'r' ORDER BY 1) AS unlogged
+        WHERE relpersistence = 'u' AND relkind = 'r'
+        ORDER BY EXISTS (SELECT FROM pg_constraint JOIN pg_class referenced ON referenced.oid = confrelid
+            WHERE conrelid = pg_class.oid AND confrelid <> conrelid AND referenced.relpersistence = 'u'), 1) AS unlogged
 """
+"""An unlogged table that refers to another comes last, because it cannot be made logged before that one."""
 _OWN = "SELECT quote_ident(current_user) AS name, pg_postmaster_start_time() AS started, now()"
 _FOR_THE_PRIMARY = b"/*NO LOAD BALANCE*/ "
 """PgPool then sends a query where it sends writes."""
@@ -90,6 +94,12 @@ class State:
         if name not in self.settings:
             raise NotChecked(f"the account may not read {name}", f"GRANT pg_read_all_settings TO {self.own['name']}")
         return self.settings[name]
+
+    def on_command_line(self, name: str) -> str:
+        """Return the fix for a setting on the command line, where ALTER SYSTEM has no effect; empty for others."""
+        is_there = any((row["name"], row["source"]) == (name, "command line") for row in self.rows("pg_settings"))
+        restart = "which needs a restart: the standbys in turn, and the primary after a switchover"
+        return f"remove {name} from the server's command line, {restart}" if is_there else ""
 
     @cached_property
     def settings(self) -> dict[str, str]:

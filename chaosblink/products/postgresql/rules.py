@@ -98,8 +98,11 @@ def _to_waiting_commits(found: Manager, settings: Row) -> str:
         account = f"{settings['role']} IN DATABASE {settings['database']}"
         if settings["source"] == "client" or not _can_be_pasted(account):
             return "remove synchronous_commit from the options of the connection or the role"
-        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;`, which applies to new sessions"
-        return found.servers.if_healthy(f"{fix}; their commits then hang while those standbys are down")
+        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;`, which applies to that role's new sessions"
+        if settings["source"] == "configuration file":
+            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD} on every server"
+        fix = found.state(found.servers.leader).on_command_line("synchronous_commit") or fix
+        return found.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
     return ""
 
 
@@ -118,7 +121,9 @@ def _can_be_pasted(name: str) -> bool:
 def _fsync(servers: Servers) -> Found:
     if servers.is_endpoint:  # a provider's own storage may not need it
         raise NotApplicable
-    return [f"fsync is off on {one}" for one, its in servers.each(state).items() if its.settings["fsync"] == "off"]
+    for one, its in servers.each(state).items():
+        if its.settings["fsync"] == "off":
+            yield Finding(f"fsync is off on {one}", its.on_command_line("fsync"))
 
 
 @rule(

@@ -19,6 +19,8 @@ from chaosblink.products.postgresql.server import _why_asynchronous
 
 CAUGHT_UP = 1 << 20
 """Bytes of WAL that a standby may lack when commits begin to wait for it."""
+_CONFIRMS_S, _REPORTS_S = 2, 15
+"""Seconds within which a standby replies: to new WAL, and with the default wal_receiver_status_interval."""
 
 
 class Manager:
@@ -123,7 +125,10 @@ class Manager:
         streaming = [row["application_name"] for row in self.senders if is_caught_up(row)]
         found = [name for name in map(self.name_of, prompt) if name in streaming and re.fullmatch(r"[\w./-]+", name)]
         if len(found) < 2:
-            return "first have two standbys that keep up and may take over, or commits would hang when one is down"
+            needed = "two standbys that keep up, may take over and have plain names"
+            return f"first have {needed}, or commits would hang when one is down"
+        if restart := self.state(self.servers.leader).on_command_line(STANDBYS):
+            return restart
         listed = ", ".join(f'"{name}"' for name in dict.fromkeys(found))
         return (
             f"unless a chart or an operator owns the setting, run `ALTER SYSTEM SET {STANDBYS} = 'ANY 1 ({listed})';` "
@@ -178,7 +183,14 @@ class Manager:
 
 
 def is_caught_up(sender: Row) -> bool:
-    return sender["state"] == "streaming" and sender["lag"] is not None and sender["lag"] <= CAUGHT_UP
+    if sender["state"] != "streaming" or sender["lag"] is None:
+        return False
+    return sender["lag"] <= CAUGHT_UP and not has_stalled(sender)
+
+
+def has_stalled(sender: Row) -> bool:
+    """Return whether a standby has stopped replying. It counts as streaming until wal_sender_timeout."""
+    return bool((sender["silent_s"] or 0) > (_CONFIRMS_S if sender["lag"] else _REPORTS_S))
 
 
 def is_loopback(host: str) -> bool:

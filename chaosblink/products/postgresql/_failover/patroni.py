@@ -14,7 +14,7 @@ from chaosblink.components.rules import Finding, Found, NotChecked, Risk, Unexam
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover import etcd
 from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses
-from chaosblink.products.postgresql._failover.manager import CAUGHT_UP, Manager, is_loopback, is_on
+from chaosblink.products.postgresql._failover.manager import CAUGHT_UP, Manager, has_stalled, is_loopback, is_on
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
 from chaosblink.products.postgresql._readings import ADMINISTRATOR, Row, answering
 from chaosblink.products.postgresql.description import PATRONI, STANDBYS
@@ -250,7 +250,8 @@ class Patroni(Manager):
         streaming = {row["application_name"] for row in self.senders}
         direct = [one for one in self.standbys if self.name_of(one) in streaming]
         picked = [one for one in direct if not self._tag(one, "nosync", "sync_priority", 4, 1)]
-        if not picked or any(one in self.unfit or self.why_slow(one) or self._lag(one) > CAUGHT_UP for one in picked):
+        late = any(one in self.unfit or self.why_slow(one) or self._lag(one) > CAUGHT_UP for one in picked)
+        if not picked or late or any(map(has_stalled, self.senders)):
             return (
                 "synchronous_mode could stop failovers now; first have a standby that keeps up and may lead, "
                 "and put the tag nosync only on those that do not"

@@ -148,7 +148,7 @@ def spare_standby(servers: Servers) -> Found:
     "postgresql-writable",
     SUCCESSOR,
     "A new primary takes writes",
-    effect="it will refuse writes",
+    effect="the new primary will refuse writes",
     fix=f"run `ALTER SYSTEM SET default_transaction_read_only = off;` and {RELOAD} there",
     experiment=KILL,
     step=Step.COMMIT,
@@ -156,9 +156,9 @@ def spare_standby(servers: Servers) -> Found:
 def writable(servers: Servers) -> Found:
     found, name = _with_candidates(servers), "default_transaction_read_only"
     if found.state(servers.leader).settings[name] == "off":  # or else it may be a setting of our account
-        yield from (
-            f"{name} is on for {one.name}" for one in found.candidates if found.state(one).settings[name] == "on"
-        )
+        for one in found.candidates:
+            if (its := found.state(one)).settings[name] == "on":
+                yield Finding(f"{name} is on for {one.name}", its.on_command_line(name))
 
 
 @rule(
