@@ -41,7 +41,7 @@ test-long: browser helm $(TOX) ## The long tests that `make test` leaves out, ex
 	$(TOX) run -q -e tests-long
 
 test-hosts: packages-hosts packages-kind $(TOX) ## The long tests of servers on machines and in containers; needs root, micromamba, docker-compose and dockerd
-	scripts/install-packages.sh etcd-server keepalived mmdebstrap patroni python3-etcd
+	scripts/install-packages.sh busybox-static etcd-server keepalived mmdebstrap patroni python3-etcd qemu-system-x86
 	$(TOX) run -q -e tests-hosts
 
 kind: packages-kind-only $(TOX) ## `make chaos` on a kind cluster: built, deployed, conformance, chaos, report, cluster removed
