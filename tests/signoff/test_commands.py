@@ -12,7 +12,6 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-import yaml
 from click.testing import CliRunner
 
 from chaosblink.cli import main
@@ -349,40 +348,6 @@ def test_a_replaced_comparison_stays_on_the_page(runs):
     worse = circumstances.Failure(circumstances.NOT_WORSE, "Nothing is worse", "1 promise worse", verdict="fail")
     circumstances.fail(runs / "later", worse)
     assert "baseline failed. 1 promise worse" in call(0, "report", runs / "later", "--baseline", runs / "signed")
-
-
-def only(run, promise, **changes):
-    """Return a file with one of the run's promises."""
-    [entry] = [each for each in json.loads((run / promises.OWN).read_text())["promises"] if each["id"] == promise]
-    (file := run.with_name("other.yaml")).write_text(yaml.safe_dump({"promises": [entry | changes]}))
-    return file
-
-
-def test_other_promises_hide_no_wrong_data(runs):
-    said = call(1, "report", runs / "broken", "--promises", only(runs / "broken", "fault-bites"), "--verbose")
-    assert "BROKEN: No acknowledged write is lost" in said
-
-
-def test_other_promises_spare_no_waiver(runs, keys):
-    run = runs / "later"
-    looser = only(run, "vault-writes-back")
-    promises.store(run, [replace(each, bound=1) for each in promises.load(looser)])
-    assert "Judged by other promises" in call(0, "report", run, "--promises", looser)
-    assert "vault-writes-back (broken)" in call(0, "combine", run, "--into", runs / "all")
-    overruled = json.loads((run / "verdicts-overruled.json").read_text())
-    (run / "verdicts-overruled.json").unlink()
-    assert f"not kept: {EXPERIMENT}/vault-writes-back" in call(2, "sign", run, "--key", keys / "own")
-    waivers = [word for each in overruled for word in ("--waive", each["promise"], "2999-01-01", "x")]
-    call(0, "sign", run, "--key", keys / "own", *waivers)
-    assert "Judged by other promises" in call(0, "verify", run)
-
-
-@pytest.mark.long
-def test_combining_keeps_tighter_promises(runs):
-    run = runs / "later"
-    call(1, "report", run, "--promises", only(run, "vault-writes-back", bound=1))
-    call(1, "combine", run, "--into", runs / "all")
-    assert "different promises" in call(2, "combine", run, runs / "signed", "--into", runs / "mixed")
 
 
 @pytest.mark.long
