@@ -10,6 +10,8 @@ from pathlib import Path
 class PlatformError(Exception):
     """The platform cannot do what was requested; the message is one line with the next step. Exit code 2."""
 
+    log_tail = ""
+
 
 def one_line(error: BaseException) -> str:
     """Return the first line of a client library's error."""

@@ -36,8 +36,8 @@ def clear_errors_of(program: str, interrupted: str) -> Callable[[Callable[..., A
                 return command(*arguments, **options)
             except PlatformError as error:
                 click.echo(f"{program}: {error}", err=True)
-                if tail := getattr(error, "log_tail", ""):
-                    click.echo(f"last lines of its log:\n{tail}", err=True)
+                if error.log_tail:
+                    click.echo(f"last lines of its log:\n{error.log_tail}", err=True)
                 sys.exit(BAD_INPUT)
             except KeyboardInterrupt:
                 click.echo(f"{program}: interrupted; {interrupted}", err=True)

@@ -99,5 +99,5 @@ def _latency(recorded: Round) -> float | None:
         since = last_window(client.operations)[0].start
         for operations in client.by_request().values():
             if took := sorted(op.end - op.start for op in service._latest(operations, since, calm)):
-                percentiles.append(milliseconds(took[int(0.9 * (len(took) - 1))]))
+                percentiles.append(milliseconds(service._quantile(took, 0.9)))
     return max(percentiles, default=None)

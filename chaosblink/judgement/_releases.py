@@ -38,6 +38,13 @@ def implied(settings: RoundFacts) -> RoundFacts:
     return older if settings.get("described") else {}
 
 
+def omitted(promise: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the keys that a stored promise lacks. Hosts had the cluster's bound, and a reason began with its key."""
+    key = re.match(r"[\w.-]*(?:back|redundant)_within", promise["reason"])
+    meant = {"on_hosts": promise.get("in_cluster"), "bound_key": key and key[0]}
+    return {name: value for name, value in meant.items() if name not in promise}
+
+
 def facts_in(why: str) -> list[dict[str, Any]]:
     """Return the facts of a verdict that has only a reason."""
     if re.match(r"needs a \w+ platform|.* is not deployed$|.* tls.everywhere is off$|the standbys of HashiCorp", why):

@@ -36,7 +36,7 @@ _WHY = {
 
 def about_data(name: str) -> bool:
     """Return whether a checker finds lost or wrong data or two leaders. Nothing excuses these: one failure is final."""
-    return checker(name).kind is Kind.LOSS or checker(name).counts_losses or bool(checker(name).wrong_data)
+    return checker(name).is_about_loss or bool(checker(name).wrong_data)
 
 
 def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check) -> Finding:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink import plugins, text_files, yaml_files
-from chaosblink.judgement import kinds
+from chaosblink.judgement import _releases, kinds
 from chaosblink.judgement.checkers import UnknownChecker, checker
 from chaosblink.locations import EXPERIMENTS
 from chaosblink.schemas import Schema, did_you_mean, problems
@@ -24,6 +24,7 @@ REPLACES = {
     "sentence": ("case_name", "case_name_in_cluster"),
     "checker": ("arguments",),
     "bound": ("in_cluster", "on_hosts"),
+    "reason": ("bound_key",),
     "applies_to": ("experiments",),
     "experiments": ("applies_to",),
 }
@@ -52,7 +53,7 @@ ENTRY: Schema = {
         "in_cluster": AMOUNT,
         "on_hosts": AMOUNT,
         "needs_set": {"type": ["integer", "null"], "minimum": 1, "description": "the number of a set, as in 1"},
-        **dict.fromkeys(("case_name", "case_name_in_cluster"), OPTIONAL),
+        **dict.fromkeys(("case_name", "case_name_in_cluster", "bound_key"), OPTIONAL),
         "arguments": {"type": "object", "description": "the checker's arguments, as in {paths: [login]}"},
     },
 }
@@ -89,6 +90,8 @@ class Promise:
     """The bound on containers, machines and processes, None where it is the same."""
     needs_set: int | None = None
     """The set of servers that it is about. A round that hits another set can break it, but not keep it."""
+    bound_key: str | None = field(default=None, compare=False)
+    """The key of a platform file that sets the bound."""
 
     def on(self, target: str) -> Promise:
         """Return the promise with the bound of a run's target, which also appears in its sentence."""
@@ -316,9 +319,7 @@ def asked_from(run: Path) -> str:
 
 
 def _stored(file: Path) -> list[Promise]:
-    """Read a run's promises. Releases without `on_hosts` used the cluster's bound there, and their runs keep it."""
-    earlier = {entry["id"] for entry in entries(file) if "on_hosts" not in entry}
-    return [replace(each, on_hosts=each.in_cluster) if each.id in earlier else each for each in read(file)]
+    return [replace(each, **_releases.omitted(entry)) for each, entry in zip(read(file), entries(file), strict=True)]
 
 
 def judged_by(run: Path, target: str) -> str:

@@ -92,6 +92,7 @@ promises:
     bound: back_within
     unit: ms after the fault
     reason: $component.back_within
+    bound_key: $component.back_within
 
   - id: no-leader-changes
     sentence: The leader does not change when another server fails
@@ -307,6 +308,7 @@ promises:
     bound: back_within
     unit: ms
     reason: $component.back_within
+    bound_key: $component.back_within
 
   - id: $component-logins-within$suffix
     name: logins-back
@@ -335,6 +337,7 @@ promises:
     bound: back_within
     unit: ms after the fault
     reason: $component.back_within. A kubelet waits longer before each further restart, which does not count.
+    bound_key: $component.back_within
 
   - id: $component-logins-after-a-restart
     like: writes-back-after-its-end
@@ -343,6 +346,7 @@ promises:
     needs: {logins: true}
     arguments: {paths: [login]}
     reason: $component.back_within
+    bound_key: $component.back_within
 
   - id: $component-writes-while-replaced
     name: writes-never-stop-for-long
@@ -378,6 +382,7 @@ promises:
     bound: redundant_within
     unit: ms
     reason: $component.redundant_within. If the fault is held, the time counts from its end.
+    bound_key: $component.redundant_within
 
   - id: $component-loss-is-bounded$suffix
     name: loss-is-bounded
@@ -411,6 +416,7 @@ promises:
     bound: back_within
     unit: ms
     reason: back_within
+    bound_key: back_within
 
   - id: $name-within-$component$suffix-each
     like: $name-within-$component$suffix

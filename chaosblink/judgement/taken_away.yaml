@@ -20,6 +20,7 @@ promises:
     for_each: store
     arguments: {paths: [$path/persistent, $path/fresh]}
     reason: $name.back_within
+    bound_key: $name.back_within
 
   - id: applications-within$suffix
     like: applications-back
@@ -56,6 +57,7 @@ promises:
     bound: back_within
     unit: ms after the fault
     reason: back_within
+    bound_key: back_within
 
   - id: $name-after-return$suffix
     like: writes-back-after-return

@@ -82,7 +82,7 @@ def _of_store(name: str, paths: list[str], description: Description, copies: dic
 def _outages(name: str, subject: str, checker: str, seconds: int, **arguments: Any) -> Promise:
     sentence = f"{subject} never stop for more than {{bound}} during the maintenance"
     made = _promise(f"{name}-during-maintenance", sentence, checker, 1000 * seconds, "ms at a time", **arguments)
-    return replace(made, reason="back_within")
+    return replace(made, reason="back_within", bound_key="back_within")
 
 
 def _promise(name: str, sentence: str, checker: str, bound: int, unit: str, **arguments: Any) -> Promise:

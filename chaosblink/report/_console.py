@@ -67,6 +67,12 @@ _NEARLY = 0.95
 """A round that takes longer than expected stays at this share."""
 
 
+class RoundLine(str):
+    """The line of progress with which a round begins. A retry is not `planned`."""
+
+    planned = True
+
+
 class RunBar(ProgressColumn):
     """Expects each round to take its usual time, scaled by how long the finished rounds took."""
 

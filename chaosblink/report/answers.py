@@ -14,7 +14,6 @@ from chaosblink.judgement.checkers._readiness import vanished
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import AS_CLIENTS, DIRECTLY, way_of
 from chaosblink.judgement.checkers.facts import seconds as seconds
-from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.report._overview import stated_load
 from chaosblink.report.canvas import is_number
@@ -232,6 +231,7 @@ def _writes(judged: Sequence[Judged], rounds: Measured) -> Answer:
         promised = "other stores keep writing" if only_others else NO_FAILURE
     if steady:
         numbers["failed"] = failed = _figure(steady[0][0], "max")
+        failed = sum(filter(None, (steady[0][0].get("measured") or {}).get("rounds") or [failed]))
         where = " to other stores" if first.checker or steady[0][1].checker == "bystanders" else ""
         remarks = [f"{counted(failed, 'write')}{where} failed"] if failed else []
     is_known = worst and (worst.ms or (worst.complete and first.verdict != UNKNOWN))
@@ -246,8 +246,7 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     answer = _logins(judged, rounds)
     worse = {how for path, how in _worse(judged, rounds) if path in (LOGIN, LOCUST)}
     answer = _but(answer, [f"logins {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
-    aided = sorted({path for one in rounds for path in one.served.aided})
-    if {LOGIN, LOCUST} & {*aided}:
+    if any(path in (LOGIN, LOCUST) for one in rounds for path in one.served.aided):
         answer = _but(answer, [f"logins {ONLY_AFTER_UNDO}"], FAIL)
     return answer
 
@@ -260,7 +259,10 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
         verdict, promise = min(about, key=_importance)
         answer, checked_by = replace(answer, verdict=word_of(verdict)), promise.checker
         if checked_by == "logins":
-            numbers |= {"down": 0} if answer.verdict == PASS else {}  # only requests in flight have failed
+            if answer.verdict == PASS:
+                numbers["down"] = 0
+                when = "" if _figure(verdict, "max") else " in flight, as the fault hit"
+                answer = replace(answer, remarks=[each + when for each in answer.remarks])
             early = (
                 [f"{count:,} of the failed logins began before the fault"] if (count := numbers["under_way"]) else []
             )
@@ -310,12 +312,8 @@ def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     return _but(_data(judged, rounds), list(filter(None, wrong)), FAIL)
 
 
-def _counts_losses(name: str) -> bool:
-    return checker(name).kind is Kind.LOSS or checker(name).counts_losses
-
-
 def _data(judged: Sequence[Judged], rounds: Measured) -> Answer:
-    about = [pair for pair in judged if _counts_losses(pair[1].checker)]
+    about = [pair for pair in judged if checker(pair[1].checker).is_about_loss]
     stores = [asdict(store) for one in rounds for store in one.stores]
     numbers: Numbers = {word: sum(store[word] or 0 for store in stores) for word in ("lost", "phantom", "duplicate")}
     if not about and not any(numbers.values()):

@@ -98,8 +98,7 @@ def load(run: Run) -> dict[str, str]:
 
 
 def _recorded_rates(run: Run) -> list[dict[str, Any]]:
-    parts = run.facts_with_shards
-    return [part["rates"] for part in parts if isinstance(part.get("rates"), dict)]
+    return [part["rates"] for part in run.facts_with_shards if isinstance(part.get("rates"), dict)]
 
 
 def tables(run: Run) -> dict[str, Pairs]:

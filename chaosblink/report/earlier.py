@@ -22,7 +22,7 @@ from chaosblink.judgement.verdicts import judge
 from chaosblink.report import circumstances, comparison_view
 from chaosblink.report._overview import stated_load
 from chaosblink.report.circumstances import NOT_WORSE, Failure
-from chaosblink.report.conditions import load, pairs, text
+from chaosblink.report.conditions import _recorded_rates, load, pairs, text
 from chaosblink.report.figures import ExperimentFigures, measure_run
 from chaosblink.report.outcome import decide
 from chaosblink.report.summary import Fault, Summary, summarise
@@ -40,7 +40,6 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
     sampled = {promise.id for promise in promises.of_run(run.folder) if checker(promise.checker).sampled}
     every = [*promises.of_run(run.folder), *promises.replaced(run.folder)]
     on_data = {promise.id for promise in every if about_data(promise.checker)}
-    parts = run.facts_with_shards
     return Snapshot(
         name=run.folder.resolve().name,
         wall=text(run.facts.get("wall")),
@@ -61,8 +60,8 @@ def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]
         logins_through=summary.logins_through,
         rates=load(run),
         subject=summary.subject,
-        offered=stated_load.lowest(parts),
-        capacity=_median(part["rates"].get("capacity") for part in parts if isinstance(part.get("rates"), dict)),
+        offered=stated_load.lowest(_recorded_rates(run)),
+        capacity=_median(each.get("capacity") for each in _recorded_rates(run)),
         rules=_rules(experiments),
     )
 

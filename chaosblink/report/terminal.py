@@ -42,7 +42,7 @@ LISTED = 5
 """Reasons of broken promises that are printed: more would push the faults off the screen."""
 COLOURS = _console.COLOURS
 PASSING = re.compile(r"^\s|: (round|server) \d+ (of \d+|again)$")
-"""Lines that the next one replaces on a terminal: a round, and its steps (indented)."""
+"""Unused, but earlier releases offered it."""
 
 
 class Terminal:
@@ -66,21 +66,19 @@ class Terminal:
         self._line.columns = SpinnerColumn(), self._bar, self._line.columns[-1]
 
     def show(self, text: str) -> None:
-        """Show what the run does now; a terminal replaces finished steps with the next line."""
+        """Show what the run does now. A terminal replaces a round, and its indented steps, with the next one."""
         name, colon, rest = text.partition(": ")
-        text = f"{self._title(name)}{colon}{rest}"
-        if not self._live or not PASSING.search(text):
-            if is_verbose() or not text.startswith(" "):
-                self._console.print(Text(text))
-            return
-        if not text[0].isspace():
+        line, is_step = f"{self._title(name)}{colon}{rest}", text.startswith(" ")
+        if self._live and isinstance(text, _console.RoundLine):
             self.close()
-            self._round = text
-            self._bar.begin(name, planned=not text.endswith("again"))
-            self._line.add_task(text, total=None)
+            self._round = line
+            self._bar.begin(name, text.planned)
+            self._line.add_task(line, total=None)
             self._line.start()
+        elif not is_step or (is_verbose() and not self._live):
+            self._console.print(Text(line))
         elif self._line.task_ids:
-            self._line.update(self._line.task_ids[0], description=f"{self._round}, {text.strip()}")
+            self._line.update(self._line.task_ids[0], description=f"{self._round}, {line.strip()}")
 
     def decided(self, verdicts: Sequence[Verdict]) -> None:
         """Count the promises of an experiment that was run, and list them with `--verbose`."""

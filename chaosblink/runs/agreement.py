@@ -21,7 +21,7 @@ from chaosblink.waiting import Timeout, until
 
 MISTAKES = "certificate|wrong version number|HTTPS server|not understood|no new writes|\\b([2-9]|\\d\\d) servers lead"
 """Matches troubles that waiting does not cure. Troubles for which a product names a remedy are treated the same."""
-OF_A_START = "Connection refused|Connect call failed|is sealed"
+OF_A_START = r"Connection refused|Connect call failed|(?<![\w-])sealed(?![\w-])"
 """Matches troubles that are permanent too, except in a cluster, where the pods may still be starting."""
 CONFIRMED_S = 2.0
 """The seconds after which we stop waiting if a trouble is permanent."""

@@ -46,6 +46,7 @@ from chaosblink.judgement.checkers.windows import FEWEST
 from chaosblink.maintenance import _sight, definition
 from chaosblink.platforms import Instance, PlatformError, Target
 from chaosblink.platforms.method_settings import Settings
+from chaosblink.report._console import RoundLine
 from chaosblink.runs import _readiness, _round_end, evidence, false_start, ledger, scratch, storm_plan, wholeness
 from chaosblink.runs.experiment import Experiment
 from chaosblink.runs.experiment_environment import for_commands
@@ -91,9 +92,7 @@ def run_rounds(
         with false_start.noticed(run / planned[0].folder / GO_FILE):
             running.enter_context(streams)
         for this in planned:
-            which = f"{this.repeats} again" if this.repeats else f"{this.round} of {planned[-1].round}"
-            turn = experiment.turn if isinstance(experiment, Without) else ""
-            progress(f"{this.experiment}: {turn if turn and which == '1 of 1' else f'round {which}'}")
+            progress(_announced(this, planned[-1].round, experiment))
             if this is not planned[0] and prepare():
                 streams.count_from_here()
             if experiment.storm_s:
@@ -105,6 +104,14 @@ def run_rounds(
                 written.append(under_way.told)
                 under_way.run(weakened)
         streams.until_recovered()
+
+
+def _announced(this: PlannedRound, rounds: int, experiment: Experiment) -> RoundLine:
+    turn = experiment.turn if isinstance(experiment, Without) and rounds == 1 else ""
+    which = f"round {this.repeats} again" if this.repeats else turn or f"round {this.round} of {rounds}"
+    line = RoundLine(f"{this.experiment}: {which}")
+    line.planned = not this.repeats
+    return line
 
 
 class RoundUnderWay:

@@ -39,6 +39,7 @@ SECRET = re.compile(r"(?i)(pass|secret|token|key|credential)[^=]*=|://[^/]*@")
 REMOVED = "the current folder has been removed: go to another one"
 ROOM_MB = 20
 """MB of free space that a run needs at least; a round writes some megabytes."""
+_VERDICT_FILE = "CHAOSBLINK_VERDICT_FILE"
 _FIRST_RUN = "chaosblink.first_run"
 """The key under which a command's context has the folder that `--result` describes."""
 _HTTP_LIBRARIES = ("aiohttp", "geventhttpclient", "httpx", "locust", "requests", "urllib3")
@@ -159,13 +160,13 @@ def conclude(folder: Path, earlier: Earlier | None = None) -> None:
     if is_new:
         print_table(folder)
     click.echo(f"report: {page}")
-    if not folder.name.endswith(AGAIN):  # the second run of `--confirm` does not change the verdict
+    if os.environ.get(_VERDICT_FILE) and not folder.name.endswith(AGAIN):  # a second run does not change the verdict
         _leave_verdict(decide(folder).word, page)
 
 
 def _leave_verdict(word: str, page: Path) -> None:
     """Write one line for a caller that has more to do, and wants to end with the verdict."""
-    if file := os.environ.get("CHAOSBLINK_VERDICT_FILE"):
+    if file := os.environ.get(_VERDICT_FILE):
         text_files.write_text(Path(file), f"{word}: {page}\n")
 
 

@@ -8,13 +8,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from chaosblink.components.advice import Failure
 from chaosblink.history import Operation
-from chaosblink.judgement import _releases, own_tests
+from chaosblink.judgement import _releases, own_tests, promises
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Checker, Finding
 from chaosblink.judgement.recorded_run import read_run
 from chaosblink.judgement.verdicts import CONFORMANCE, Verdict, judge
+from chaosblink.products.vault.description import ADVICE as VAULT_ADVICE
 from chaosblink.report import answers, summary
 from chaosblink.report._overview import view
 from chaosblink.report.earlier import take
@@ -69,6 +71,18 @@ def test_rewording_every_checker_changes_no_diagnosis_and_nothing_that_is_compar
     assert snapshot_again == snapshot
     named = {"lost": "synchronous_standby_names is empty", "stuck-application": "client libraries ("}
     assert named.get(broken, "") in str(told_again.faults[0].diagnoses)
+
+
+@pytest.mark.parametrize(("why", "blames_seal"), [("v1 stays sealed", True), ("sealed-1 is silent", False)])
+def test_vaults_advice_needs_only_its_word_for_the_state(why, blames_seal):
+    failure = Failure("redundant-again", why, {}, 0)
+    assert any(VAULT_ADVICE.likely_settings({"seal": "shamir"}, failure)) == blames_seal
+
+
+def test_a_promise_names_the_key_of_its_own_bound():
+    keyed = [each for each in promises.of_engine() if "bound_key" in each]
+    assert keyed
+    assert all(each["bound_key"].endswith(each["bound"]) for each in keyed)
 
 
 def conformance_test(name, word, what=What.NOTE):
@@ -188,5 +202,8 @@ def test_a_round_is_judged_by_the_rules_of_its_release(settings, release):
 def test_the_sentences_of_earlier_releases_are_still_understood():
     first, second = _releases.facts_in("round 1: a; b; round 3: service for c returned only after we undid the fault")
     assert (first["text"], first["needed_undo"], second["round"], second["needed_undo"]) == ("a; b", False, 3, True)
+    promise = {"reason": "vault.back_within. It counts from the kill.", "in_cluster": 9}
+    assert _releases.omitted(promise) == {"on_hosts": 9, "bound_key": "vault.back_within"}
+    assert not _releases.omitted(promise | {"on_hosts": None, "bound_key": None})
     assert _releases.rate_in("70 requests a second (35 % of the capacity), then 40.5 probes a second") == 40.5
     assert _releases.rate_in("arriving with about 35 % of the capacity", 200) == 70

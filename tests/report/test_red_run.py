@@ -37,7 +37,7 @@ def printed(**changes):
 def failed(checker, why="", figure=1, bound=0, **arguments):
     measured = {"rounds": [figure], "max": figure}
     row = {"experiment": "cut", "promise": checker, "verdict": "fail", "why": f"round 1: {why}", "bound": bound}
-    promise = SimpleNamespace(id=checker, checker=checker, arguments=arguments, reason="vault.back_within")
+    promise = SimpleNamespace(id=checker, checker=checker, arguments=arguments, bound_key="vault.back_within")
     return row | {"measured": measured}, promise
 
 

@@ -14,6 +14,7 @@ from chaosblink.report.terminal import Terminal
 
 RUN = """
 from chaosblink.judgement.verdicts import Verdict
+from chaosblink.report._console import RoundLine
 from chaosblink.report.terminal import Terminal
 
 def verdict(sentence, word, why=""):
@@ -23,14 +24,14 @@ def verdict(sentence, word, why=""):
 terminal = Terminal()
 terminal.expect([("vault-leader-kill", 50)] * 2)
 terminal.show("seed 7, 2 rounds")
-terminal.show("vault-leader-kill: round 1 of 2")
+terminal.show(RoundLine("vault-leader-kill: round 1 of 2"))
 terminal.show("  reading every store on every server")
-terminal.show("vault-leader-kill: round 2 of 2")
+terminal.show(RoundLine("vault-leader-kill: round 2 of 2"))
 late = "round 1: [bold]late[/bold]"
 votes, leads = verdict("It votes", "fail", late), verdict("It leads", "fail", late)
 terminal.decided([votes, verdict("Vault writes", "pass"), leads])
 terminal.decided([verdict("It needs a cluster", "not run")])
-terminal.show("vault-leader-kill: round 1 of 1")
+terminal.show(RoundLine("vault-leader-kill: round 1 of 1"))
 terminal.close()
 """
 

@@ -85,7 +85,7 @@ def _read(store: str, instance: Instance, role: str, reader: Reader, positions: 
     try:
         for position in positions if follows or components.KNOWN[instance.component].all_write else ():
             reader.wait(instance, position)
-        if follows and not getattr(reader, "standby_reads", True):
+        if follows and isinstance(reader, Store) and not reader.standby_reads:
             return FinalRead(store, instance.name, role, time.monotonic_ns(), sorted(positions[0]), inferred=True)
         at, ids = time.monotonic_ns(), reader.ids(instance)
         removed, why = reader.removed_by_policy(ids) if isinstance(reader, Store) else ([], "")

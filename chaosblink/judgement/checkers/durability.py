@@ -135,7 +135,14 @@ def _facts(copies: list[Copy]) -> Iterator[Fact]:
     yield from (Fact(What.NOTE, detail=each) for each in whereabouts(copies))
     for copy in copies:
         if copy.lost:
-            yield Fact(What.LOST, server=copy.instance, count=len(copy.lost), of=copy.acknowledged, ids=copy.lost)
+            yield Fact(
+                What.LOST,
+                server=copy.instance,
+                count=len(copy.lost),
+                of=copy.acknowledged,
+                ids=copy.lost,
+                detail=copy.role,
+            )
         for kind, ids in (each for each in copy.kinds.items() if each[1]):
             yield Fact(What.WRONG_ITEMS, server=copy.instance, count=len(ids), ids=ids, detail=kind)
 

@@ -44,6 +44,7 @@ class What(Wording):
 
     NOTE = "{detail}"
     DOES_NOT_APPLY = "{detail}"
+    SECOND_ATTEMPT = "{detail}"
     WEAKER_EVIDENCE = WEAKER + "{detail}"
     # Service
     BACK = "{clients} was back after {was_ms}{again}{allowed}{errors}"

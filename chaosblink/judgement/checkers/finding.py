@@ -123,6 +123,11 @@ class Checker:
             self.kind = Kind.TIME
         self.TIMING = self.kind in _TIMES
 
+    @property
+    def is_about_loss(self) -> bool:
+        """Whether it looks for lost writes, or other lost items."""
+        return self.kind is Kind.LOSS or self.counts_losses
+
     def check(self, recorded: Round, bound: float | None, *more: Any, **arguments: Any) -> Finding:
         """Return the checker's finding; unknown if the round lacks something that it needs."""
         lacking = recorded.lacks(*self.NEEDS)

@@ -86,12 +86,7 @@ def _doubt(recorded: Round) -> int:
 @checks(HISTORY, TIMELINE, T0, kind=Kind.FAILURES)
 def steady(recorded: Round, bound: float, paths: Sequence[str]) -> Finding:
     """Check that at most `bound` operations begun after t0 were bad, summed over `paths`."""
-    named = [recorded.named(path) for path in paths]
-    return _steady(recorded, named, bound)
-
-
-def _steady(recorded: Round, paths: Sequence[str], bound: float) -> Finding:
-    """Judge as `steady` does, for paths whose placeholders are already filled in."""
+    paths = [recorded.named(path) for path in paths]
     t0 = recorded.hit_at + _doubt(recorded)
     found = [outage_of(recorded.users_of(path)[0], t0) for path in paths]
     failed = sum(each.failed for each in found)
@@ -114,7 +109,7 @@ def bystanders(recorded: Round, bound: float) -> Finding:
     paths = [path for path in recorded.paths() if store_of(path) in others]
     if not paths:
         return unknown("round.json names no path on another store")
-    return _steady(recorded, paths, bound)
+    return steady(recorded, bound, paths)
 
 
 def _codes(operations: Iterable[Operation]) -> list[Errors]:

@@ -11,7 +11,7 @@ from chaosblink.history import Operation
 from chaosblink.judgement.checkers.clients import TOO_SLOW, Client
 from chaosblink.judgement.checkers.coverage import too_thin
 from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, Fact, What, errors_of
-from chaosblink.judgement.checkers.finding import Finding, Judgement, Kind, checks, milliseconds, unknown
+from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
 from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, fills_a_window, joined
@@ -69,8 +69,7 @@ def _clients(recorded: Round, paths: Sequence[str]) -> list[Client]:
 
 def worst(findings: Sequence[Finding]) -> Finding:
     """Return one finding for several paths: the worst verdict, the largest value, every reason."""
-    order: tuple[Judgement, ...] = ("fail", "unknown", "not timed", "pass")
-    verdict: Judgement = min((finding.verdict for finding in findings), key=order.index, default="unknown")
+    verdict: Judgement = min((finding.verdict for finding in findings), key=WORST_FIRST.index, default="unknown")
     measured = [finding.measured for finding in findings]
     known = [value for value in measured if value is not None]
     why = "; ".join(finding.why for finding in findings if finding.verdict == verdict and finding.why)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -89,6 +90,8 @@ SIGNS = VaultSigns(
         Product("openbao-helm", f"{NAME}=openbao,component=server", (INSTANCE, NAME), ("component",)),
     ),
 )
+_SEALED = r"(?<![\w-])sealed(?![\w-])"
+"""Vault's own word for that state, in its errors and as a server's role, but not within a name."""
 _TO_UNSEAL_ITSELF = (
     "plan a migration to auto-unseal, which needs the unseal keys, a restart of every server and a short outage; "
     "outside a cluster, after_start can name a command that unseals it"
@@ -105,7 +108,7 @@ class VaultAdvice(Advice):
 
     def likely_settings(self, settings: Mapping[str, str], failure: Failure) -> Iterator[str]:
         """Name the seal."""
-        if settings.get("seal") == "shamir" and "is sealed" in failure.why:
+        if settings.get("seal") == "shamir" and re.search(_SEALED, failure.why):
             yield _Likely(
                 "Vault's killed server stayed sealed because it has no auto-unseal: its seal is shamir.",
                 f"Unseal it, and {_TO_UNSEAL_ITSELF}.",
@@ -116,8 +119,8 @@ ADVICE = VaultAdvice(
     {
         "certificate has expired": "renew the server's certificate",
         "certificate verify failed": "check ca.crt and the host",
-        r"\bis sealed": "unseal it",
+        _SEALED: "unseal it",
     },
-    helps={r"\bis sealed": "unseal it now; outside a cluster, vault.after_start can name a command for that"},
+    helps={_SEALED: "unseal it now; outside a cluster, vault.after_start can name a command for that"},
     if_silent="`timeout=5`, also in the platform file's entry",
 )

@@ -10,7 +10,7 @@ import yaml
 from chaosblink.history import OWN_PATH
 from chaosblink.judgement._harm import HARM, SPOILT_BY_LOSS
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.finding import Kind, names
+from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.promises import Promise
 from chaosblink.report import known
 from chaosblink.report._deciding.outcome_facts import Facts, key, may_be_known
@@ -45,7 +45,7 @@ def entries(facts: Facts, failing: list[Row]) -> dict[str, str]:
 
 def _has_limit(row: Row, checked_by: str | None) -> bool:
     """Return whether a ceiling can limit the harm. A bare count of lost items cannot, because it may be all of them."""
-    is_loss = checked_by and (checker(checked_by).kind is Kind.LOSS or checker(checked_by).counts_losses)
+    is_loss = checked_by and checker(checked_by).is_about_loss
     return bool(known._offered_ceiling(row) and (known._harm(row) or not is_loss))
 
 

@@ -6,7 +6,6 @@ A cause is named only if the round has recorded it.
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
@@ -32,7 +31,6 @@ _IN_HEADLINE = (
     *(What.BACK, What.UNUSED_LIBRARY, What.NO_EXCUSE, What.REDUNDANT_LATE, What.LOST),
 )
 """The facts that add nothing to the headline."""
-_LIMIT_KEY = re.compile(r"[\w.-]*(?:back|redundant)_within")
 
 
 @dataclass(frozen=True, slots=True)
@@ -228,10 +226,9 @@ def _where_to_look(one: RoundFigures, stages: Sequence[Spent], is_single_point: 
 def _higher_limit(broken: Judged) -> str:
     """Name the key that holds the limit, unless no limit would help."""
     row, promise = broken
-    key = _LIMIT_KEY.match(promise.reason)
-    if not key or _needed_undo(row) or not harms.exceeded(row):
+    if not promise.bound_key or _needed_undo(row) or not harms.exceeded(row):
         return ""
-    return f"If that time is acceptable, raise `{key[0]}` in your --platform file."
+    return f"If that time is acceptable, raise `{promise.bound_key}` in your --platform file."
 
 
 def _logs(one: RoundFigures) -> str:

@@ -8,6 +8,7 @@ from typing import Any
 
 from chaosblink.components.waits import LEADER
 from chaosblink.instances import ENDPOINT
+from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.recorded_run import Run
@@ -16,7 +17,7 @@ from chaosblink.report._findings import clues
 from chaosblink.report._findings.broken import Broken, _broken, _with_one_cause
 from chaosblink.report._findings.diagnosis import Diagnosis, diagnose
 from chaosblink.report._overview import stated_load
-from chaosblink.report.answers import Answer, Application, _counts_losses, applications, data, logins, seconds, writes
+from chaosblink.report.answers import Answer, Application, applications, data, logins, seconds, writes
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
@@ -72,7 +73,7 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
     downtime = downtimes(promised, experiment.rounds)[0]
     explanation, spent = explained(downtime)
-    about_data = [promise.id for _, promise in promised if _counts_losses(promise.checker)]
+    about_data = [promise.id for _, promise in promised if checker(promise.checker).is_about_loss]
     quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []
     settings, ran = run.facts.get("settings"), {row["experiment"] for row in verdicts if word_of(row) != NOT_RUN}
     reach = [*about_lag(settings, hit, ran), *about_blip(hit), *about_disk(hit)]

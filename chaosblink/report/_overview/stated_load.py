@@ -78,9 +78,8 @@ def _intervals(recorded: Round) -> dict[str, float]:
     return {path: ms for path, ms in found.items() if is_number(ms) and ms and path != OWN_LOAD}
 
 
-def lowest(parts: Sequence[Mapping[str, Any]]) -> float | None:
-    """Return the stated requests or probes a second in the lightest of these run.json files; None if none has rates."""
-    every = [part["rates"] for part in parts if isinstance(part.get("rates"), dict)]
+def lowest(every: Sequence[Mapping[str, Any]]) -> float | None:
+    """Return the stated requests or probes a second in the lightest of these `rates` of run.json."""
     return min((each.get("offered") or _probes(each.get("paths") or {}) for each in every), default=None)
 
 

@@ -15,7 +15,7 @@ import click
 from blinkchamber.cluster import cluster_life
 from blinkchamber.conformance import cluster
 from blinkchamber.conformance.exposure import writings, writings_at_hand
-from blinkchamber.conformance.verdict_list import ONLY_AGAIN, VerdictList, by_pytest
+from blinkchamber.conformance.verdict_list import VerdictList, by_pytest
 from blinkchamber.local.target import try_lock
 from blinkchamber.locations import SUITES
 from blinkchamber.runs import _suite_results
@@ -229,7 +229,7 @@ def _print(verdicts: list[Verdict]) -> None:
         click.echo(f"{component:<{width}}  " + ", ".join(f"{count} {word}" for word, count in words.most_common()))
     for component, found in by_component.items():
         for each in found:
-            if each.verdict not in {"pass", "not run"} or each.why.startswith(ONLY_AGAIN):
+            if each.verdict not in {"pass", "not run"} or any(is_about(one, What.SECOND_ATTEMPT) for one in each.facts):
                 click.echo(f"{each.verdict.upper()}: {component}: {each.sentence}: {each.why}")
     skipped = [each for each in verdicts if each.verdict == "not run"]
     due = [each.why for each in skipped if not any(is_about(fact, What.DOES_NOT_APPLY) for fact in each.facts)]

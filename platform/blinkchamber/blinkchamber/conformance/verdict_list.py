@@ -69,6 +69,8 @@ def _verdict(
         told |= dict(report.user_properties)
     word, why = _judge(reports)
     what = What.DOES_NOT_APPLY if why.startswith(DOES_NOT_APPLY) else What.NOTE
+    if word == "pass" and any(report.outcome == "rerun" for report in reports):
+        what = What.SECOND_ATTEMPT
     why = _redacted(why.removeprefix(DOES_NOT_APPLY) or str(told.get("found", "")), secrets)
     measured = told.get("measured")
     return Verdict(
