@@ -104,18 +104,21 @@ def _stages(away: Away) -> list[Spent]:
 
 
 def _later(away: Away, back: float, later: float) -> list[Spent]:
-    """Divide the ms of `later` interruptions, which are shown from `back` on. One may have lasted until our undo."""
+    """Divide the ms of `later` interruptions, which follow `back`. One may have lasted until our undo."""
     outage, found = away.outage, []
     undone = away.round.course.undone_ms or 0.0
     held = sum(undone - begin for begin, end in outage.spans if back <= begin < undone <= end)
+    others = [span for span in outage.spans if span[0] >= back]
     if SHORTEST_MS <= held <= later:
+        others = [(begin, end) for begin, end in others if not begin < undone <= end]
         found.append(Spent(FAULT, back, back + held, "in a later interruption until the fault ended"))
         back, later = back + held, later - held
         if (rest := min(later, next(end for _, end in outage.spans if end >= undone) - undone)) >= 1:
             found.append(Spent(OTHER, back, back + rest, _RETURNING))
             back, later = back + rest, later - rest
-    if later >= 1:
-        found.append(Spent(OTHER, back, back + later, "in later interruptions"))
+    if later >= 1:  # the logs of the longest one are the place to look
+        start = max(others, key=lambda span: span[1] - span[0])[0] if others else back
+        found.append(Spent(OTHER, start, start + later, "in later interruptions"))
     return found
 
 

@@ -53,7 +53,9 @@ def strip(downtime: Downtime) -> Strip | None:
         start, stages = "fault", [hit.ms for hit in one.hits if hit.ms is not None]
         led_ms = one.blame.stage("new leader").ms if one.blame else None
         first = worst.outage.ms or 0
-        spans = ([(0.0, first)] if first else []) + [span for span in worst.outage.spans if span[1] > first]
+        spans = ([(0.0, first)] if first else []) + [
+            (max(at, first), end) for at, end in worst.outage.spans if end > first
+        ]
         bound_ms, end_ms = _limits(downtime, worst, spans)
     latest = max(led_ms or 0, end_ms or 0, *stages, *(end for _, end in spans))
     per_percent = max((bound_ms or 0) / BOUND_AT, latest / (END_AT if bound_ms else BOUND_AT)) or 1
@@ -81,9 +83,18 @@ def _limits(downtime: Downtime, worst: Away, spans: list[tuple[float, float]]) -
     """Return when the bound runs out and, if it counts from there, when the fault ended."""
     bound_ms, recorded = downtime.bound, worst.round.recorded
     if downtime.checker != AFTER_HEAL:  # time in which writes succeed does not count against the bound
-        return bound_ms + max(spans[-1][1] - worst.ms, 0) if bound_ms and spans else bound_ms, None
+        return bound_ms and _used_up(bound_ms, spans), None
     end_ms = None if recorded.reverted is None else (recorded.reverted - recorded.hit_at) / 1e6
     return None if end_ms is None or bound_ms is None else end_ms + bound_ms, end_ms
+
+
+def _used_up(bound_ms: float, spans: list[tuple[float, float]]) -> float:
+    """Return when the interruptions add up to the bound, or would if the last one went on."""
+    for begin, end in spans[:-1]:
+        if bound_ms < end - begin:
+            return begin + bound_ms
+        bound_ms -= end - begin
+    return bound_ms + (spans[-1][0] if spans else 0)
 
 
 def _mark(at: float, label: str) -> Mark:

@@ -11,12 +11,14 @@ import pytest
 from rich.console import Console
 
 from chaosblink.history import Event, Operation
+from chaosblink.judgement.checkers.logins import Logins
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import load
 from chaosblink.judgement.recorded_run import Run, read_run
 from chaosblink.report import conditions, first_page, summary
-from chaosblink.report.answers import writes
+from chaosblink.report.answers import logins, writes
 from chaosblink.report.downtime import downtimes
+from chaosblink.report.explanation import explained
 from chaosblink.report.figures import figures
 from chaosblink.report.outcome import tally
 from chaosblink.report.publish import publish
@@ -115,6 +117,25 @@ def test_the_bar_shows_which_share_of_the_bound_was_used():
         [_, (start, width)] = twice.outages
         assert (start + width > twice.bound.at) is crosses, "the bar crosses the bound only if their sum does"
         assert start + width <= 100
+    early = drawn((0, 24), (45, 50))
+    assert early.bound.at == pytest.approx(early.outages[0][1] / 2, abs=0.2)
+
+
+def test_a_later_interruption_keeps_its_time():
+    [downtime] = downtimes([judged("postgresql-writes-back")], [round_without_writes((0, 4), (26, 43))])
+    later = explained(downtime)[1][-1]
+    assert (later.start_ms, later.end_ms) == pytest.approx((26_000, 43_000), abs=100)
+
+
+def test_failed_writes_are_counted_over_all_rounds():
+    about = judged("bystanders-keep-writing", "fail", measured={"max": 3, "rounds": [3, None, 2]})
+    assert writes([about], [round_without_writes()]).remarks == ["5 writes to other stores failed"]
+
+
+def test_a_kept_row_says_why_a_failed_login_does_not_count():
+    one = replace(round_without_writes(), logins=Logins(9, [], [Operation("login", "read", "1", T0, T0, T0, "fail")]))
+    found = logins([judged("no-login-fails-without-vault", worst=0)], [one])
+    assert found.remarks == ["1 of 9 logins failed in flight, as the fault hit"]
 
 
 @pytest.fixture(scope="module")
