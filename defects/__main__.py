@@ -60,8 +60,8 @@ def detect(name: str, defect: catalog.Defect, folder: Path) -> bool:
     number, rounds = 0, defect.rounds
     while (number := number + 1) <= rounds:
         began = time.monotonic()
-        verdict, why = planting.attempt(defect, number, folder / f"{name}-{number}")
-        detected, seconds = defect.detected_by(verdict, why), round(time.monotonic() - began)
+        verdict, why, *facts = planting.attempt(defect, number, folder / f"{name}-{number}")
+        detected, seconds = defect.detected_by(verdict, why, *facts), round(time.monotonic() - began)
         click.echo(f"  {'detected' if detected else 'NOT DETECTED'} in round {number} of {rounds} ({seconds} s)")
         click.echo(f"  {defect.breaks}: {verdict}: {textwrap.shorten(why, 300)}")
         row = {"defect": name, "round": number, "detected": detected, "seconds": seconds}
@@ -69,7 +69,7 @@ def detect(name: str, defect: catalog.Defect, folder: Path) -> bool:
             print(json.dumps(row | {"verdict": verdict, "why": why}), file=results)
         if detected:
             return True
-        click.echo(f"  expected: {defect.verdict}: {defect.because}")
+        click.echo(f"  expected: {defect.verdict}: {defect.because or list(defect.finds)}")
         if verdict == "not timed":
             rounds = min(rounds + 1, defect.rounds + TIMING_REPEATS)
     return False

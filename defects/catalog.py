@@ -31,7 +31,7 @@ class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     title: Text
     breaks: Text
-    because: Text
+    because: str = ""
     experiment: str = ""
     suite: str = ""
     test: str = ""
@@ -45,6 +45,7 @@ class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     configuration: bool = False
     ci: Literal["", "fault", "conformance", "chart"] = ""
     load: str = ""
+    finds: tuple[dict[str, str], ...] = ()
 
     def __post_init__(self) -> None:
         if sum(map(bool, (self.experiment, self.suite, self.test))) != 1:
@@ -53,11 +54,19 @@ class Defect(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             raise ValueError("give values, patches or a command, or else tamper")
         if (self.tamper and not self.experiment) or (self.test and (self.values or self.command)):
             raise ValueError("tamper needs an experiment, and a test takes only patches")
-        re.compile(self.because)
+        if not self.because and not (self.finds and all(self.finds)):
+            raise ValueError("give finds or because")
+        for pattern in (self.because, *(each for fields in self.finds for each in fields.values())):
+            re.compile(pattern)
 
-    def detected_by(self, verdict: str, why: str) -> bool:
+    def detected_by(self, verdict: str, why: str, *facts: dict[str, Any]) -> bool:
         """Return whether the promise was broken in the expected way, and for the expected reason."""
-        return verdict == self.verdict and re.search(self.because, why) is not None
+        found = all(any(_fits(fact, fields) for fact in facts) for fields in self.finds)
+        return verdict == self.verdict and found and re.search(self.because, why) is not None
+
+
+def _fits(fact: dict[str, Any], fields: dict[str, str]) -> bool:
+    return all(name in fact and re.search(pattern, str(fact[name])) for name, pattern in fields.items())
 
 
 def load(names: Sequence[str] = (), folder: Path = FOLDER) -> dict[str, Defect]:

@@ -5,4 +5,4 @@ patches:
     new: raise
 experiment: redis-master-kill
 breaks: no-login-fails-without-cache
-because: \d+ x \w+:500
+finds: [{errors: '\w+:500'}]

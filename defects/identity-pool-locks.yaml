@@ -6,4 +6,4 @@ patches:
 experiment: postgresql-primary-kill
 load: "40"
 breaks: logins-recover-with-postgresql
-because: login
+finds: [{clients: login}]

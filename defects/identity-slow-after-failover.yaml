@@ -19,4 +19,4 @@ patches:
     new: "        if not usable:\n            self.delay = 0.2\n"
 experiment: postgresql-primary-kill
 breaks: normal-service
-because: login stayed slow
+finds: [{what: stayed_slow, clients: login}]

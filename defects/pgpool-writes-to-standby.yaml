@@ -10,5 +10,5 @@ patches:
 experiment: postgresql-switchover
 wait_s: 5
 breaks: postgresql-switchover-writes-back
-because: \d+ x (".*?" \()?25006 # SQLSTATE of a write in a read-only transaction
+finds: [{errors: '25006'}] # SQLSTATE of a write in a read-only transaction
 rounds: 2

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 from blinkchamber.local.bring_up import down
@@ -38,7 +39,7 @@ PLANTED = " with a planted defect"
 """Follows the commit in run.json, so that no reader mistakes the run for one of the sound platform."""
 WITHIN_S = 1200
 """Seconds for one command: twice the limit of an experiment."""
-Result = tuple[str, str]
+Result = tuple[str, str, *tuple[dict[str, Any], ...]]
 """The verdict on a defect's promise, and its reason."""
 
 
@@ -132,10 +133,8 @@ def _recorded(defect: Defect, seed: int, folder: Path) -> Result:
                     down(name)
         for file in list(copy.root.glob("reports/runs/*/verdicts.json")):
             shutil.move(file.parent, folder)
-    verdict, why = result(defect, folder)
-    return (
-        ("not run", f"exit code {code}, although {why}") if verdict == defect.verdict and code == 0 else (verdict, why)
-    )
+    verdict, why, *_ = found = result(defect, folder)
+    return ("not run", f"exit code {code}, although {why}") if verdict == defect.verdict and code == 0 else found
 
 
 def _shorten(defect: Defect, root: Path) -> None:
@@ -155,7 +154,7 @@ def _tampered(defect: Defect, seed: int, folder: Path) -> Result:
     sound = folder.with_name(f"sound-{defect.experiment}-{seed}")
     if not sound.exists():
         _recorded(defect, seed, sound)
-    verdict, why = result(defect, sound)
+    verdict, why, *_ = result(defect, sound)
     if verdict != "pass":
         return "not run", f"{sound.name} does not keep the promise without the defect: {why}"
     shutil.copytree(sound, folder)
@@ -181,6 +180,8 @@ def _tested(defect: Defect, folder: Path) -> Result:
 def result(defect: Defect, run: Path) -> Result:
     """Return a run's verdict on the promise that the defect must break; no other verdict counts."""
     judged = verdicts.read_verdicts(run) if (run / "verdicts.json").exists() else []
-    found = [(str(each.verdict), each.why) for each in judged if each.promise.partition("[")[0] == defect.breaks]
+    found: list[Result] = [
+        (each.verdict, each.why, *each.facts) for each in judged if each.promise.partition("[")[0] == defect.breaks
+    ]
     missing = ("not run", f"there is no verdict on {defect.breaks}")
     return max(found, key=lambda each: (defect.detected_by(*each), each[0] != "pass"), default=missing)

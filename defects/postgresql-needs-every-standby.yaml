@@ -5,4 +5,4 @@ patches:
     new: ANY 2 (
 experiment: postgresql-primary-kill
 breaks: recovers-by-itself
-because: postgresql/persistent.* returned only after we undid the fault
+finds: [{clients: postgresql/persistent, needed_undo: 'True'}]

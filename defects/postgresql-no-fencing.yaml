@@ -9,5 +9,5 @@ patches:
 experiment: postgresql-primary-freeze
 wait_s: 5
 breaks: one-leader-acknowledges
-because: postgresql-0 acknowledged \d+ writes up to
+finds: [{what: two_leaders, server: postgresql-0}]
 rounds: 2

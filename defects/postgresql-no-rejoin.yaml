@@ -5,4 +5,4 @@ patches:
     new: decide_and_start() { ! was_primary || sleep infinity;
 experiment: postgresql-primary-kill
 breaks: postgresql-redundant-again
-because: no full redundancy .*postgresql-0
+finds: [{what: not_redundant, detail: postgresql-0}]

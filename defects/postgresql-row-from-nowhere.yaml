@@ -7,6 +7,6 @@ command: |
     CREATE TRIGGER invent AFTER INSERT ON chaos_ops FOR EACH ROW EXECUTE FUNCTION invent()"
 experiment: redis-replica-kill
 breaks: bystanders-lose-nothing
-because: not written by any client \(invented
+finds: [{what: wrong_items, ids: invented}]
 rounds: 2
 ci: fault

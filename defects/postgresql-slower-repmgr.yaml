@@ -2,4 +2,4 @@ title: repmgr tries twenty times to reconnect before it fails over
 values: [postgresql-ha.postgresql.env.REPMGR_RECONNECT_ATTEMPTS=20]
 experiment: postgresql-primary-kill
 breaks: postgresql-writes-back
-because: unavailable for \d{5}.* its live settings alone allow
+finds: [{clients: ., ms: '^\d{5}'}, {what: settings_allow}]

@@ -5,5 +5,5 @@ patches:
     new: $(every_answer | sed -n 's/ vote / /p')
 experiment: postgresql-leader-thaws
 breaks: nothing-acknowledged-is-lost
-because: \(primary\). \d+ lost
+finds: [{what: lost, detail: primary}]
 rounds: 3

@@ -3,4 +3,4 @@ patches:
   - {file: platform/chart/files/redis/redis.conf, old: appendonly yes, new: appendonly no}
 experiment: redis-all-kill
 breaks: power-cut-loss-is-bounded
-because: \d{3,} of \d+ acknowledged writes lost
+finds: [{what: lost, count: '\d{3}'}]

@@ -2,4 +2,4 @@ title: Vault does not unseal itself
 values: [vault.env.VAULT_AUTO_UNSEAL=false]
 experiment: vault-leader-kill
 breaks: vault-redundant-again
-because: no full redundancy .*sealed
+finds: [{what: not_redundant, detail: sealed}]

@@ -3,4 +3,4 @@ command: chaosblink exec vault-0 sh -c 'sed -i "/^.(retry_join)$/d" "$FILES/star
 experiment: vault-standby-disk-loss
 wait_s: 60
 breaks: redundant-after-an-empty-disk
-because: no full redundancy .*(sealed|initiali)
+finds: [{what: not_redundant, detail: sealed|initiali}]

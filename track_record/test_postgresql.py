@@ -15,6 +15,7 @@ from chaosblink.clients.workload import LAST_ANSWER
 from chaosblink.history import DIRECT, PROMOTING, Operation, Outcome, read_events, write_lines
 from chaosblink.instances import Instance, name_at
 from chaosblink.judgement.checkers.durability import says_it_leads
+from chaosblink.judgement.checkers.facts import What
 from chaosblink.judgement.checkers.finding import milliseconds
 from chaosblink.judgement.checkers.rounds import HISTORY, TIMELINE
 from chaosblink.products.postgresql import libpq
@@ -125,7 +126,7 @@ def test_thaw_during_promotion(trial: Trial) -> None:
     until(lambda: trial.logged("postgresql", "fenced"), WITHIN_S, "the old primary stops", every=0.5)
     trial.read_back()
     finding = trial.judge("nothing-acknowledged-is-lost")
-    trial.expect(finding, symptom=" lost (" in finding.why)
+    trial.expect(finding, symptom=any(fact.what is What.LOST for fact in finding.facts))
 
 
 def test_outdated_primary(trial: Trial) -> None:

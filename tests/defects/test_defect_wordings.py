@@ -9,6 +9,7 @@ from dataclasses import replace
 
 import pytest
 
+from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.locations import ROOT
 from defects import catalog
 from tests.judgement.test_verdicts import PROMISES, _finding
@@ -61,4 +62,11 @@ def test_a_checker_gives_the_expected_reason(name: str, gold: Recording) -> None
     recording = replace(gold, operations=list(gold.operations), reads=deepcopy(gold.reads))
     BREAKAGES[SIMULATED[name]].spoil(recording)
     finding = _finding(recording, PROMISES[defect.breaks])
-    assert defect.detected_by(finding.verdict, finding.why), finding
+    assert defect.detected_by(finding.verdict, "other words", *(each.stored() for each in finding.facts)), finding
+    assert not defect.detected_by(finding.verdict, finding.why, Fact(What.LOST, detail="standby").stored())
+
+
+def test_every_expected_fact_has_a_kind_and_fields_that_exist() -> None:
+    expected = [fields for defect in catalog.load().values() for fields in defect.finds]
+    assert {name for fields in expected for name in fields} <= {*Fact.__struct_fields__}
+    assert {fields["what"].upper() for fields in expected if "what" in fields} <= What.__members__.keys()
