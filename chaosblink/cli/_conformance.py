@@ -80,7 +80,7 @@ def conformance(
     """Say whether your servers are ready to fail over. It only reads, so it is safe in production.
 
     Each finding says what will happen, how to fix it, and which experiment proves it.
-    Exit code 0 when no rule is broken, 1 when one is or no successor is known, 2 when a cluster could not be read.
+    Exit code 0 when no rule is broken, 1 when one is or a server does not answer, 2 when a cluster could not be read.
     """
     if not platforms and not addresses:
         raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS")

@@ -114,10 +114,12 @@ class Readiness:
         return [each for each in self.results if each.status == status]
 
     def _fails(self, result: RuleResult) -> bool:
-        return result.status in (FAIL, UNKNOWN) or (result.status == NOT_CHECKED and (self.strict or result.is_vital))
+        return result.status in (FAIL, UNKNOWN) or (result.status == NOT_CHECKED and self.strict)
 
     def _without_successor(self) -> list[Forecast]:
-        """Return the forecasts that fail the command although none of their rules does."""
+        """Return the forecasts that fail a strict command although none of their rules does."""
+        if not self.strict:
+            return []
         failed = {each.store for each in self.results if self._fails(each)}
         return [
             each for each in self.forecasts if each.outcome != WORKS and not (each.is_waived or each.store in failed)

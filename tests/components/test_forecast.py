@@ -2,6 +2,7 @@
 
 import datetime
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -27,8 +28,8 @@ WORKS, NOT_KNOWN = "db2 takes over and loses nothing", "it is not known whether 
     ("results", "answer", "verdict", "code"),
     [
         ([NAMED], WORKS, "READY", 0),
-        ([result(PASS)], NOT_KNOWN, "INCONCLUSIVE", 1),
-        ([NAMED, result(NOT_CHECKED, Step.COMMIT)], NOT_KNOWN, "INCONCLUSIVE", 1),
+        ([result(PASS)], NOT_KNOWN, "INCONCLUSIVE", 0),
+        ([NAMED, result(NOT_CHECKED, Step.COMMIT)], NOT_KNOWN, "INCONCLUSIVE", 0),
         ([NAMED, result(NOT_CHECKED, Step.REJOIN)], WORKS, "INCONCLUSIVE", 0),
         ([NAMED, result(OFF, Step.NOTICE)], WORKS, "READY", 0),
         ([result(PASS), result(OFF, Step.CHOOSE)], NOT_KNOWN, "INCONCLUSIVE", 0),
@@ -45,6 +46,11 @@ def test_the_answer_comes_first(results, answer, verdict, code, tmp_path):
     assert answer in Clusters([found]).write(tmp_path).read_text()
     assert next(iter(json.loads((tmp_path / "conformance.json").read_text()).items())) == ("answer", answer)
     assert ("<failure" in (tmp_path / "junit.xml").read_text()) == bool(code)
+
+
+@pytest.mark.parametrize(("status", "code"), [(PASS, 1), (NOT_CHECKED, 1), (OFF, 0)])
+def test_strict_needs_a_successor_unless_that_rule_is_off(status, code):
+    assert replace(readiness(result(status, Step.CHOOSE)), strict=True).exit_code == code
 
 
 def test_a_plug_ins_store_needs_no_successor():
