@@ -42,7 +42,7 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
         successors = tuple(replace(one, lossless=False) for one in successors)
     is_stuck = any(each.is_vital for each in blocking)
     if is_stuck and (unanswered or not successors):
-        return Forecast(store, FAILS, f"{dies}, {blocking[0].effect}.")
+        return Forecast(store, FAILS, f"{dies}, a server may take over, but {blocking[0].effect}.")
     if unanswered or not successors:
         is_waived = not unanswered and any(each.status == OFF for each in vital)
         return Forecast(store, UNKNOWN, f"{dies}, it is not known whether a server takes over.", (), is_waived)

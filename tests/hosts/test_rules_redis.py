@@ -174,8 +174,9 @@ def test_a_wrong_password_is_bad_input(rules, caller):
 def test_a_rule_without_its_right_names_a_grant_that_works(rules, content):
     send(content, NAMES, f"ACL SETUSER reader on >{PASSWORD} +info +role")
     rules.content["redis"]["username"] = "reader"
-    said, found = rules.command(1)
+    said, found = rules.command(0)
     assert "it is not known whether a server takes over. INCONCLUSIVE" in said
+    rules.command(1, "--strict")
     for grant in {each["fix"] for each in found.values() if each["status"] == "not checked"}:
         send(content, NAMES, grant.split("`")[1])
     rules.command(0, "--strict")
@@ -204,7 +205,7 @@ def test_a_plug_in_adds_rules(rules, monkeypatch):
 def test_an_endpoint_is_not_called_ready(rules, content):
     rules.content = {"redis": {"endpoint": content["redis"]["processes"]["r1"], "account": content["redis"]["account"]}}
     with only_read(client(content, "r1")):
-        assert "INCONCLUSIVE 2 of" in rules.command(1)[0]
+        assert "INCONCLUSIVE 2 of" in rules.command(0)[0]
 
 
 def test_pods_are_reached_through_the_api(rules, content, monkeypatch):
@@ -213,7 +214,7 @@ def test_pods_are_reached_through_the_api(rules, content, monkeypatch):
     pods = {name: {ports["r1"]: port} for name, port in ports.items()} | {"r1": {}}
     rules.content = {"redis": forwarding_api.ENTRY | {"port": ports["r1"]}}
     with forwarding_api.serving(monkeypatch, pods, PASSWORD) as api:
-        assert re.search("INCONCLUSIVE .* names no Sentinels", rules.command(1, "--context", "mine")[0])
+        assert re.search("INCONCLUSIVE .* names no Sentinels", rules.command(0, "--context", "mine")[0])
         until(lambda: api.commands and all(each.returncode == 0 for each in api.commands), 30, "the relays end")
         api.refused |= {"portforward", "exec"}
         assert "pods/portforward in shop" in rules.command(2, "--context", "mine")[0]
@@ -311,6 +312,20 @@ NO_CONFIG = {"redis": ['rename-command CONFIG ""']}
 def test_a_set_whose_servers_all_work_is_not_ready(tmp_path, name, declared, cause):
     with SentinelSet(tmp_path, **declared).running() as servers:
         assert cause in Rules(tmp_path, servers.content()).until(name, "fail").why
+
+
+@pytest.mark.long
+def test_a_sentinels_account_gets_the_grants_that_it_lacks(rules, content):
+    def on_all(command):
+        for name in NAMES:
+            client(content, name, "sentinel").execute_command(*command.split())
+
+    on_all(f"ACL SETUSER reader on >{PASSWORD} +role +ping +sentinel|master")
+    rules.content["sentinel"] |= {"username": "reader", "account": content["redis"]["account"]}
+    for _ in ("its view", "its users"):
+        on_all(rules.until("sentinel-quorum", "not checked").fix.split("`")[1])
+    rules.until("sentinel-quorum", "pass")
+    on_all("ACL DELUSER reader")
 
 
 @pytest.mark.long

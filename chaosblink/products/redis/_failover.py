@@ -8,7 +8,7 @@ from hashlib import sha256
 
 from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import Instance, authority
-from chaosblink.products.redis._readings import COPYING, PROMOTION, State, View, state, watched
+from chaosblink.products.redis._readings import COPYING, PROMOTION, Meaning, Renamings, State, View, state, watched
 from chaosblink.products.redis.check import Told
 
 _PING_MS, _INFO_MS = 5000, 30_000
@@ -127,18 +127,43 @@ class Failover:
             self._servers.gaps.append(NotChecked(why, "name every replica in the platform file"))
         return {name: self.states[name] for name in names if name in self.states}
 
+    def misnamed(self, name: str) -> list[str]:
+        """Return the renamed or disabled commands for which a Sentinel has no name that works on a server."""
+        if not (hidden := self.states[name].hidden(PROMOTION)):
+            return []
+        if files := self._renamings():
+            [server] = (one for one in self._servers.answers if one.name == name)
+            sent = {(each, file.get(each, each)) for each in hidden for file in files}
+            return sorted({each for each, word in sent if self._servers.read(Meaning(word), server) != each})
+        if disabled := [each for each in hidden if self.states[name].is_disabled(each)]:
+            return disabled
+        why = f"the Sentinels need {' and '.join(hidden)}, and only their files show whether they know the new name"
+        raise NotChecked(why, "look for `sentinel rename-command` in each Sentinel's file")
+
+    def _renamings(self) -> list[dict[str, str]]:
+        """Return each Sentinel's names for the commands; nothing unless all of their files can be read."""
+        servers, found = self._servers, []
+        if not servers.parts or "selector" in servers.entry:
+            return []
+        for one in servers.component.neighbour("sentinel").instances():
+            if view := self.views.get(one.name):
+                if (file := servers.read(Renamings(view.own["config_file"], view.master["name"]), one)) is None:
+                    return []
+                found.append(file)
+        return found
+
     def replicas_of(self, successor: str) -> int:
         """Return how many replicas a new master will have: its own, and those that the Sentinels can send to it."""
         others = {name for view in self.views.values() for name in self.reached(view)} - {successor}
         new = self.states[successor]
-        return new.replicas + sum(name not in self.states or _can_follow(self.states[name], new) for name in others)
+        return new.replicas + sum(name not in self.states or self._can_follow(name, new) for name in others)
 
-
-def _can_follow(replica: State, master: State) -> bool:
-    with suppress(NotChecked):  # the rule about promotions reports that
-        if replica.hidden(PROMOTION) or refusals(replica):
-            return False
-    return admits(master, replica) and not master.hidden(COPYING) and not master.denied(copier(replica), COPYING)
+    def _can_follow(self, name: str, master: State) -> bool:
+        replica = self.states[name]
+        with suppress(NotChecked):  # the rule about promotions reports that
+            if self.misnamed(name) or refusals(replica):
+                return False
+        return admits(master, replica) and not master.hidden(COPYING) and not master.denied(copier(replica), COPYING)
 
 
 def _is_at(server: Instance, host: str, port: int) -> bool:

@@ -22,6 +22,8 @@ PROMOTION = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE norm
 """The transaction with which a Sentinel promotes or redirects a server (sentinelSendSlaveOf). One refusal aborts it."""
 COPYING = ("PSYNC ? -1", "REPLCONF ACK 0")
 """What a replica sends to its master."""
+_VOTING = "SENTINEL IS-MASTER-DOWN-BY-ADDR host 1 0 *"
+"""How a Sentinel asks a peer whether the master is down, and for its vote."""
 _NAMES = tuple(each.split()[0] for each in (*PROMOTION, *COPYING))
 _RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
 """All that the rules ask. CONFIG GET shows passwords."""
@@ -151,14 +153,44 @@ def state(servers: Redis, server: Instance) -> State:
 
 def saved_settings(servers: Any, server: Instance, file: str) -> dict[str, str] | None:
     """Return the `DEFAULTS` as a server's file has them; None if that is out of reach, or includes other files."""
-    pattern = "^[[:space:]]*(include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user))"
-    words = ["sh", "-c", 'grep -iE "$1" -- "$2" || [ $? = 1 ]', "sh", pattern, file]
+    pattern = "include|appendonly|min-|(replica|slave)-priority|(master|primary)(auth|user)"
     try:
-        lines = [shlex.split(line) for line in servers._target.output_of(server, words, 2).splitlines()]
+        lines = _lines(servers, server, file, pattern)
         found = {key.lower().replace("slave", "replica").replace("primary", "master"): value for key, value in lines}
     except (PlatformError, ValueError):
         return None
     return None if "include" in found else DEFAULTS | found
+
+
+def _lines(servers: Any, server: Instance, file: str, beginning: str) -> list[list[str]]:
+    words = ["sh", "-c", 'grep -iE "$1" -- "$2" || [ $? = 1 ]', "sh", f"^[[:space:]]*({beginning})", file]
+    return [shlex.split(line) for line in servers._target.output_of(server, words, 2).splitlines()]
+
+
+@dataclass(frozen=True)
+class Renamings:
+    """Reads the names under which a Sentinel sends commands, which only its file shows; None if that is unreadable."""
+
+    file: str
+    master: str
+
+    def __call__(self, servers: Server, sentinel: Instance) -> dict[str, str] | None:
+        with suppress(PlatformError, ValueError):
+            lines = _lines(servers, sentinel, self.file, "sentinel[[:space:]]+rename-command")
+            return {old.upper(): new for _, _, master, old, new in lines if master == self.master}
+        return None
+
+
+@dataclass(frozen=True, repr=False)
+class Meaning:
+    """Reads which command a server runs under a name, which may be a secret; empty if it knows none."""
+
+    name: str
+
+    def __call__(self, servers: Redis, server: Instance) -> str:
+        with servers.client(server) as link:
+            [known] = link.execute_command("COMMAND INFO", self.name)
+        return str(known[0]).upper().replace("REPLICAOF", "SLAVEOF") if known else ""
 
 
 @dataclass(frozen=True)
@@ -171,6 +203,8 @@ class View:
     no_quorum: str = ""
     own: Told = field(default_factory=dict)
     """Its own INFO."""
+    deaf_to: tuple[str, ...] | NotChecked = ()
+    """The users of its peers whose requests for votes it refuses, or why that is not known."""
 
 
 def watched(component: Server, server: Instance) -> dict[str, View]:
@@ -181,16 +215,36 @@ def watched(component: Server, server: Instance) -> dict[str, View]:
     with sentinels.client(server) as link:
         try:
             own = link.info()
+            deaf_to = _deaf_to(link, own, sentinels.service.value("username"))
             for master in (each for each in _asked(link, "SENTINEL MASTERS") if each["name"] in names):
                 name = master["name"]
                 replicas, peers = _asked(link, "SENTINEL REPLICAS", name), _asked(link, "SENTINEL SENTINELS", name)
-                views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own)
+                views[name] = View(master, replicas, peers, no_quorum(link, name, must_answer=True), own, deaf_to)
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
             user = shlex.quote(sentinels.service.value("username") or "default")
             grant = f"run `ACL SETUSER {user} +info {rights}` and `SENTINEL FLUSHCONFIG` on every Sentinel"
             raise NotChecked("the account may not read a Sentinel's view", grant) from None
     return views
+
+
+def _deaf_to(link: redis.Redis, info: Told, account: str) -> tuple[str, ...] | NotChecked:
+    """PING and CKQUORUM succeed without the right to ask for votes. Sentinels have had users since Redis 6.2."""
+    if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
+        return ()
+    try:
+        its = State({"INFO": info, "ACL LIST": link.execute_command("ACL LIST")})
+        clients = link.execute_command("CLIENT LIST") if its.restricted else []
+        named = [each for each in clients if each["name"].startswith("sentinel-")]
+        peers = named or [each for each in clients if each["cmd"] in ("ping", "publish")]
+        users = sorted({each["user"] for each in peers} & {*its.restricted})
+        return tuple(user for user in users if link.execute_command("ACL DRYRUN", user, *_VOTING.split()) != "OK")
+    except redis.exceptions.NoPermissionError:
+        grant = f"`ACL SETUSER {shlex.quote(account or 'default')} +acl|list +acl|dryrun +client|list`"
+        how = f"if no application uses this account, run {grant} and `SENTINEL FLUSHCONFIG` on every Sentinel"
+        return NotChecked("the account may not read the Sentinels' users", how)
+    except redis.ResponseError:
+        return NotChecked("a Sentinel does not say whether its peers may ask for votes", "that needs Redis 7")
 
 
 def behind(servers: Redis, entrance: Instance) -> set[str] | str:

@@ -5,7 +5,18 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from chaosblink.components.rules import TAKEOVER, Finding, Found, NotApplicable, Risk, Servers, Step, Unexamined, rule
+from chaosblink.components.rules import (
+    TAKEOVER,
+    Finding,
+    Found,
+    NotApplicable,
+    NotChecked,
+    Risk,
+    Servers,
+    Step,
+    Unexamined,
+    rule,
+)
 from chaosblink.instances import Instance, instance_at
 from chaosblink.platforms.place_keys import MACHINES
 from chaosblink.platforms.platform_file import seconds
@@ -33,9 +44,14 @@ def _needed(view: View) -> int:
 
 def _votes(view: View, views: Views) -> int:
     """Return how many Sentinels would agree with this one. A peer in TILT or without the master never does."""
-    idle = sum(not each.master or bool(each.own["sentinel_tilt"]) for each in views.values())
+    deaf = [each for each in views.values() if each is not view and _refused_users(each)]
+    idle = sum(not each.master or bool(each.own["sentinel_tilt"]) or each in deaf for each in views.values())
     reached = 1 + sum(map(is_reached, view.peers))
     return min(reached, max(reached, len(views)) - idle)
+
+
+def _refused_users(view: View) -> tuple[str, ...]:
+    return () if isinstance(view.deaf_to, NotChecked) else view.deaf_to
 
 
 @rule(
@@ -49,6 +65,7 @@ def _votes(view: View, views: Views) -> int:
 )
 def quorum(servers: Servers) -> Found:
     for name, views in _by_master(servers):
+        servers.gaps += [view.deaf_to for view in views.values() if isinstance(view.deaf_to, NotChecked)]
         found = [each for one in views if (each := _cannot_lead(servers, name, one, views))]
         yield from found if len(found) == len(views) else (Risk(*each) for each in found)
         if len(views) > 1 and not found and not all(view.peers for view in views.values()):
@@ -68,6 +85,9 @@ def _cannot_lead(servers: Servers, name: str, one: str, views: Views) -> Finding
         return None
     if view.own["sentinel_tilt"]:
         return Finding(f"{one} is in TILT mode", "it ends 30 s after the last stall or jump of the clock; ask again")
+    if users := sorted({user for each in views.values() for user in _refused_users(each)}):
+        fix = "give the Sentinels a user of their own with +@all and allchannels, as their sentinel-user"
+        return Finding(f"the Sentinels log in to each other as {', '.join(users)}, who may not ask for votes", fix)
     return Finding(f"{one} needs {_needed(view)} votes to replace {name}, but would get {votes}")
 
 

@@ -22,7 +22,7 @@ from chaosblink.instances import authority
 from chaosblink.products.redis import _fixes
 from chaosblink.products.redis._failover import Failover, is_reached, place, refusals
 from chaosblink.products.redis._fixes import MAX_LAG, MIN_REPLICAS
-from chaosblink.products.redis._readings import PROMOTION, State, behind, state
+from chaosblink.products.redis._readings import State, behind, state
 
 _KILL = "redis-master-kill"
 _OWN_USER = "give the Sentinels a user of their own with those rights, as their auth-user"
@@ -76,8 +76,8 @@ def candidate(servers: Servers) -> Found:
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
-    for name, its in Failover(servers).candidates.items():
-        yield from _disobedience(servers, name, its)
+    for name in (failover := Failover(servers)).candidates:
+        yield from _disobedience(servers, name, failover)
 
 
 @rule(
@@ -92,22 +92,27 @@ def promotion(servers: Servers) -> Found:
 def redirection(servers: Servers) -> Found:
     failover = Failover(servers)
     for name in sorted(failover.states.keys() - failover.candidates.keys()):
-        yield from _disobedience(servers, name, failover.states[name])
+        yield from _disobedience(servers, name, failover)
     reached = {name for view in failover.views.values() for name in failover.reached(view)}
     for name in sorted(failover.states.keys() - reached - {failover.leader}) if reached else ():
         if not failover.is_chained(name):
             yield Finding(f"no Sentinel reaches {name}", _TO_BE_REACHED)
 
 
-def _disobedience(servers: Servers, name: str, server: State) -> Found:
-    hidden = server.hidden(PROMOTION)
-    if disabled := [each for each in hidden if server.is_disabled(each)]:
+def _disobedience(servers: Servers, name: str, failover: Failover) -> Found:
+    server = failover.states[name]
+    try:
+        misnamed = failover.misnamed(name)
+    except NotChecked as gap:
+        servers.gaps.append(gap)
+        return
+    if disabled := [each for each in misnamed if server.is_disabled(each)]:
         fix = f"replace rename-command with an ACL that allows it only to the Sentinels' user; {_fixes.RESTARTS}"
         why = f"the Sentinels need {' and '.join(disabled)}, which {name} has disabled"
         yield Finding(why, servers.if_healthy(fix))
-    elif hidden:
-        why = f"the Sentinels need {' and '.join(hidden)}, and do not show whether they know the new name"
-        servers.gaps.append(NotChecked(why, "look for `sentinel rename-command` in each Sentinel's file"))
+    elif misnamed:
+        fix = "give every server the same names, and every Sentinel a rename-command line for each, while it is stopped"
+        yield Finding(f"the Sentinels need {' and '.join(misnamed)}, but lack the name that {name} uses", fix)
     else:
         for user, rights in refusals(server).items():
             fix = "" if user == "default" else f"if only they use it, {_fixes.to_grant(name, server, user, rights)}"
