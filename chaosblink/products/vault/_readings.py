@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import datetime
 from functools import partial
 from typing import Any
 
@@ -22,6 +23,8 @@ AUTOPILOT = "sys/storage/raft/autopilot/state"
 _RECENT = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
 """One of Go's durations below 10 s, which is autopilot's usual limit for a server's silence."""
 _CATCHES_UP_S = 2.0
+_ECHOES_S = 7
+"""Seconds within which a standby sends a heartbeat. It is less than the silence after which a member is lost."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +38,8 @@ class Member:
     is_healthy: bool
     is_lost: bool
     """Whether the leader no longer hears from it. Without autopilot's state, a member is neither healthy nor lost."""
+    has_another_id: bool = False
+    """Whether it is lost although heartbeats come from its address. It then votes, but never stands for election."""
 
 
 def seal(vault: Vault, server: Instance) -> Any:
@@ -52,8 +57,19 @@ def members(vault: Vault, leader: Instance) -> list[Member]:
         its = health.get(each["node_id"], {})
         is_lost = bool(its) and not its["healthy"] and not _RECENT.fullmatch(its["last_contact"])
         name = listed.name if listed and listed != leader else ""
-        found.append(Member(each["node_id"], name, each["voter"], its.get("healthy", False), is_lost))
+        is_renamed = is_lost and each["address"] in _heard(vault, leader)
+        found.append(Member(each["node_id"], name, each["voter"], its.get("healthy", False), is_lost, is_renamed))
     return found
+
+
+def _heard(vault: Vault, leader: Instance) -> set[str]:
+    """Return the cluster addresses from which the leader has had a heartbeat just now, by its own clock."""
+    with suppress(NotChecked, ValueError, KeyError):
+        nodes = _with_token(vault, leader, "sys/ha-status", '"read"')["nodes"]
+        since = vault._request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
+        fresh = (x for x in nodes if x["last_echo"] and datetime.fromisoformat(x["last_echo"]).timestamp() > since)
+        return {each["cluster_address"].partition("//")[2] for each in fresh}
+    return set()
 
 
 def applied(vault: Vault, server: Instance) -> int:

@@ -16,6 +16,7 @@ from chaosblink.components.rules import (
     NotApplicable,
     NotChecked,
     Present,
+    Risk,
     Servers,
     Step,
     Successor,
@@ -68,7 +69,11 @@ def _election(servers: Servers, members: list[Member], working: set[str]) -> Fou
     able, left = _survivors(members, working, {one.name for one in servers.followers})
     needed = (len(voters) + 1) // 2 + 1
     refused = {one.name for one, answer in servers.answers.items() if "certificate" in answer.trouble}
-    if left >= needed:
+    renamed = [each for each in voters if each.has_another_id and each.name in working]
+    for each in renamed:
+        fix = f"set its node_id to {each.id} again, and restart it while the other servers have a quorum"
+        yield Risk(f"{each.name} does not use its id in Raft's configuration, so it votes but cannot lead", fix)
+    if able and left + len(renamed) >= needed:
         yield Successor(servers.leader.name, tuple(sorted(able)), lossless=True)
         yield Unexamined("whether Vault's standbys reach each other")
     elif left + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
