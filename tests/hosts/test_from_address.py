@@ -122,6 +122,25 @@ def test_each_master_of_a_sentinel_is_a_cluster(sound, sentinel, tmp_path):
     assert metric(tmp_path, "ready") == {"dead": 0, "mymaster": 1}
 
 
+def test_a_master_that_only_a_later_host_knows_is_found(sound, sentinel):
+    later = sound[0]["sentinel"]["processes"]["r3"]
+    assert described(f"{sentinel},{later}") == described(sentinel)
+    with redis.Redis.from_url(f"redis://{later}") as link:
+        link.sentinel_monitor("dead", "127.0.0.1", free_port(), 2)
+        try:
+            assert "there are mymaster, dead" in refusal(f"{sentinel},{later}")
+        finally:
+            link.sentinel_remove("dead")
+
+
+@pytest.mark.long
+def test_hosts_of_two_sets_with_one_name_give_two_answers(sentinel, tmp_path):
+    with SentinelSet(tmp_path, servers=2, sentinels=1).running() as other:
+        found = answer(tmp_path, "--from", f"{sentinel},{HOST}:{other.ports['s1']}")
+    assert [each["verdict"] for each in found["clusters"]] == ["READY", "NOT READY"]
+    assert metric(tmp_path, "ready") == {"mymaster": 0}
+
+
 def test_several_files_give_one_table_and_the_worst_exit_code(sound, tmp_path):
     files = [written(tmp_path, sound[0]), tmp_path / '<b>"lost\\.yaml']
     found = answer(tmp_path, *(word for file in files for word in ("--platform", file)))

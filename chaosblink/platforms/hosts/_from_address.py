@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 
 import yaml
 
@@ -37,13 +38,30 @@ def clusters(address: str) -> list[Cluster]:
     if readings[0][1].password and not urls.SOURCE.fullmatch(address):
         raise PlatformError("other users can see a password in an argument; leave it out, or write --from env:VARIABLE")
     with ThreadPoolExecutor() as pool:
-        answers = [pool.submit(product.clusters, url) for product, url in readings]
+        answers = [pool.submit(_behind_each_host, product, url) for product, url in readings]
     for answer in answers:
         if not isinstance(answer.exception(), ConnectionError):
             return answer.result()
     reasons = ", and ".join(str(answer.exception()) for answer in answers)
     step = "name its CA (docs/guides/conformance.md)" if "verify failed" in reasons else "check the address"
     raise PlatformError(f"{printable(reasons)}; {step}")
+
+
+def _behind_each_host(product: Product, url: Url) -> list[Cluster]:
+    """Begin the search once at each host, because they may disagree, as after a split."""
+    turns = [replace(url, hosts=[*url.hosts[n:], *url.hosts[:n]]) for n in range(len(url.hosts))]
+    with ThreadPoolExecutor() as pool:
+        first, *others = [pool.submit(product.clusters, turn) for turn in turns]
+    found = first.result()
+    for cluster in (each for answer in others if not answer.exception() for each in answer.result()):
+        if not any(each.name == cluster.name and _addresses(each) & _addresses(cluster) for each in found):
+            found.append(cluster)
+    return found
+
+
+def _addresses(cluster: Cluster) -> set[str]:
+    store = next(iter(cluster.content.values()))
+    return set((store.get("machines") or store.get("processes", {})).values())
 
 
 def parts_of(cluster: Cluster) -> platform_file.Parts:
@@ -56,7 +74,7 @@ def described(address: str) -> str:
     cluster, *others = clusters(address)
     if others:
         names = printable(", ".join(each.name for each in (cluster, *others)))
-        raise PlatformError(f"a file describes one cluster, so add /NAME to the address: there are {names}")
+        raise PlatformError(f"a file describes one cluster, so name one host, or add /NAME: there are {names}")
     parts = parts_of(cluster)
     notes = [f"Export {name} first." for name, value in cluster.variables.items() if CALLERS.get(name) != value]
     notes += [
