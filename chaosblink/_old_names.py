@@ -29,6 +29,7 @@ NAMES = {
     "chaosblink.judgement.reruns": ("judgement", "ABOUT_LEADERS"),
     "chaosblink.judgement.slowness": ("judgement", "CONTROL LIGHTEST NOT_RECOVERED RECOVERED TOO_SLOW"),
     "chaosblink.judgement.verdicts": ("judgement", "COMPARES FROM_T0"),
+    "chaosblink.products.postgresql.waits": ("patroni_api", "ASK_PATRONI"),
     "chaosblink.products.redis.check": ("sentinel_warnings", "of_failover of_quorum"),
     "chaosblink.products.vault.check": ("seal_warnings", "of_failover"),
     "chaosblink.report.answers": ("judgement", "LOSSES"),

@@ -54,3 +54,7 @@ class Abilities:
     def forwarded(self, _server: Instance, _port: int) -> int | None:
         """Return a port on this machine that leads to another port of a server; None if it needs none."""
         return None
+
+    def annotations(self, _server: Instance) -> Mapping[str, str]:
+        """Return the annotations of a server's pod."""
+        return {}

@@ -9,12 +9,10 @@ from collections.abc import Callable
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
-import httpx
 import psutil
 import psycopg
 import pytest
 
-from chaosblink.components import https
 from chaosblink.waiting import until
 from tests.accuracy.harness import Outcome, within
 from tests.accuracy.postgresql_template import as_postgres, give_to_postgres, patroni_4, template
@@ -39,6 +37,10 @@ HARMLESS = {
     "synchronous_commit": ("on", "remote_write"),
     "max_connections": (100, 120),
 }
+_API_TLS = {"certfile": "patroni.crt", "keyfile": "patroni.key", "cafile": "patroni.crt", "verify_client": "required"}
+_ETCD_TLS = "--cert-file etcd.crt --key-file etcd.key --trusted-ca-file etcd.crt --client-cert-auth"
+_CURL_TLS = "--cacert etcd.crt --cert etcd.crt --key etcd.key"
+_TO_ETCD = {"protocol": "https", "cacert": "etcd.crt", "cert": "etcd.crt", "key": "etcd.key"}
 _preparing = threading.Lock()
 
 
@@ -186,10 +188,14 @@ class PatroniCluster(Cluster):
     def _start(self):
         with _preparing:
             self._packages = patroni_4() if self.case.version == 4 else ""
+        if self.case.etcd_tls:
+            self._certify("etcd", self.case.etcd)
+        if self.case.tls:
+            self._certify("patroni", self.names)
         self._start_etcd()
         if self.case.api_port != 8008:
             self.entry["patroni_api"] = self.case.api_port
-        secured = self._secure_api() if self.case.tls else {}
+        secured = _API_TLS if self.case.tls else {}
         for name in self.names:
             self._copy(name)
             written = _merged(self._configuration(name, secured), self.case.local.get(name, {}))
@@ -207,26 +213,28 @@ class PatroniCluster(Cluster):
 
     def _start_etcd(self):
         def is_healthy():
-            with suppress(httpx.HTTPError), https.plain(self.host(self.case.etcd[0]), 2379) as api:
-                return api.get("/health").is_success
+            with suppress(ChildProcessError):
+                return self.run(f"curl --fail --max-time 5 {login} {urls[self.case.etcd[0]]}:2379/health")
 
-        urls = {machine: f"http://{self.host(machine)}" for machine in self.case.etcd}
-        peers = ",".join(f"{machine}={url}:2380" for machine, url in urls.items())
+        scheme, login, secured = ("https", _CURL_TLS, _ETCD_TLS) if self.case.etcd_tls else ("http", "", "")
+        urls = {machine: f"{scheme}://{self.host(machine)}" for machine in self.case.etcd}
+        peers = {machine: f"http://{self.host(machine)}:2380" for machine in urls}
         for machine, url in urls.items():
-            options = f"--listen-client-urls {url}:2379 --advertise-client-urls {url}:2379 --initial-cluster {peers}"
-            options += f" --listen-peer-urls {url}:2380 --initial-advertise-peer-urls {url}:2380"
+            options = f"--listen-client-urls {url}:2379 --advertise-client-urls {url}:2379 {secured}"
+            options += f" --listen-peer-urls {peers[machine]} --initial-advertise-peer-urls {peers[machine]}"
+            options += f" --initial-cluster {','.join(map('='.join, peers.items()))}"
             self.spawn(f"{machine}-etcd", f"etcd --name {machine} {options} --heartbeat-interval 200")
         until(is_healthy, STARTS_S, "etcd has a leader", every=0.5)
         if not urls.keys() & set(self.names):
             self.entry["etcd"] = ",".join(f"{url}:2379" for url in urls.values())
 
-    def _secure_api(self):
-        names = ",".join(f"IP:{self.host(name)}" for name in self.names)
-        key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout api.key"
-        self.run(f"openssl req -x509 {key} -subj /CN=api -addext subjectAltName={names} -out api.crt")
-        files = {"patroni_ca.crt": "api.crt", "patroni_cert": "api.crt", "patroni_key": "api.key"}
-        self.entry["account"] |= {name: f"file:{self.folder}/{file}" for name, file in files.items()}
-        return {"certfile": "api.crt", "keyfile": "api.key", "cafile": "api.crt", "verify_client": "required"}
+    def _certify(self, product, machines):
+        """Make one certificate that serves as the CA's, the servers' and the client's."""
+        names = ",".join(f"IP:{self.host(name)}" for name in machines)
+        key = f"-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout {product}.key"
+        self.run(f"openssl req -x509 {key} -subj /O={product} -addext subjectAltName={names} -out {product}.crt")
+        for name, ending in {"ca.crt": "crt", "cert": "crt", "key": "key"}.items():
+            self.entry["account"][f"{product}_{name}"] = f"file:{self.folder}/{product}.{ending}"
 
     def _configuration(self, name, secured):
         api, address = f"{self.host(name)}:{self.case.api_port}", f"{self.host(name)}:{self.port}"
@@ -237,8 +245,9 @@ class PatroniCluster(Cluster):
             "scope": "shop",
             "name": name,
             "restapi": {"listen": api, "connect_address": api} | login | secured,
-            "ctl": {"cacert": "api.crt", "certfile": "api.crt", "keyfile": "api.key"} if secured else {},
-            "etcd3": {"hosts": [f"{self.host(machine)}:2379" for machine in self.case.etcd]},
+            "ctl": {"cacert": "patroni.crt", "certfile": "patroni.crt", "keyfile": "patroni.key"} if secured else {},
+            "etcd3": {"hosts": [f"{self.host(machine)}:2379" for machine in self.case.etcd]}
+            | (_TO_ETCD if self.case.etcd_tls else {}),
             "bootstrap": {"dcs": _merged(dynamic, self.case.dynamic)},
             "watchdog": {"mode": "off", "device": f"{self.folder}/no-watchdog"},
             "postgresql": {
@@ -297,6 +306,7 @@ class RepmgrCluster(Cluster):
 
     def _rejoin(self, new):
         """Do what repmgr's manual tells the operator to do."""
+        self.wait_for(new, f"SELECT type = 'primary' FROM repmgr.nodes WHERE node_name = '{new}'")
         try:
             self.run("postgres --single -F -D db1/data postgres", input="")
             own = f"--config-archive-dir={self.folder}"  # by default, all clusters would share one
@@ -350,6 +360,8 @@ class Patroni(_Case):
     api_port: int = 8008
     tls: bool = False
     """Whether the API demands TLS and a client certificate."""
+    etcd_tls: bool = False
+    """Whether etcd does."""
     cluster, programs = PatroniCluster, ("postgres", "patroni", "etcd")
 
     @property

@@ -5,12 +5,24 @@ import pytest
 from tests.accuracy import harness
 from tests.accuracy.harness import Outcome
 
+LIMITS = {
+    "Patroni 4: restore_command hangs on a stalled archive": harness.FALSE_READY,
+    "Vault: only the leader can create the audit log": harness.WRONG_ANSWER,
+}
+"""The misses that docs/limits.md names. The output lists both subjects as not examined."""
+
 
 @pytest.mark.long
 @pytest.mark.timeout(2400)
 @pytest.mark.parametrize("product", sorted({case.product for case in harness.cases()}))
-def test_there_is_no_false_ready_and_no_false_alarm(product):
-    assert harness.measure([case for case in harness.cases() if case.product == product]) == {}
+def test_every_forecast_is_right_except_for_the_known_limits(product):
+    missed = harness.measure([case for case in harness.cases() if case.product == product])
+    assert missed == {title: score for title, score in LIMITS.items() if title.startswith(f"{product}:")}
+
+
+def test_the_cases_from_incidents_are_among_them():
+    incidents = set(map(harness.title, harness.cases("cases_incidents")))
+    assert LIMITS.keys() < incidents < set(map(harness.title, harness.cases()))
 
 
 @pytest.mark.parametrize(

@@ -46,7 +46,7 @@ def test_a_setting_that_is_unknown_or_unused_gives_no_wait(found):
 )
 def test_patronis_api_is_asked_only_at_the_servers_own_address_or_in_its_container(monkeypatch, other, place, is_asked):
     def inside(_server, words, _within):
-        return subprocess.check_output([sys.executable, "-c", words[2].replace("8008", str(port))], text=True)
+        return subprocess.check_output([sys.executable, *words[1:]], text=True)
 
     servers = [Instance(at, "postgresql", 0, at, 5432, "node") for at in ("127.0.0.1", other)]
     parts = {"postgresql": SimpleNamespace(place=place)}

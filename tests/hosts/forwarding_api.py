@@ -34,11 +34,12 @@ async def _copy(stream, reader, writer, channel):
 @contextmanager
 def serving(monkeypatch, pods, password):
     """`pods` maps each name to the ports on its loopback, and each of those to a real port. It allows only GET."""
-    state = SimpleNamespace(refused=set(), commands=[])
+    state = SimpleNamespace(refused=set(), commands=[], annotations={})
 
     async def listed(_request):
         spec, status = {"nodeName": "node", "containers": [{"name": "server"}]}, {"podIP": "127.0.0.1"}
-        return web.json_response({"items": [{"metadata": {"name": x}, "spec": spec, "status": status} for x in pods]})
+        named = [{"name": name, "annotations": state.annotations} for name in pods]
+        return web.json_response({"items": [{"metadata": each, "spec": spec, "status": status} for each in named]})
 
     async def secret(_request):
         return web.json_response({"data": {"password": base64.b64encode(password.encode()).decode()}})

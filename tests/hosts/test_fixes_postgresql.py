@@ -108,18 +108,23 @@ def test_a_setting(three, rule, server, setting, value):
     paste(three, rule, setting, server)
 
 
-def test_commits_are_not_made_to_wait_for_standbys_that_have_stalled(three):
-    three.set("db1", NAMES, "")
+@contextmanager
+def stalled_standbys(cluster):
     with ExitStack() as stalled:
-        for name in ("db2", "db3"):
-            with psycopg.connect(three.conninfo(name)) as link:
-                [receiver] = link.execute("SELECT pid FROM pg_stat_wal_receiver").fetchone()
+        for name in cluster.names[1:]:
+            [(receiver,)] = cluster.sql(name, "SELECT pid FROM pg_stat_wal_receiver")
             os.kill(receiver, signal.SIGSTOP)
             stalled.callback(os.kill, receiver, signal.SIGCONT)
-        three.sql("db1", "INSERT INTO orders VALUES (8)")
-        three.wait_for("db1", "SELECT now() - max(reply_time) > '2 s' FROM pg_stat_replication")
+        cluster.sql("db1", "INSERT INTO orders VALUES (8)")
+        cluster.wait_for("db1", "SELECT now() - max(reply_time) > '2 s' FROM pg_stat_replication")
+        yield
+    cluster.wait_for("db1", "SELECT min(flush_lsn) = pg_current_wal_flush_lsn() FROM pg_stat_replication")
+
+
+def test_commits_are_not_made_to_wait_for_standbys_that_have_stalled(three):
+    three.set("db1", NAMES, "")
+    with stalled_standbys(three):
         assert commands(three, "synchronous", NAMES) == []
-    three.wait_for("db1", "SELECT min(flush_lsn) = pg_current_wal_flush_lsn() FROM pg_stat_replication")
     paste(three, "synchronous", NAMES)
 
 
@@ -239,6 +244,11 @@ def test_patroni(version):
         with writing(cluster.conninfo("db1")):
             remove_tags()
             until(lambda: commands(cluster, "synchronous", NAMES), 60, "the command is offered", every=1)
+        cluster.sql("db1", "CREATE ROLE app LOGIN")
+        with stalled_standbys(cluster):
+            for account in ("app", "postgres"):  # the first does not see the standbys' replies
+                cluster.entry["username"] = account
+                assert not commands(cluster, "synchronous", NAMES)
         paste(cluster, "rejoin", "use_pg_rewind")
         paste(cluster, "synchronous", NAMES)
         cluster.patronictl("pause")

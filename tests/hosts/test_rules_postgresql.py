@@ -49,7 +49,7 @@ def test_the_servers_logs_show_only_reads(servers, rules, place, counts):
         rules.content = {"postgresql": servers.account | {"endpoint": servers.entry["service"]}}
     logs = {file: file.stat().st_size for file in servers.folder.glob("*.log")}
     before = servers.sql("db1", "SELECT txid_current_snapshot()")
-    assert f"it is not known whether a server takes over. INCONCLUSIVE {counts} rules hold" in rules.command(1)[0]
+    assert f"it is not known whether a server takes over. INCONCLUSIVE {counts} rules hold" in rules.command(0)[0]
     logged = "".join(file.read_text()[size:] for file, size in logs.items())
     assert set(re.findall(r"\[chaosblink\] (?:LOG|ERROR): +[^:]+:\s+(\w+)", logged)) == {"BEGIN", "SELECT", "ROLLBACK"}
     assert servers.sql("db1", "SELECT txid_current_snapshot()") == before
@@ -120,7 +120,7 @@ def test_a_frozen_member_that_the_file_lacks(servers, rules):
 
 def test_a_cluster_of_standbys_needs_no_repair(servers, rules):
     rules.content["postgresql"]["processes"] = {"db2": servers.entry["processes"]["db2"]}
-    said = rules.command(1)[0]
+    said = rules.command(0)[0]
     assert "INCONCLUSIVE" in said
     assert "every server follows a leader that the platform file does not name" in said
 
@@ -241,6 +241,9 @@ def test_patroni_in_pods(patroni, tmp_path, monkeypatch):
     pods = {name: {5432: port, 8008: patroni.apis[name]} for name, port in patroni.ports.items()}
     with forwarding_api.serving(monkeypatch, pods, "not-asked-for") as api:
         api.refused.add("exec")
+        assert "no etcd was found" in rules.until("postgresql-quorum", "not checked").why
+        api.annotations["status"] = '{"conn_url":"postgres://127.0.0.1/postgres","api_url":"http://127.0.0.1/patroni"}'
+        rules.until("postgresql-quorum", "pass")
         configure(pause=True)
         with rules.until_fixed("postgresql-manager", "Patroni is paused"):
             configure(pause=None)

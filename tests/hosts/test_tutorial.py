@@ -80,6 +80,7 @@ def test_writes_are_lost_until_the_setting_is_changed(podman, tmp_path):
         typed(DOWN)
     (ROOT / "reports/tutorial.md").write_text(with_output(asked.stdout, lost.stdout, kept.stdout), encoding="utf-8")
     assert (asked.returncode, "postgresql-primary-isolate" in asked.stdout) == (1, True)
+    assert "takes over and may lose writes" in asked.stdout  # so it has found etcd
     assert_brief(lost.stdout[lost.stdout.index("BROKEN   ") :])
     report = ROOT / lost.stdout.rpartition("report: ")[2].splitlines()[0]
     assert "synchronous_mode" in report.read_text(encoding="utf-8")

@@ -43,6 +43,10 @@ class _Forwarded(FileTarget):
         self.tunnels.append((self._members[server], tunnel))
         return tunnel.port
 
+    def annotations(self, server: Instance) -> dict[str, str]:
+        """Return the annotations of a server's pod."""
+        return self._members[server].annotations
+
     def _service(self, part: Part) -> Service:
         host = f"{part.service_name}.{part.namespace}.svc"
         return part.for_clients(described.credentials(self._api, part), ("", 0), host, self._private)

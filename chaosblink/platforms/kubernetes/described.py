@@ -232,6 +232,10 @@ class DescribedTarget(KubernetesTarget, FileTarget):
     def services(self) -> Services:
         return self.use_services(self._first_seen["services"])
 
+    def annotations(self, server: Instance) -> dict[str, str]:
+        """Return the annotations of a server's pod."""
+        return self.member(server).annotations
+
     @property
     def copies(self) -> dict[str, int]:
         return dict(self._first_seen["copies"])

@@ -26,6 +26,10 @@ class Member:
     """Name of the server's container."""
 
     @property
+    def annotations(self) -> dict[str, str]:
+        return dict((self.pod or {}).get("metadata", {}).get("annotations") or {})
+
+    @property
     def container(self) -> Json | None:
         """Status of the server's container; None if there is none yet."""
         statuses = ((self.pod or {}).get("status") or {}).get("containerStatuses") or []

@@ -9,16 +9,14 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-import httpx
 import psycopg
 
 from chaosblink import scalars
-from chaosblink.components import https
 from chaosblink.components._deployment import Abilities
-from chaosblink.components.questions import PATIENCE_S
+from chaosblink.components.rules import NotChecked
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
-from chaosblink.instances import Instance, PlatformError
-from chaosblink.platforms.place_keys import CONTAINERS, MACHINES
+from chaosblink.instances import Instance, Service
+from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses, inside
 
 if TYPE_CHECKING:
     from chaosblink.components.server import Deployment
@@ -38,12 +36,6 @@ _LEAST_TTL = 20
 _EDIT = "Change it with patronictl's edit-config, which needs no restart"
 _OWN_PID_FILE = re.compile(r"/postmaster\.pid$|/run/postgresql/")
 PATRONI_PORT = 8008
-_CONNECT_S = 0.9
-"""Seconds for a connection to that port. Firewalls often drop it, and the server's own host is asked next."""
-ASK_PATRONI = (
-    "from http.client import HTTPConnection as C; "
-    f"c = C('localhost', {PATRONI_PORT}, 2); c.request('GET', '/config'); print(c.getresponse().read().decode())"
-)
 PEERS_MS = 2000.0
 """Before a Patroni takes the key, it asks each peer, and waits this long for one that is silent."""
 
@@ -80,27 +72,19 @@ def _file(link: Connection, path: str) -> str:
     return ""
 
 
-def _inside(target: Any, server: Instance, *words: str) -> str:
-    """Return a command's output in a server's own container or machine; empty where the place offers none."""
-    if (parts := Abilities(target).parts) and parts[server.component].place in (CONTAINERS, MACHINES):
-        with suppress(PlatformError):
-            return str(target.output_of(server, list(words), 5))
-    return ""
-
-
 def _from_patroni(target: Deployment, server: Instance) -> str:
-    """Return Patroni's configuration. At a shared address, its port may be another program's."""
-    forwarded = Abilities(target).forwarded(server, PATRONI_PORT)
-    if forwarded or sum(each.address == server.address for each in target.instances(server.component)) == 1:
-        with suppress(httpx.HTTPError), https.plain(server.address, forwarded or PATRONI_PORT) as api:
-            return api.get("/config", timeout=httpx.Timeout(PATIENCE_S, connect=_CONNECT_S)).raise_for_status().text
-    return _inside(target, server, "python3", "-c", ASK_PATRONI)
+    """Return Patroni's configuration; empty if its API does not answer."""
+    service = Abilities(target).services().get(server.component, Service())
+    for at in (named := addresses(service, "patroni_api")) or [Address(PATRONI_PORT)]:
+        with suppress(NotChecked, KeyError):
+            return json.dumps(PatroniPages(at, not named).read(target, service, server, "/config")["/config"])
+    return ""
 
 
 def _repmgr_conf(target: Deployment, server: Instance, link: Connection, reads_files: bool, *first: str) -> str:
     paths = [*filter(None, first), *(path.format(link.info.server_version // 10_000) for path in REPMGR_FILES)]
     texts = (
-        _file(link, path) if reads_files else path[0] == "/" and _inside(target, server, "cat", path) for path in paths
+        _file(link, path) if reads_files else path[0] == "/" and inside(target, server, "cat", path) for path in paths
     )
     return next((text for text in texts if text and "node_id" in text), "")
 

@@ -7,20 +7,25 @@ import json
 import ssl
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
 
 import httpx
 
-from chaosblink.components._deployment import Abilities
+from chaosblink.components._deployment import Abilities, Deployment
 from chaosblink.components.rules import NotChecked
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Instance, PlatformError, Service, one_line
-from chaosblink.products.postgresql import waits
-from chaosblink.products.postgresql._readings import Row
-from chaosblink.products.postgresql.server import Postgresql
+from chaosblink.platforms.place_keys import CONTAINERS, MACHINES
+
+if TYPE_CHECKING:
+    from chaosblink.products.postgresql._readings import Row
+    from chaosblink.products.postgresql.server import Postgresql
 
 importlib.import_module("httpcore")  # httpx would load it at the first request, which counts as the server's time
 
-_TIMEOUT = httpx.Timeout(2.0, connect=waits._CONNECT_S)
+CONNECT_S = 0.9
+"""Seconds for a connection to an API. Firewalls often drop it, and the server's own host is asked next."""
+_TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_S)
 _PAGES = ("/patroni", "/cluster", "/config")
 _INSIDE = """import http.client as h, json, ssl, sys
 def get(link, path): link.request('GET', path); return json.load(link.getresponse())
@@ -53,11 +58,18 @@ def addresses(service: Service, key: str) -> list[Address]:
     return [Address.of(each) for each in service.value(key).replace(",", " ").split()]
 
 
+def inside(target: Any, server: Instance, *words: str) -> str:
+    """Return a command's output in a server's own container or machine; empty where the place offers none."""
+    if (parts := Abilities(target).parts) and parts[server.component].place in (CONTAINERS, MACHINES):
+        with suppress(PlatformError):
+            return str(target.output_of(server, list(words), 5))
+    return ""
+
+
 def ask(service: Service, product: str, at: Address, *paths: str, method: str = "GET") -> dict[str, Row]:
     """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
-    order = ("https", "http") if _ca_file(service, product) else ("http", "https")
     errors: list[httpx.HTTPError] = []
-    for scheme in [at.scheme] if at.scheme else order:
+    for scheme in [at.scheme] if at.scheme else _schemes(service, product):
         context = _trust(service, product) if scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         base = httpx.URL(scheme=scheme, host=at.host, port=at.port)
         try:
@@ -83,14 +95,19 @@ def _page(api: httpx.Client, method: str, path: str, service: Service, product: 
     if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
         needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
         raise NotChecked(f"{api.base_url} refuses the login", f"give the account a valid {needs}")
+    if answer.is_client_error:  # a 503 still has the page
+        raise httpx.DecodingError(f"status {answer.status_code}")
     try:
         return dict(answer.json())
     except (ValueError, TypeError):
         raise httpx.DecodingError(f"status {answer.status_code} without JSON") from None
 
 
-def _ca_file(service: Service, product: str) -> str:
-    return service.files.get(f"{product}_ca.crt", service.ca_file)
+def _schemes(service: Service, product: str) -> tuple[str, ...]:
+    """An API that has a CA of its own never gets its login in plain text."""
+    if service.has(f"{product}_ca.crt"):
+        return ("https",)
+    return ("https", "http") if service.ca_file else ("http", "https")
 
 
 def _trust(service: Service, product: str) -> ssl.SSLContext:
@@ -124,26 +141,30 @@ class PatroniPages:
     """Whether it is only the usual port. At a shared address, that may be another program's."""
 
     def __call__(self, servers: Postgresql, server: Instance) -> dict[str, Row]:
+        return self.read(servers._target, servers.service, server, *_PAGES)
+
+    def read(self, target: Deployment, service: Service, server: Instance, *paths: str) -> dict[str, Row]:
+        """Ask from this machine, or else in the server's own place."""
         refusal = None
         try:
             with suppress(httpx.HTTPError):
-                if direct := self._from_here(servers, server):
-                    return ask(servers.service, "patroni", direct, *_PAGES)
+                if direct := self._from_here(target, server):
+                    return ask(service, "patroni", direct, *paths)
         except NotChecked as error:
             refusal = error
         if not self.at.host:
             with suppress(ValueError, TypeError):
-                words = "python3", "-c", _INSIDE, f"localhost:{self.at.port}", *_PAGES
-                return dict(json.loads(waits._inside(servers._target, server, *words)))
+                words = "python3", "-c", _INSIDE, f"localhost:{self.at.port}", *paths
+                return dict(json.loads(inside(target, server, *words)))
         if refusal:
             raise refusal
         return {}
 
-    def _from_here(self, servers: Postgresql, server: Instance) -> Address | None:
+    def _from_here(self, target: Deployment, server: Instance) -> Address | None:
         if self.at.host:
             return self.at
-        forwarded = Abilities(servers._target).forwarded(server, self.at.port)
-        is_shared = sum(each.address == server.address for each in servers.instances()) > 1
+        forwarded = Abilities(target).forwarded(server, self.at.port)
+        is_shared = sum(each.address == server.address for each in target.instances(server.component)) > 1
         if self.is_a_guess and is_shared and not forwarded:
             return None
         return Address(forwarded or self.at.port, server.address, self.at.scheme)

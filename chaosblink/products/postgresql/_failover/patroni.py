@@ -15,6 +15,7 @@ from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover import etcd
 from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses
 from chaosblink.products.postgresql._failover.manager import CAUGHT_UP, Manager, has_stalled, is_loopback, is_on
+from chaosblink.products.postgresql._failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
 from chaosblink.products.postgresql._readings import ADMINISTRATOR, Row, answering
 from chaosblink.products.postgresql.description import PATRONI, STANDBYS
@@ -193,7 +194,7 @@ class Patroni(Manager):
         return Finding("is not a synchronous standby")
 
     def promotion(self) -> Found:
-        yield Unexamined("Patroni's local files, with any pre_promote script")
+        yield Unexamined("any pre_promote script of Patroni")
 
     def following(self) -> Found:
         for one in self.standbys:
@@ -201,10 +202,21 @@ class Patroni(Manager):
                 yield Finding(f"{one.name} has no Patroni to redirect it", "start Patroni there")
 
     def rejoining(self) -> Found:
-        section = self._config.get("postgresql") or {}
-        if section.get("remove_data_directory_on_diverged_timelines"):
+        leader = self.servers.leader
+        if not (own := self.servers.read(rewind, leader) if self.state(leader).patroni_file else None):
+            yield Unexamined("what the primary's patroni.yml says about a rewind")
+            own = Rewind()
+        section = (self._config.get("postgresql") or {}) | own.settings
+        if section.get(COPIES):
             return
-        if not section.get("use_pg_rewind"):
+        if own.lacks and section.get(USES_REWIND) and not section.get(COPIES_AFTER_FAILURE):
+            fix = "give it that in the primary's database postgres, as pg_rewind's manual describes"
+            yield Finding(f"Patroni's rewind user {own.user} lacks {own.lacks}", fix)
+        if not own.settings.get(USES_REWIND, True):
+            yield Finding(
+                f"patroni.yml of {leader.name} turns {USES_REWIND} off", "turn it on, and reload Patroni there"
+            )
+        elif not section.get(USES_REWIND):
             fix = "run `patronictl edit-config --set postgresql.use_pg_rewind=true`, which needs no restart"
             price = "a rewind discards the writes that only the old primary has"
             yield Finding(
@@ -255,6 +267,11 @@ class Patroni(Manager):
             return (
                 "synchronous_mode could stop failovers now; first have a standby that keeps up and may lead, "
                 "and put the tag nosync only on those that do not"
+            )
+        if any(row["state"] is None for row in self.senders):
+            return (
+                "turn on Patroni's synchronous_mode, but not while a standby has stalled; "
+                "for the command, ask again with an account that has pg_monitor"
             )
         return "run `patronictl edit-config --set synchronous_mode=true`, which needs no restart"
 

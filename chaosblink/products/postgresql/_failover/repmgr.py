@@ -17,12 +17,25 @@ from psycopg.conninfo import conninfo_to_dict
 from chaosblink.components.rules import Finding, Found, NotChecked, Risk, Unexamined
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import _readings, waits
+from chaosblink.products.postgresql._failover.apis import CONNECT_S
 from chaosblink.products.postgresql._failover.manager import Manager, dies_with
 from chaosblink.products.postgresql._readings import ADMINISTRATOR, ALLOWED, READ_FILE, REPMGR, Row, answering
 from chaosblink.products.postgresql.server import Postgresql
 
 _DAEMON = """SELECT repmgr.get_local_node_id() AS id, repmgr.repmgrd_is_running() AS runs,
     repmgr.repmgrd_is_paused() AS paused, repmgr.get_upstream_last_seen() AS last_seen_s"""
+_OFF_THE_PATH = r"""
+SELECT FROM concat('/proc/', repmgr.get_repmgrd_pid()) process,
+    substring(CASE WHEN pg_read_file(process || '/comm', 0, 7, true) = 'repmgrd' THEN
+        encode(pg_read_binary_file(process || '/environ', 0, 1000000, true), 'escape')
+    END, $$(?:^|\\000)PATH=([^\\]*)\\000$$) path,
+    unnest(string_to_array(path, ':')) folder
+HAVING bool_and(folder ~ '^/' AND (pg_stat_file(folder || '/' || %s, true)).size IS NULL)"""
+"""It has a row if no folder of repmgrd's own PATH has a program. Its other variables never leave the server."""
+_OF_THE_SHELL = re.compile(
+    r"(ba)?sh|case|cd|command|eval|exec|exit|export|for|if|(un)?set|source|trap|u(limit|mask|ntil)|while"
+)
+"""Words that need no search."""
 _COMMANDS = ("promote_command", "follow_command", "failover_validation_command", "service_promote_command")
 _RELOAD = "in repmgr.conf, and send repmgrd a SIGHUP; PostgreSQL keeps running"
 _REGISTER = "in its repmgr.conf, register the standby again with --force, and restart repmgrd; PostgreSQL keeps running"
@@ -88,6 +101,10 @@ def _missing_files(link: waits.Connection, conf: dict[str, str]) -> Iterator[tup
     for name in _COMMANDS:
         words = _words(conf.get(name, ""))
         takes = {"repmgr": "-f", "sh": words[0], "bash": words[0]}.get(PurePosixPath(words[0]).name) if words else ""
+        if (bare := re.match(r"[a-z][\w.-]*(?=\s|$)", conf.get(name, ""))) and not _OF_THE_SHELL.fullmatch(bare[0]):
+            with suppress(NotChecked):
+                if _readings._rows(link, _OFF_THE_PATH, bare[0]):
+                    yield name, f"{bare[0]} on repmgrd's PATH"
         for before, path in zip(["", *words], words, strict=False):
             if before in ("", takes) and re.fullmatch(r"/[\w./-]+", path):
                 with suppress(NotChecked):
@@ -171,7 +188,7 @@ class Repmgr(Manager):
         if record["type"] != "witness":
             return any(row["application_name"] == record["node_name"] for row in self.senders)
         try:
-            socket.create_connection(_place(record), waits._CONNECT_S).close()
+            socket.create_connection(_place(record), CONNECT_S).close()
         except ConnectionRefusedError:
             return False
         except OSError:

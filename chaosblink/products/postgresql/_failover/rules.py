@@ -111,6 +111,8 @@ def candidate(servers: Servers) -> Found:
         yield Unexamined("whether the clients' address leads to the primary")
     if not found.name:
         yield Unexamined("the tests of PostgreSQL's failover manager")
+    if any(found.state(one).settings.get("restore_command") for one in found.candidates):
+        yield Unexamined("whether restore_command returns, which a promotion waits for")
     yield Successor(servers.leader.name, tuple(one.name for one in found.candidates), found.loses_nothing())
     if len(slow := list(filter(None, map(found.why_slow, found.candidates)))) == len(found.candidates):
         servers.need_all_listed()

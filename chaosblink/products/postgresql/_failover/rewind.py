@@ -1,0 +1,71 @@
+"""Reads what a server's own patroni.yml says about a rewind. Patroni's API does not show that file."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+
+import psycopg
+import yaml
+
+from chaosblink.components.rules import NotChecked
+from chaosblink.instances import Instance
+from chaosblink.products.postgresql import _readings, waits
+from chaosblink.products.postgresql._readings import Row
+from chaosblink.products.postgresql.server import Postgresql
+
+USES_REWIND, COPIES = "use_pg_rewind", "remove_data_directory_on_diverged_timelines"
+COPIES_AFTER_FAILURE = "remove_data_directory_on_rewind_failure"
+_PLACES = ("../patroni", "/etc/patroni/config", "/etc/patroni/patroni", "/etc/patroni", "/home/postgres/postgres")
+"""Beside the data directory, and where the packages and Spilo have it."""
+_FILE = """SELECT text, current_setting('data_directory') AS data
+    FROM unnest(ARRAY['.yml', '.yaml']) ending, pg_read_file(%s || ending, 0, 1000000, true) text WHERE text <> ''"""
+_FUNCTIONS = [
+    "pg_ls_dir(text, boolean, boolean)",
+    "pg_stat_file(text, boolean)",
+    "pg_read_binary_file(text)",
+    "pg_read_binary_file(text, bigint, bigint, boolean)",
+]
+_ROLE = """SELECT ARRAY(SELECT name FROM unnest(%s::text[]) name WHERE NOT has_function_privilege(oid, name, 'execute'))
+    AS denied FROM pg_roles WHERE rolname = %s AND rolcanlogin"""
+
+
+@dataclass(frozen=True)
+class Rewind:
+    """The file's settings, which overrule the dynamic ones. None of its secrets is kept."""
+
+    settings: Row = field(default_factory=dict)
+    user: str = ""
+    lacks: str = ""
+    """What that user would need."""
+
+
+def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
+    """Return None if the file is not found, or has a form or a database of its own."""
+    account, _, password = _readings._strongest(servers)
+    with (
+        suppress(psycopg.Error, NotChecked, LookupError, TypeError, AttributeError),
+        _readings._reading(servers, server, (account, "postgres", password)) as link,
+    ):
+        if not (section := _section(link)) or section.get("database", "postgres") != "postgres":
+            return None
+        settings = {key: section[key] for key in (USES_REWIND, COPIES, COPIES_AFTER_FAILURE) if key in section}
+        if not (user := section.get("authentication", {}).get("rewind", {}).get("username")):
+            return Rewind(settings)
+        if not (roles := _readings._rows(link, _ROLE, _FUNCTIONS, user)):
+            return Rewind(settings, user, "a role that may log in")
+        denied = ", ".join(roles[0]["denied"])
+        return Rewind(settings, user, denied and f"EXECUTE on {denied}")
+    return None
+
+
+def _section(link: waits.Connection) -> Row:
+    """Return the section `postgresql` of the file that names this server's data directory."""
+    for place in _PLACES:
+        with suppress(NotChecked, yaml.YAMLError, LookupError, TypeError):
+            for file in _readings._rows(link, _FILE, place):
+                section = yaml.safe_load(file["text"])["postgresql"]
+                if PurePosixPath(section["data_dir"]) == PurePosixPath(file["data"]):
+                    return dict(section)
+    return {}
