@@ -141,10 +141,10 @@ refuse_second() {
 }
 
 # All nodes share this machine's CPU, so give the suite's node priority: delays there would distort the measurements.
-# The control plane carries Kubernetes as well as a third of the servers. A node's usual weight is 1024.
+# With more than two fifths of a full machine, its tests would starve the servers. A node's usual weight is 1024.
 weight_nodes() {
   ((${#NODES[@]} > 1)) || return 0
-  "$1" update --cpu-shares 16384 "$NAME-worker3" >/dev/null && "$1" update --cpu-shares 2048 "$NAME-control-plane" >/dev/null
+  "$1" update --cpu-shares 2048 "$NAME-worker3" >/dev/null
 }
 
 stock() {

@@ -6,17 +6,17 @@ scheduling:
 zitadel:
   env: {GOMAXPROCS: "1"}
 # CPU requests are weights when the machine is full, and a new primary must log all its clients in before they give up.
-# Five larger requests for PostgreSQL would not fit on nodes of two cores. So the others are two fifths of their usual
-# size, also those of the control plane (frugal/patches). The exceptions are PgPool, the edge and identity: after a
-# change of primary, every waiting login needs all three.
+# Five larger requests for PostgreSQL would not fit on nodes of two cores. So most others are smaller than usual, also
+# those of the control plane (frugal/patches). After a change of primary, every waiting login needs PgPool, the edge and
+# identity. Vault's leader steps down if it gets no CPU for half a second.
 resources:
-  vault: {requests: {cpu: 100m}}
-  hashicorp: {requests: {cpu: 100m}}
+  vault: {requests: {cpu: 180m}}
+  hashicorp: {requests: {cpu: 180m}}
   sentinel: {requests: {cpu: 100m}}
   pgpool: {requests: {cpu: 200m}}
-  edge: {requests: {cpu: 200m}}
+  edge: {requests: {cpu: 120m}}
   identity: {requests: {cpu: 200m}}
-  redis: {requests: {cpu: 40m}}
+  redis: {requests: {cpu: 60m}}
   server: {requests: {cpu: 20m}}
   eventrelay: {requests: {cpu: 12m}}
 # The machine's size determines which components are deployed (platform/blinkchamber/blinkchamber/chart/capacity.py).
