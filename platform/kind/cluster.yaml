@@ -32,9 +32,11 @@ kubeadmConfigPatches:
     nodeRegistration:
       kubeletExtraArgs: {housekeeping-interval: 30s}
   # Many kills must not lead to a back-off of minutes; cgroup v1 must be allowed explicitly.
+  # No pod limits its local storage, so the kubelets need not collect all statistics every ten seconds.
   - |
     kind: KubeletConfiguration
     failCgroupV1: false
+    localStorageCapacityIsolation: false
     featureGates: {KubeletCrashLoopBackOffMax: true}
     crashLoopBackOff: {maxContainerRestartPeriod: 1s}
 nodes:
