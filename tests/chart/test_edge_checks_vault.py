@@ -99,3 +99,14 @@ def test_new_clients_cause_no_handshakes_with_the_leader(edge: tuple[dict[str, i
         answer = httpx.post(f"https://127.0.0.1:{ports['VAULT']}/v1/secret", verify=False, trust_env=False)
         assert answer.status_code == 204
     assert leader.connections <= 4  # for checks and for clients, in each of HAProxy's threads
+
+
+def test_standbys_are_asked_only_while_there_are_requests(edge: tuple[dict[str, int], list[Node]]) -> None:
+    ports, (leader, standby) = edge
+    leader.status = 200
+    until(lambda: leader.checks >= 3 and serving(ports["METRICS"]) == ["vault-0"], 20, "only the leader serves")
+    asked, enough = standby.checks, leader.checks + 2
+    until(lambda: leader.checks >= enough, 20, "the leader has two more checks")
+    assert standby.checks <= asked + 1  # one may have been under way
+    with httpx.Client(base_url=f"https://127.0.0.1:{ports['VAULT']}", verify=False, trust_env=False) as client:
+        until(lambda: client.post("/v1/secret") and standby.checks > asked + 2, 20, "the standby is asked again")

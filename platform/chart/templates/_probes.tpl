@@ -57,7 +57,7 @@ readinessProbe:
 livenessProbe:
   httpGet: {path: {{ .alive | quote }}, port: {{ .port }}, scheme: {{ $scheme }}}
   {{- if .holdsSessions }}
-  # Only the end of a hung server closes its clients' sessions. It is killed within 22 s.
+  # Only the end of a hung server closes its clients' sessions. That takes about 20 s.
   periodSeconds: 4
   timeoutSeconds: 4
   terminationGracePeriodSeconds: 1

@@ -11,12 +11,14 @@ local COUNTED_WITHIN = 0.1
 -- A new login queues as if it had come later, so that those which have begun finish in time.
 local NEW_LOGIN_LATER_MS = 4000
 local VOTES_NEEDED = 2
+-- Votes only route new connections. After so many seconds without one, the Sentinels are asked at every third turn.
+local CALM_AFTER, CALM_TURNS = 5, 3
 
 -- By Sentinel: the master's address, or false without an answer. An entry is missing until the first attempt has ended.
 local votes = {}
 -- By PgPool: the time until which requests to identity are held.
 local holds = {}
-local last_admitted = 0
+local last_admitted, last_redis_client = 0, 0
 
 local function now()
   local time = core.now()
@@ -53,13 +55,21 @@ local function named_master(socket)
   return lines[2]
 end
 
+-- All tasks wake at the same moments, which costs less than waking each alone.
+local function wait_for_turn()
+  for _ = 1, CALM_TURNS do
+    core.msleep(ASK_EVERY_MS + 1 - core.now().usec // 1000 % ASK_EVERY_MS)
+    if now() < last_redis_client + CALM_AFTER then return end
+  end
+end
+
 local sentinels = names_in("SENTINELS")
 for _, name in ipairs(sentinels) do
   core.register_task(function()
     while true do
       connected("votes-" .. name, SENTINEL_TIMEOUT, function(socket)
         votes[name] = named_master(socket)
-        core.msleep(ASK_EVERY_MS)
+        wait_for_turn()
       end)
       votes[name] = false
       core.msleep(ASK_EVERY_MS)
@@ -88,6 +98,7 @@ local function awaits_first_votes()
 end
 
 core.register_action("find_redis_master", {"tcp-req"}, function(txn)
+  last_redis_client = now()
   wait_while(awaits_first_votes, 0.5)
   txn:set_var("txn.redis_master", redis_master() or "")
 end)
@@ -106,11 +117,14 @@ local function identity_is_busy()
   return core.backends.identity:get_stats().qcur > 0
 end
 
+local function is_up(server) return server:get_stats().status:find("^UP") end
+
 -- Closes all sessions with a PgPool that is frozen or has lost its node, because their clients would wait forever.
 -- HAProxy does not do that for the unchecked entry `again`, and in version 3 for neither (start.sh).
 local function withdraw(checked, again)
   again:set_drain()
   core.msleep(RECONNECT_MS) -- clients that wait for a retry move to the other PgPool
+  if is_up(checked) then return end
   again:shut_sess()
   checked:shut_sess()
 end
@@ -131,7 +145,7 @@ for _, name in ipairs(names_in("PGPOOL")) do
         assert(socket:send(line .. "\n"))
       end)
       core.msleep(RECONNECT_MS)
-      if again and not withdrawn and now() - heard > PGPOOL_TIMEOUT and not checked:get_stats().status:find("^UP") then
+      if again and not withdrawn and now() - heard > PGPOOL_TIMEOUT and not is_up(checked) then
         withdrawn = true
         withdraw(checked, again)
       end

@@ -69,7 +69,7 @@ backend videoapp
   option httpchk GET /status
   http-check expect status 200
 CFG
-  servers "$VIDEOAPP" 8082 "$CHECK${CHECK:+ inter 2s}"
+  servers "$VIDEOAPP" 8082 "$CHECK${CHECK:+ inter 500ms}"
 }
 
 login() {
@@ -127,6 +127,8 @@ listen vault-kept-$1
   retries 0
   timeout server 1500ms
   http-reuse always
+  # An edge that knows the leader and has no requests for Vault leaves the standbys alone.
+  http-request return status 429 if { be_sess_rate(vault) eq 0 } { nbsrv(vault) gt 0 } !{ srv_is_up(vault-check-$1/health) }
 CFG
   servers "$1=$2" 8200 "$3"
 }

@@ -20,7 +20,7 @@ watch_clients() {
       pause 0.02
     fi
     stop_abandoned
-    if [[ -n $BUSY ]]; then pause 0.5; else pause 2; fi
+    if [[ -n $BUSY ]]; then pause 0.5; else pause 1; fi
   done
   kill -CONT "${STOPPED[@]}" 2>/dev/null || true
 }

@@ -4,10 +4,8 @@
 set -eu
 
 # The password goes through stdin: neither the environment of a process nor its arguments hold it.
-info=$({
-  printf 'AUTH "%s"\n' "$(cat "$SECRETS/redis-password")"
-  echo INFO replication
-} | timeout 2 redis-cli -h "$ADDRESS" -p 6379 | tr -d '\r')
+IFS= read -r password <"$SECRETS/redis-password" || [ -n "$password" ] # the file may lack a final newline
+info=$(printf 'AUTH "%s"\nINFO replication\n' "$password" | timeout 2 redis-cli -h "$ADDRESS" -p 6379)
 case $info in
 *role:master*) exit 0 ;;
 *role:slave*master_link_status:up*) exit 0 ;;
