@@ -5,7 +5,9 @@ from __future__ import annotations
 import base64
 import gzip
 import json
-from functools import reduce
+from copy import deepcopy
+from functools import lru_cache, reduce
+from pathlib import Path
 from typing import Any
 
 from blinkchamber.chart.chart_values import laid_over, merged
@@ -32,7 +34,14 @@ def of_release(api: Api) -> dict[str, Any]:
 
 def mounted() -> dict[str, Any]:
     """Return the release's values as they were when this pod was started."""
-    return dict(yaml_files.read_yaml(names.mounted("values", "values.yaml")))
+    file = names.mounted("values", "values.yaml")
+    return deepcopy(_parsed(file, file.stat().st_mtime_ns))
+
+
+@lru_cache(maxsize=1)
+def _parsed(file: Path, _version: int) -> dict[str, Any]:
+    """Parse each version only once, because every probe opens the platform anew."""
+    return dict(yaml_files.read_yaml(file))
 
 
 def suite_image(values: dict[str, Any]) -> str:
