@@ -329,8 +329,13 @@ def test_the_lag_is_told_while_an_event_waits_for_its_batch_and_is_gone_afterwar
 
     until(lambda: lag() == 0, bound.ms / 1000 + SEEN_WITHIN_S, "the events of other tests are delivered")
     with watched_machine() as machine, story.api(target) as client:
-        story.one_event_of_each_class(target, client)
-        told, now = until(lag, SEEN_WITHIN_S, "the lag is reported", every=0.05), time.monotonic_ns()
+
+        def lag_of_new_events() -> float:
+            story.one_event_of_each_class(target, client)
+            return until(lag, SEEN_WITHIN_S, "the lag is reported", every=0.05)
+
+        # A batch may leave between two looks.
+        told, now = until(lag_of_new_events, 2 * SEEN_WITHIN_S, "a batch is seen waiting"), time.monotonic_ns()
     until(lambda: lag() == 0, SEEN_WITHIN_S, "the lag is gone")
     require_in_time([(now - int(told * 1e9), now)], bound.ms, machine)
 
