@@ -9,6 +9,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field, replace
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, Literal, Protocol
 
@@ -201,5 +202,12 @@ def exclusive(place: Path) -> Iterator[None]:
 
 def open_faults(target: Journaled) -> list[Path]:
     """Return the files of all faults that are not proven undone, oldest first."""
-    written = sorted(folder(target).glob("*.json"), key=lambda place: place.stat().st_mtime_ns)
-    return [place for place in written if load(place).open]
+    written = [(place, place.stat()) for place in folder(target).glob("*.json")]
+    written.sort(key=lambda one: one[1].st_mtime_ns)
+    return [place for place, file in written if _is_open(place, (file.st_ino, file.st_mtime_ns, file.st_size))]
+
+
+@lru_cache(maxsize=1024)
+def _is_open(place: Path, _version: tuple[int, ...]) -> bool:
+    """Read each version of an entry only once, because guardians look twice a second."""
+    return load(place).open

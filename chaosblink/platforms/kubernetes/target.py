@@ -139,6 +139,15 @@ class KubernetesTarget(Target):
 
 
 _opened: dict[str, KubernetesTarget] = {}
+_connected_at: dict[str, float] = {}
+_SHARED_S = 5.0
+"""Seconds for which a run's probes share a client. Each opens the platform anew, also while the cluster fails over."""
+
+
+def _client(name: str) -> Api:
+    if names.in_pod() and name in _opened and time.monotonic() - _connected_at[name] < _SHARED_S:
+        return _opened[name].api
+    return connect(name)
 
 
 def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarget:
@@ -148,7 +157,10 @@ def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarg
     the control plane.
     """
     try:
-        _opened[name] = make(connect(name))
+        target = make(_client(name))
+        if name not in _opened or _opened[name].api is not target.api:
+            _connected_at[name] = time.monotonic()
+        _opened[name] = target
     except Away:
         if not names.in_pod() or name not in _opened:
             raise

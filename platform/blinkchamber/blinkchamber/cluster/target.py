@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Collection
-from functools import cached_property
+from functools import cached_property, lru_cache
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -37,13 +37,25 @@ def open_release(name: str) -> KubernetesTarget:
     """Return the platform in the named cluster; PlatformError if it does not exist or does not allow chaos."""
 
     def guarded(api: Api) -> ReleaseTarget:
-        guard(api)
+        _guard_once(api)
         return ReleaseTarget(api, name, command_options(name))
 
     return opened(name, guarded)
 
 
+_guard_once = lru_cache(maxsize=1)(guard)
 _writing = threading.Lock()
+
+
+@lru_cache(maxsize=1)
+def _keep_shared_files(api: Api, state: Path) -> None:
+    """Store a copy of the edge's configuration where the edge's component reads it."""
+    found = api.ask("list configmaps in namespace ingress", f"{CORE}/namespaces/ingress/configmaps")["items"]
+    texts = [one["data"]["haproxy.cfg"] for one in found if "haproxy.cfg" in (one.get("data") or {})]
+    if len(texts) == 1:  # otherwise the edge's formulas report that it is missing
+        place = state / "files" / "edge" / "haproxy.cfg"
+        place.parent.mkdir(parents=True, exist_ok=True)
+        text_files.write_text(place, texts[0])
 
 
 def _keep(path: Path, content: bytes) -> None:
@@ -60,7 +72,7 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
         state = names.KEPT / "state" if in_pod() else state_of(api.cluster)
         state.mkdir(mode=0o700, parents=True, exist_ok=True)
         super().__init__(api, name, options, state, ReleaseListing(api))
-        self._keep_shared_files()
+        _keep_shared_files(api, state)
         if in_pod():
             os.environ[BY_ADDRESS] = "yes"
             os.environ[TRUSTED_CA] = str(self.ca_file) if self.settings.get("tls", {}).get("everywhere") else ""
@@ -108,7 +120,8 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     def secret(self, name: str) -> str:
         """Return a secret by its file name; if it is not mounted, query the API and do not store it in a file."""
         if in_pod() and not names.MOUNTED.joinpath("secrets", name).exists():
-            return self.every_secret().get(name, b"").decode().strip() or self._lacks(name)
+            found = self.api.secret(*chart_names.VAULT_INIT).get(name) or self.every_secret().get(name, b"")
+            return found.decode().strip() or self._lacks(name)
         return self.secret_file(name).read_text().strip()
 
     def secret_file(self, name: str) -> Path:
@@ -170,13 +183,3 @@ class ReleaseTarget(ChartTarget, KubernetesTarget):
     def _edge(self) -> str:
         service = self.api.ask("get service ingress/edge", f"{CORE}/namespaces/ingress/services/edge")
         return str(service["spec"]["clusterIP"])
-
-    def _keep_shared_files(self) -> None:
-        """Store a copy of the edge's configuration where the edge's component reads it."""
-        path = f"{CORE}/namespaces/ingress/configmaps"
-        found = self.api.ask("list configmaps in namespace ingress", path)["items"]
-        texts = [one["data"]["haproxy.cfg"] for one in found if "haproxy.cfg" in (one.get("data") or {})]
-        if len(texts) == 1:  # otherwise the edge's formulas report that it is missing
-            place = self.state / "files" / "edge" / "haproxy.cfg"
-            place.parent.mkdir(parents=True, exist_ok=True)
-            text_files.write_text(place, texts[0])
