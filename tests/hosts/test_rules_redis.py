@@ -320,7 +320,7 @@ def test_a_sentinels_account_gets_the_grants_that_it_lacks(rules, content):
         for name in NAMES:
             client(content, name, "sentinel").execute_command(*command.split())
 
-    on_all(f"ACL SETUSER reader on >{PASSWORD} +role +ping +sentinel|master")
+    on_all(f"ACL SETUSER reader on >{PASSWORD} +role +ping +sentinel|get-master-addr-by-name")
     rules.content["sentinel"] |= {"username": "reader", "account": content["redis"]["account"]}
     for _ in ("its view", "its users"):
         on_all(rules.until("sentinel-quorum", "not checked").fix.split("`")[1])
