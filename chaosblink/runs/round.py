@@ -84,7 +84,8 @@ def run_rounds(
     if experiment.broken:
         raise PlatformError(experiment.broken)
     prepare = partial(extras.of(target).prepare, experiment.content.get("controls", []), run / experiment.name)
-    if prepare() and interlude:
+    prepares = prepare()
+    if prepares and interlude:
         interlude.end()  # the preparation may interrupt logins on purpose
     streams = Streams(target, run, experiment, interlude, rates)
     with scratch.removed(target, streams, progress) as written, ExitStack() as running:
@@ -93,8 +94,8 @@ def run_rounds(
             running.enter_context(streams)
         for this in planned:
             progress(_announced(this, planned[-1].round, experiment))
-            if this is not planned[0] and prepare():
-                streams.count_from_here()
+            if this is not planned[0] and prepares:
+                streams.outside_rounds(prepare)
             if experiment.storm_s:
                 progress(storm_plan.described(target, this.seed, experiment.storm_s, this.command))
             attended = wholeness.attended(target, run / this.folder, weakened, progress)

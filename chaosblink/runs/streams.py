@@ -64,6 +64,8 @@ class Span:
 
     recovered_before: int
     injecting: int
+    ended: int = 0
+    """When the next round's preparation began, which may replace a leader on purpose; 0 if there was none."""
 
 
 class Interlude:
@@ -215,6 +217,16 @@ class Streams:
         self._earlier_ids.update(op.id for op in self._stock if op.start < since)
         self._stock = [op for op in self._stock if op.start >= since]
 
+    def outside_rounds(self, prepare: Callable[[], object]) -> None:
+        """Run a preparation after the last round's recording has ended, and before the next one's begins."""
+        self.until_recovered()
+        if self._spans:
+            last = next(reversed(self._spans))
+            self._spans[last] = replace(self._spans[last], ended=time.monotonic_ns())
+        self._recovered = None
+        prepare()
+        self.count_from_here()
+
     def count_from_here(self) -> None:
         """Begin the next round's recording."""
         probes = [self._folder / name for name in ("history.jsonl", OWN_REQUESTS)]
@@ -293,11 +305,12 @@ def share_out(streams: Path, spans: dict[Path, Span], ended: int) -> None:
     The calm between two faults belongs to both rounds: it shows that one recovered and that the other began healthy.
     """
     faults = [span.injecting for span in spans.values()]
+    cuts = [span.ended or following for span, following in zip(spans.values(), [*faults[1:], ended], strict=False)]
     for name, (begins, ends) in SOURCES.items():
         if not (streams / name).exists():
             continue
         lines = sorted(((line[begins], line[ends], _text(line)) for line in _lines(streams / name)), key=itemgetter(0))
-        for (folder, span), next_fault in zip(spans.items(), [*faults[1:], ended], strict=False):
+        for (folder, span), next_fault in zip(spans.items(), cuts, strict=True):
             first, last = (bisect_left(lines, at, key=itemgetter(0)) for at in (span.recovered_before, next_fault))
             chosen = [(start, text) for start, end, text in lines[first:last] if end < next_fault]
             if name == APPLICATIONS:

@@ -65,3 +65,22 @@ def test_a_round_does_not_record_the_stock_writes_of_earlier_rounds(tmp_path, mo
         wanted, (read,) = clients.read_stock_writes()
     own = ["stock-after-1", "stock-in-2", "stock-after-2"]
     assert ([op.id for op in wanted], read.ids) == (own, ["stock-not-logged-yet", *own])
+
+
+def test_moving_a_leader_between_two_rounds_belongs_to_neither(tmp_path):
+    clients = Streams(SimpleNamespace(), tmp_path, SimpleNamespace(component="vault", name="kill"))
+    clients.told, times = SimpleNamespace(paths=[]), []
+    first, second = tmp_path / "round-1", tmp_path / "round-2"
+
+    def log_in():
+        times.append(now := time.monotonic_ns())
+        write_lines(tmp_path / "history.jsonl", [Operation("login", "login", "", now, now, now, "ok")])
+
+    clients.count_from_here()
+    for folder in (first, second):
+        folder.mkdir()
+        clients.outside_rounds(log_in)
+        log_in()
+        clients.recovered(folder, time.monotonic_ns(), normal=False)
+    share_out(tmp_path, clients._spans, time.monotonic_ns())
+    assert (logins(first), logins(second)) == ([times[1]], [times[3]])
