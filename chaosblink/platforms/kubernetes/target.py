@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import math
+import os
 import platform
 import time
 from collections.abc import Callable, Iterator
@@ -139,15 +140,18 @@ class KubernetesTarget(Target):
 
 
 _opened: dict[str, KubernetesTarget] = {}
-_connected_at: dict[str, float] = {}
+_clients: dict[str, tuple[float, Api]] = {}
 _SHARED_S = 5.0
 """Seconds for which a run's probes share a client. Each opens the platform anew, also while the cluster fails over."""
 
 
 def _client(name: str) -> Api:
-    if names.in_pod() and name in _opened and time.monotonic() - _connected_at[name] < _SHARED_S:
-        return _opened[name].api
-    return connect(name)
+    if not names.in_pod():
+        return connect(name)
+    uid, now = os.environ[names.CLUSTER], time.monotonic()
+    if uid not in _clients or now - _clients[uid][0] >= _SHARED_S:
+        _clients[uid] = now, connect(name)
+    return _clients[uid][1]
 
 
 def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarget:
@@ -157,10 +161,7 @@ def opened(name: str, make: Callable[[Api], KubernetesTarget]) -> KubernetesTarg
     the control plane.
     """
     try:
-        target = make(_client(name))
-        if name not in _opened or _opened[name].api is not target.api:
-            _connected_at[name] = time.monotonic()
-        _opened[name] = target
+        _opened[name] = make(_client(name))
     except Away:
         if not names.in_pod() or name not in _opened:
             raise

@@ -142,6 +142,7 @@ def test_a_pod_of_the_suite_in_another_cluster_touches_nothing(
     api: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(names.CLUSTER, "another-uid")
+    monkeypatch.setattr("chaosblink.platforms.kubernetes.target._clients", {})
 
     def inside(client_configuration: Any) -> None:
         client_configuration.host = api.address
@@ -157,6 +158,9 @@ def test_a_pod_of_the_suite_in_another_cluster_touches_nothing(
         open_target()
     monkeypatch.setenv(names.CLUSTER, "cluster-uid")
     assert open_target().state == tmp_path / "state"
+    for seconds, is_shared in ((600, True), (0, False)):
+        monkeypatch.setattr("chaosblink.platforms.kubernetes.target._SHARED_S", seconds)
+        assert (open_target().api is open_target().api) == is_shared
 
 
 # --- the listing
