@@ -146,9 +146,9 @@ _SHARED_S = 5.0
 
 
 def _client(name: str) -> Api:
-    if not names.in_pod():
+    uid, now = os.environ.get(names.CLUSTER), time.monotonic()
+    if not uid:  # only a pod of the suite has one
         return connect(name)
-    uid, now = os.environ[names.CLUSTER], time.monotonic()
     if uid not in _clients or now - _clients[uid][0] >= _SHARED_S:
         _clients[uid] = now, connect(name)
     return _clients[uid][1]
