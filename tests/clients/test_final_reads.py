@@ -119,3 +119,32 @@ def test_a_server_that_misses_a_question_is_asked_again(
         assert [read.complete for read in read_all(spec.using(RedisRoute(str(password_file))))] == [complete]
     finally:
         master.end()
+
+
+@pytest.mark.parametrize(("steps_down", "second"), [(True, ("replica", IDS)), (False, ("master", []))])
+def test_a_returned_master_gets_time_to_step_down(steps_down, second, tmp_path, password_file, monkeypatch):
+    new, old = start_redis(), start_redis()
+    answer = asking.answer
+
+    def answer_then_follow(kind, instance, *rest):
+        said = answer(kind, instance, *rest)
+        if steps_down and instance.port == old.port:
+            with redis.Redis(HERE, old.port, password=PASSWORD) as link:
+                link.config_set("masterauth", PASSWORD)
+                link.replicaof(HERE, str(new.port))
+        return said
+
+    monkeypatch.setattr(asking, "answer", answer_then_follow)
+    try:
+        with redis.Redis(HERE, new.port, password=PASSWORD) as link:
+            link.config_set("repl-diskless-sync-delay", 0)
+            link.rpush(key("run", "redis-1/fresh"), *IDS)
+        instances = [Instance(f"redis-{each.port}", "redis", 0, HERE, each.port, "") for each in (new, old)]
+        paths = [PathSpec("redis-1/fresh", 1, 1)]
+        spec = Spec("run", str(tmp_path), paths, instances, secrets=str(password_file.parent))
+        spec = replace(spec, final_read_deadline_s=30 if steps_down else 0.1)
+        reads = read_all(spec.using(RedisRoute(str(password_file))))
+        assert [(read.role, read.ids) for read in reads] == [("master", IDS), second]
+    finally:
+        new.end()
+        old.end()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import Any
 
 from chaosblink import components
@@ -16,8 +17,11 @@ from chaosblink.clients.stores.store import Reader
 from chaosblink.components import asking
 from chaosblink.history import FinalRead, store_of
 from chaosblink.instances import Instance
+from chaosblink.waiting import Timeout, until
 
 ROLE_WITHIN_S = 5.0
+_STEPS_DOWN_S = 20.0
+"""Seconds for a leader that has just returned to learn of its successor. Until then, its copy is merely outdated."""
 _TRIES = 4
 """How often a store is read at most. On a busy machine, a healthy server can miss a question's timeout."""
 
@@ -49,18 +53,27 @@ def read_all(spec: Spec) -> list[FinalRead]:
 def _read_store(spec: Spec, store: str) -> list[FinalRead]:
     """Read every server of a store, and start again if a read is incomplete while there is time."""
     deadline = time.monotonic() + spec.final_read_deadline_s
+    patient_until = min(deadline, time.monotonic() + _STEPS_DOWN_S)
     for _ in range(_TRIES):
-        reads = _read_once(spec, store)
+        reads = _read_once(spec, store, patient_until)
         if all(read.complete for read in reads) or time.monotonic() > deadline:
             break
     return reads
 
 
-def _read_once(spec: Spec, store: str) -> list[FinalRead]:
+def _read_once(spec: Spec, store: str, patient_until: float) -> list[FinalRead]:
     name = store.partition("-")[0]
     kind, reader = components.KNOWN[name], (_reader_of(store) or store_named)(spec, store)
     members = [one for one in spec.of(name) if name == store or f"{name}-{one.ordinal + 1}" == store]
-    roles = {one: asking.answer(kind, one, spec.known, ROLE_WITHIN_S).role for one in members}
+    roles: dict[Instance, str] = {}
+
+    def undisputed() -> bool:
+        roles.update({one: asking.answer(kind, one, spec.known, ROLE_WITHIN_S).role for one in members})
+        return not kind.leading or [*roles.values()].count(kind.leading) < 2
+
+    if not undisputed():
+        with suppress(Timeout):
+            until(undisputed, max(0.0, patient_until - time.monotonic()), "only one server leads", 0.5)
     return read_servers(store, reader, roles)
 
 
