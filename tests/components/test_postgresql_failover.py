@@ -6,7 +6,7 @@ import pytest
 
 from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Service
-from chaosblink.products.postgresql._failover import apis, manager
+from chaosblink.products.postgresql._failover import apis, takeover
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
 from chaosblink.products.postgresql.description import PostgresqlEntry
 from tests.platforms.described.provider import serving
@@ -36,7 +36,7 @@ def line(database="replication", user="all", address="127.0.1.0", method="md5"):
     ],
 )
 def test_the_first_matching_replication_line_decides(lines, admits):
-    assert manager._admits(lines, "copier", "127.0.1.5") == admits
+    assert takeover._admits(lines, "copier", "127.0.1.5") == admits
 
 
 def test_patronis_login_is_sent_only_when_it_is_asked_for():

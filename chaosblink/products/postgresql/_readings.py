@@ -24,6 +24,7 @@ BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY; SET LOCAL statement_ti
 """The server itself then refuses any write, and no setting stays in a pooler's session."""
 STUCK_S = 30
 """Seconds for which a WAL file may wait without progress. A command that hangs or is not found counts no failure."""
+IN_TURN = "one standby at a time, and the primary after a switchover"
 RELOAD = "`SELECT pg_reload_conf();`"
 HBA, HBA_IS_NEWER = "pg_hba_file_rules()", "pg_stat_file(text, boolean)"
 _OF_FAILOVER = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
@@ -98,7 +99,7 @@ class State:
     def on_command_line(self, name: str) -> str:
         """Return the fix for a setting on the command line, where ALTER SYSTEM has no effect; empty for others."""
         is_there = any((row["name"], row["source"]) == (name, "command line") for row in self.rows("pg_settings"))
-        restart = "which needs a restart: the standbys in turn, and the primary after a switchover"
+        restart = f"which needs a restart: {IN_TURN}"
         return f"remove {name} from the server's command line, {restart}" if is_there else ""
 
     @cached_property

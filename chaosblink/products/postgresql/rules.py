@@ -24,9 +24,18 @@ from chaosblink.components.rules import (
 )
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover import rules as _failover
-from chaosblink.products.postgresql._failover.manager import Manager, is_caught_up, network_of
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
-from chaosblink.products.postgresql._readings import HBA, HBA_IS_NEWER, RELOAD, STUCK_S, Row, application, state
+from chaosblink.products.postgresql._failover.takeover import Manager, is_caught_up, network_of
+from chaosblink.products.postgresql._readings import (
+    HBA,
+    HBA_IS_NEWER,
+    IN_TURN,
+    RELOAD,
+    STUCK_S,
+    Row,
+    application,
+    state,
+)
 from chaosblink.products.postgresql.description import STANDBYS
 from chaosblink.products.postgresql.server import Postgresql, _why_asynchronous
 
@@ -36,7 +45,6 @@ spare_standby, _writable, _followers = _failover.spare_standby, _failover.writab
 _service, _rejoin = _failover.service, _failover.rejoin
 
 _KILL = _failover.KILL
-_IN_TURN = "one standby at a time, and the primary after a switchover"
 _DISPOSABLE = re.compile(r"cache\.(objects|string_keys)\w*|\w+\.river_(leader|client|client_queue)")
 """The tables that ZITADEL and its job queue leave unlogged on purpose."""
 _DISCARDS = re.compile(r"\s*((/usr)?(/bin/)?true|:|exit 0|cd \.)\s*(#.*)?")
@@ -148,7 +156,7 @@ def unlogged(servers: Servers) -> Found:
     "All servers have the same version and settings",
     effect="applications will meet other limits or behaviour after a failover",
     fix="give all servers the same value, and reload them; a version, wal_level or a limit needs a restart: "
-    f"{_IN_TURN}. Take the higher limit, because a standby stops if its own is below the primary's",
+    f"{IN_TURN}. Take the higher limit, because a standby stops if its own is below the primary's",
     experiment=_KILL,
 )
 def same_settings(servers: Servers) -> Found:
@@ -160,7 +168,7 @@ def same_settings(servers: Servers) -> Found:
     SUCCESSOR,
     "All servers load the same libraries",
     effect="an extension will stop working after a failover",
-    fix=f"install each library first, or the server will not start; then preload it, and restart {_IN_TURN}",
+    fix=f"install each library first, or the server will not start; then preload it, and restart {IN_TURN}",
     experiment=_KILL,
 )
 def libraries(servers: Servers) -> Found:
@@ -213,7 +221,7 @@ def _hba_line(row: Row) -> str:
     "WAL is archived, whichever server leads",
     effect="newer commits cannot be restored from the archive",
     fix="give every server a tested archive_command, because one that fails fills the disk, and reload it; "
-    f"archive_mode needs a restart: {_IN_TURN}",
+    f"archive_mode needs a restart: {IN_TURN}",
     experiment=_KILL,
 )
 def archiving(servers: Servers) -> Found:

@@ -15,7 +15,7 @@ from chaosblink.components.rules import Found, NotChecked, Risk, Servers, Unexam
 from chaosblink.instances import Instance, Service
 from chaosblink.platforms.place_keys import CLUSTER, CONTAINERS
 from chaosblink.products.postgresql._failover.apis import Address, addresses, ask, inside
-from chaosblink.products.postgresql._failover.manager import dies_with, is_loopback
+from chaosblink.products.postgresql._failover.takeover import dies_with, is_loopback
 from chaosblink.products.postgresql._readings import Row
 from chaosblink.products.postgresql.server import Postgresql
 

@@ -14,9 +14,9 @@ from chaosblink.components.rules import Finding, Found, NotChecked, Risk, Unexam
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover import etcd
 from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses
-from chaosblink.products.postgresql._failover.manager import CAUGHT_UP, Manager, has_stalled, is_loopback, is_on
 from chaosblink.products.postgresql._failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
+from chaosblink.products.postgresql._failover.takeover import CAUGHT_UP, Manager, has_stalled, is_loopback, is_on
 from chaosblink.products.postgresql._readings import ADMINISTRATOR, Row, answering
 from chaosblink.products.postgresql.description import PATRONI, STANDBYS
 from chaosblink.products.postgresql.waits import PATRONI as DEFAULTS

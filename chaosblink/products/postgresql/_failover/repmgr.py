@@ -18,7 +18,7 @@ from chaosblink.components.rules import Finding, Found, NotChecked, Risk, Unexam
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import _readings, waits
 from chaosblink.products.postgresql._failover.apis import CONNECT_S
-from chaosblink.products.postgresql._failover.manager import Manager, dies_with
+from chaosblink.products.postgresql._failover.takeover import Manager, dies_with
 from chaosblink.products.postgresql._readings import ADMINISTRATOR, ALLOWED, READ_FILE, REPMGR, Row, answering
 from chaosblink.products.postgresql.server import Postgresql
 

@@ -16,9 +16,9 @@ from chaosblink.components.rules import (
     Unexamined,
     rule,
 )
-from chaosblink.products.postgresql._failover.manager import Manager
 from chaosblink.products.postgresql._failover.patroni import Patroni
 from chaosblink.products.postgresql._failover.repmgr import Repmgr
+from chaosblink.products.postgresql._failover.takeover import Manager
 from chaosblink.products.postgresql._readings import RELOAD, answering, behind_service, state
 from chaosblink.products.postgresql.description import STANDBYS
 

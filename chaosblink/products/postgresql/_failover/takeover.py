@@ -13,7 +13,7 @@ from chaosblink.components import names
 from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, Servers, Unexamined
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
-from chaosblink.products.postgresql._readings import HBA, RELOAD, Row, State, application, state
+from chaosblink.products.postgresql._readings import HBA, IN_TURN, RELOAD, Row, State, application, state
 from chaosblink.products.postgresql.description import STANDBYS
 from chaosblink.products.postgresql.server import _why_asynchronous
 
@@ -176,7 +176,7 @@ class Manager:
         """Yield a finding if pg_rewind would refuse the primary's data."""
         settings, name = self.state(self.servers.leader).settings, self.servers.leader.name
         if "on" not in (settings["wal_log_hints"], settings["data_checksums"]):
-            fix = "set wal_log_hints = on everywhere, which needs a restart: the standbys in turn, then a switchover"
+            fix = f"set wal_log_hints = on everywhere, which needs a restart: {IN_TURN}"
             yield Finding(
                 f"pg_rewind needs wal_log_hints or checksums, and {name} has neither", self.servers.if_healthy(fix)
             )
