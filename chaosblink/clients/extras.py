@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from chaosblink.clients.spec import PathSpec, Spec
+from chaosblink.components._deployment import Abilities
 from chaosblink.history import METRICS, Event, write_lines
 from chaosblink.instances import Services
 from chaosblink.platforms import Target
@@ -67,4 +68,4 @@ class Extras:
 
 def of(target: Target) -> Extras:
     """Return what a target adds."""
-    return target.extras() if hasattr(target, "extras") else Extras(target)
+    return Abilities(target).extras() or Extras(target)

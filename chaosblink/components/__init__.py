@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from chaosblink.components import other_servers
+from chaosblink.components._deployment import Abilities
 from chaosblink.components.entry import Entry, Setting
 from chaosblink.components.server import Bound as Bound
 from chaosblink.components.server import Component, Deployment, Server
@@ -71,7 +72,7 @@ def entry_of(name: str) -> type[Entry]:
 
 def classes(target: object) -> Mapping[str, type[Server]]:
     """Return the classes that check a platform's components: its `component_classes`, or else the installed ones."""
-    return getattr(target, "component_classes", KNOWN)
+    return KNOWN if (own := Abilities(target).component_classes) is None else own
 
 
 def of(target: Deployment, name: str) -> Component:

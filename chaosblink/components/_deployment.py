@@ -36,6 +36,8 @@ class Abilities:
     parts: ClassVar[Mapping[str, Any]] = {}
     """The entries of its platform file."""
     advice = PlaceAdvice()
+    component_classes: Mapping[str, Any] | None = None
+    """The classes that check its components, if not the installed ones."""
 
     def __init__(self, target: object) -> None:
         self._target = target
@@ -50,6 +52,17 @@ class Abilities:
     def lacks(self, _component: str) -> list[str]:
         """Return a line for each server that is missing or not ready."""
         return []
+
+    def extras(self) -> Any:
+        """Return the `Extras` that it adds to its rounds, if any."""
+
+    def reached_by(self, _server: Instance) -> list[str]:
+        """Return the peers that answer a server, as far as it can tell."""
+        return []
+
+    def hears_clients(self, _server: Instance, _within: float) -> bool | None:
+        """Return whether a server answers the run's clients; None if it cannot tell."""
+        return None
 
     def forwarded(self, _server: Instance, _port: int) -> int | None:
         """Return a port on this machine that leads to another port of a server; None if it needs none."""

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from chaosblink import components
+from chaosblink.components._deployment import Abilities
 from chaosblink.components.server import Deployment
 from chaosblink.faults.effect import Effect, FaultError, Needs, Victim, instances_of, pairs
 from chaosblink.instances import Instance
@@ -37,7 +38,7 @@ class Isolate:
         `unreachable` in each proof names what it reached before.
         """
         found = pairs(self._target, victims)
-        before = [self._reached_by(instance) for _, instance in found]
+        before = [list(Abilities(self._target).reached_by(instance)) for _, instance in found]
         asked = time.monotonic_ns()
         for _, instance in found:
             self._target.isolate(instance, **self._cut)
@@ -61,18 +62,13 @@ class Isolate:
         found = pairs(self._target, victims)
         return [f"{v.instance} is still cut off" for v, instance in found if self._target.dropped(instance) is not None]
 
-    def _reached_by(self, instance: Instance) -> list[str]:
-        """Return the peers that answer an instance. A target that was written for an earlier release cannot tell."""
-        return list(self._target.reached_by(instance)) if hasattr(self._target, "reached_by") else []
-
     def _check(self, instance: Instance) -> None:
-        if still := self._reached_by(instance):
+        if still := Abilities(self._target).reached_by(instance):
             raise FaultError(f"isolate: {instance.name} still reaches {', '.join(still)}{self._remedy}")
-        if hasattr(self._target, "hears_clients"):
-            spared = not self._cut["clients"]
-            if self._target.hears_clients(instance, ANSWER_S if spared else SILENCE_S) != spared:
-                does = "no longer answers" if spared else "still answers"
-                raise FaultError(f"isolate: {instance.name} {does} the run's clients")
+        spared = not self._cut["clients"]
+        if Abilities(self._target).hears_clients(instance, ANSWER_S if spared else SILENCE_S) not in (spared, None):
+            does = "no longer answers" if spared else "still answers"
+            raise FaultError(f"isolate: {instance.name} {does} the run's clients")
 
 
 def check_answers(target: Deployment, instance: Instance) -> None:
