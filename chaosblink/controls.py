@@ -18,6 +18,7 @@ from chaoslib.types import Activity, Configuration, Experiment, Hypothesis, Run,
 
 from chaosblink import arguments, components, methods
 from chaosblink.environment import SECRETS
+from chaosblink.history import NOTHING_DONE
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.journal import GO, awaited, mark
 from chaosblink.platforms import PlatformError, in_cluster, open_target
@@ -126,7 +127,7 @@ def after_hypothesis_control(context: Hypothesis, state: dict[str, Any] | None =
         failed = ", ".join(_failure(probe) for probe in probes if not probe.get("tolerance_met"))
         busy = f"{os.getloadavg()[0]:.0f} processes shared {os.cpu_count()} cores"
         why = f"the platform is not in its steady state ({context['title']}); failed: {failed or 'all'}; {busy}"
-        raise InterruptExecution(f"nothing was done: {why}")
+        raise InterruptExecution(f"{NOTHING_DONE}{why}")
 
 
 def before_method_control(**_: Any) -> None:
@@ -137,7 +138,7 @@ def before_method_control(**_: Any) -> None:
         try:
             until(lambda: _ended() or Path(go).exists(), GO_WITHIN_S, "the round is ready for the fault", every=0.02)
         except Timeout as timeout:
-            raise InterruptExecution(f"nothing was done: {timeout}") from None
+            raise InterruptExecution(f"{NOTHING_DONE}{timeout}") from None
     _method_begun.set()
 
 
@@ -149,7 +150,7 @@ def before_rollback_control(**_: Any) -> None:
 def before_activity_control(context: Activity, **_: Any) -> None:
     """Mark the start of a probe or action, or skip it if the experiment was told to end."""
     _ended()
-    mark("mark", {"text": f"{context['type']} begins: {context['name']}"})
+    mark("mark", {"text": f"{context['type']} begins: {context['name']}", context["type"]: context["name"]})
 
 
 def after_activity_control(context: Activity, state: Run | None = None, **_: Any) -> None:
@@ -158,7 +159,7 @@ def after_activity_control(context: Activity, state: Run | None = None, **_: Any
     The toolkit would continue without it and report an experiment in which nothing happened as completed.
     """
     status = (state or {}).get("status", "unknown")
-    mark("mark", {"text": f"{context['type']} ends: {context['name']}: {status}"})
+    mark("mark", {"text": f"{context['type']} ends: {context['name']}: {status}", context["type"]: ""})
     if context["type"] == "action" and status == "failed" and not _rolling_back.is_set():
         raise InterruptExecution(f"the rest was skipped, since this failed: {context['name']}")
 

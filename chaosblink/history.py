@@ -76,6 +76,8 @@ MACHINE = "machine"
 """The kind of the events that record the machine's speed and load; earlier releases and clusters have none."""
 STILL_AWAY = "still-away"
 """The event at the end of a fault that took servers away, with the victims on which it still acted."""
+NOTHING_DONE = "nothing was done: "
+"""Marks, in the toolkit's log, why an experiment ended before its fault."""
 MAINTENANCE = "maintenance"
 """The kind of the events about the user's own maintenance. Each has `before`, `begins`, `ends`, `unfinished` or
 `after`."""

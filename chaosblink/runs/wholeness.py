@@ -10,7 +10,7 @@ from typing import Any
 
 from chaosblink import components
 from chaosblink.companions.companion import Companion, what_went_wrong
-from chaosblink.history import Tail, read_events, read_final_reads
+from chaosblink.history import NOTHING_DONE, Tail, read_events, read_final_reads
 from chaosblink.injection import after_start
 from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.durability import NOT_BACK
@@ -26,6 +26,7 @@ Progress = Callable[[str], None]
 QUIET_S, AGAIN_S = 15.0, 60.0
 """Seconds before the run first reports a wait, and between further reports."""
 PROBE_BEGINS, PROBE_ENDS = "probe begins: ", "probe ends: "
+"""Unused, but earlier releases offered them."""
 
 
 @contextmanager
@@ -43,7 +44,7 @@ def attended(target: Target, folder: Path, weakened: bool, progress: Progress) -
 def check_toolkit(toolkit: Companion) -> None:
     """Raise PlatformError with the experiment's own reason if it has ended before its fault."""
     if toolkit.ended:
-        reason = what_went_wrong(toolkit.log.read_text(errors="replace")).rpartition("nothing was done: ")[2]
+        reason = what_went_wrong(toolkit.log.read_text(errors="replace")).rpartition(NOTHING_DONE)[2]
         raise PlatformError(f"no fault was injected: {reason or 'the experiment has ended'}; see {toolkit.log}")
 
 
@@ -101,11 +102,8 @@ class _Waits:
     def tell(self) -> None:
         """Print a line if one is due."""
         for event in self._timeline.new_lines():
-            text = str(event["data"].get("text", ""))
-            if text.startswith(PROBE_BEGINS):
-                self._probe, self._due, self._answer = text.removeprefix(PROBE_BEGINS), time.monotonic() + QUIET_S, {}
-            elif text.startswith(PROBE_ENDS):
-                self._probe = ""
+            if event["kind"] == "mark" and "probe" in event["data"]:  # it is empty when the probe ends
+                self._probe, self._due, self._answer = event["data"]["probe"], time.monotonic() + QUIET_S, {}
             elif event["kind"] == "redundant":
                 self._answer = {} if event["data"]["redundant"] else event["data"]
         if self._probe and time.monotonic() >= self._due:

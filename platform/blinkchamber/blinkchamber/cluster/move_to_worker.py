@@ -19,6 +19,7 @@ from chaoslib.types import Experiment
 
 from blinkchamber.probes import on_a_worker
 from chaosblink import components
+from chaosblink.history import NOTHING_DONE
 from chaosblink.injection.driver import rollback
 from chaosblink.injection.injection import inject
 from chaosblink.injection.journal import ROUND
@@ -61,7 +62,7 @@ def before_experiment_control(context: Experiment, victim: str, fault: str = "ki
             rollback(target)
         until(lambda: component.redundant().ok and on_a_worker(victim), MOVED_S, f"{victim} is on a worker", every=1.0)
     except (ActivityFailed, PlatformError, Timeout) as error:
-        raise InterruptExecution(f"nothing was done: {error}") from None
+        raise InterruptExecution(f"{NOTHING_DONE}{error}") from None
     logger.info(f"{victim} was moved away from the control plane first")
 
 
