@@ -36,6 +36,7 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     if blocking and (blocking[0].step or 0) < Step.COMMIT:
         return Forecast(store, FAILS, f"{dies}, no server is sure to take over.")
     vital = [each for each in results if each.is_vital]
+    off = [each.rule for each in vital if each.status == OFF]
     unanswered = [each for each in vital if each.status in (UNKNOWN, NOT_CHECKED) or each.has_gaps]
     successors = tuple(one for each in results for one in each.successors)
     if any(each.question == LOSS and each.status in (FAIL, UNKNOWN) for each in results):
@@ -44,9 +45,10 @@ def _forecast(store: str, results: list[RuleResult]) -> Forecast:
     if is_stuck and (unanswered or not successors):
         return Forecast(store, FAILS, f"{dies}, a server may take over, but {blocking[0].effect}.")
     if unanswered or not successors:
-        is_waived = not unanswered and any(each.status == OFF for each in vital)
+        is_waived = not unanswered and bool(off)
         return Forecast(store, UNKNOWN, f"{dies}, it is not known whether a server takes over.", (), is_waived)
     answer = " ".join(_sentence(one, blocking[0].effect if blocking else "") for one in successors)
+    answer += f" Turned off: {', '.join(off)}." if off else ""
     return Forecast(store, FAILS if is_stuck else WORKS, answer, successors)
 
 

@@ -64,7 +64,8 @@ class Readiness:
 
     @property
     def unexamined(self) -> list[str]:
-        return list(dict.fromkeys(what for each in self.results for what in each.unexamined))
+        off = [f"the rule {each.rule}, which is turned off" for each in self._with(OFF) if each.is_vital]
+        return [*dict.fromkeys(what for each in self.results for what in each.unexamined), *off]
 
     @property
     def verdict(self) -> str:

@@ -31,7 +31,8 @@ WORKS, NOT_KNOWN = "db2 takes over and loses nothing", "it is not known whether 
         ([result(PASS)], NOT_KNOWN, "INCONCLUSIVE", 0),
         ([NAMED, result(NOT_CHECKED, Step.COMMIT)], NOT_KNOWN, "INCONCLUSIVE", 0),
         ([NAMED, result(NOT_CHECKED, Step.REJOIN)], WORKS, "INCONCLUSIVE", 0),
-        ([NAMED, result(OFF, Step.NOTICE)], WORKS, "READY", 0),
+        ([NAMED, result(OFF, Step.NOTICE)], f"{WORKS}. Turned off: db-rule", "READY", 0),
+        ([NAMED, result(OFF, Step.REJOIN)], WORKS, "READY", 0),
         ([result(PASS), result(OFF, Step.CHOOSE)], NOT_KNOWN, "INCONCLUSIVE", 0),
         ([NAMED, result(FAIL, Step.NOTICE, blocks=True)], "no server is sure to take over", "NOT READY", 1),
         ([NAMED, result(FAIL, Step.NOTICE)], WORKS, "NOT READY", 1),
@@ -64,3 +65,10 @@ def test_no_proof_names_the_file_that_was_checked(tmp_path):
     for text in (found.text(), Clusters([found]).write(tmp_path).read_text(), (tmp_path / "junit.xml").read_text()):
         assert "on a test installation" in text
         assert "run --platform live.yaml" not in text
+
+
+@pytest.mark.parametrize("step", Step)
+def test_a_rule_that_ready_needs_is_not_examined_if_it_is_off(step, tmp_path):
+    found, said = readiness(NAMED, result(OFF, step)), "the rule db-rule, which is turned off"
+    for text in (found.text(), Clusters([found]).write(tmp_path).read_text(), found.stored()["not_examined"]):
+        assert (said in text) == (step <= Step.COMMIT)

@@ -99,7 +99,7 @@ def test_zitadels_cache_may_be_unlogged(servers, rules):
 def test_another_manager_can_be_vouched_for(rules):
     rules.content["rules_off"] = {"postgresql-manager": "An operator fails over."}
     said = rules.command(0)[0]
-    assert said.startswith("If db1 dies, db2 takes over and loses nothing. READY")
+    assert said.startswith("If db1 dies, db2 takes over and loses nothing. Turned off: postgresql-manager. READY")
     assert "Not examined: the tests of PostgreSQL's failover manager" in said
 
 
