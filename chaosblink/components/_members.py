@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Callable
 
 from chaosblink.components._discovery import differences
-from chaosblink.components.rules import Found, NotApplicable, Rule, Servers
+from chaosblink.components.rules import TAKEOVER, Found, NotApplicable, Rule, Servers
 
 
-def members_rule(in_service: Rule, title: str) -> Rule:
-    """Return the rule for the component that has this rule about being in service."""
-    return replace(
-        in_service,
-        name=f"{in_service.component}-members",
-        title=f"The platform file names every {title} server",
-        effect="a server that was not read may take over, or may be unable to",
-        fix="add it to the platform file, or count it in `unlisted` if it never takes over",
-        check=_members,
+def members_rule(kind: str, title: str, experiment: str, check: Callable[[Servers], Found] | None = None) -> Rule:
+    """Return a component's rule. Its words also fit `--from`, which lists the servers without a file."""
+    effect = "a server that was not read may take over, or may be unable to"
+    fix = "list it in a platform file, or count it in `unlisted` there if it never takes over"
+    return Rule(
+        f"{kind}-members", TAKEOVER, f"Every {title} server is listed", effect, fix, experiment, check or _members
     )
 
 
@@ -26,4 +23,4 @@ def _members(servers: Servers) -> Found:
     unlisted, unmatched = differences(servers.component, [one for one, said in servers.answers.items() if said.role])
     if (surplus := len(unlisted) - len(unmatched)) <= servers.unlisted:
         raise NotApplicable
-    yield f"the platform file lacks {f'{surplus} of ' if unmatched else ''}{', '.join(map(str, unlisted))}"
+    yield f"the list of servers lacks {f'{surplus} of ' if unmatched else ''}{', '.join(map(str, unlisted))}"

@@ -63,7 +63,7 @@ def rules_of(kind: type[Server]) -> list[Rule]:
             raise PlatformError(f"the rules of {name} cannot be used: each needs @rule and a name like COMPONENT-TOPIC")
         found += [each for each in rules if each.component == kind.name]
     if own and product_of(kind.name) and all(each.name != f"{kind.name}-members" for each in found):
-        found.append(members_rule(_in_service_rule(kind), kind.title))
+        found.append(members_rule(kind.name, kind.title, _in_service_rule(kind).experiment))
     return list({each.name: each for each in found}.values())
 
 
@@ -159,7 +159,7 @@ def _need_listed_leader(servers: Servers) -> None:
     """Raise NotChecked for a sound set of followers, such as the standby cluster of a second site."""
     all_work = servers.answers and all(answer.role and not answer.trouble for answer in servers.answers.values())
     if all_work and servers.component.leading and not (servers.leaders or servers.is_endpoint):
-        why = "every server follows a leader that the platform file does not name"
+        why = "every server follows a leader that is not listed"
         raise NotChecked(why, "add that leader, or ask about its own cluster")
 
 
@@ -186,7 +186,7 @@ def _in_service_rule(kind: type[Server]) -> Rule:
     """Return the rule that every store has, and everything in front of a store."""
     store = components.KNOWN[components.store_for(kind.name)]
     title = f"Every {kind.title} server is in service{', and one leads' if kind.leading else ''}"
-    effect, fix = "the next failure may stop the service", "repair it, or correct the platform file"
+    effect, fix = "the next failure may stop the service", "repair it, or correct the list of servers"
     experiment = "-".join(filter(None, (store.name, store.leading, "kill")))
     return Rule(f"{kind.name}-in-service", TAKEOVER, title, effect, fix, experiment, _in_service)
 

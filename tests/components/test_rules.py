@@ -23,3 +23,7 @@ def test_each_named_experiment_can_be_run():
     parts = Parts({kind: {"namespace": "shop", "selector": kind} for kind in KINDS})
     offered = {each.name for each in resolver.offered(parts, None, lambda _: None).possible}
     assert {each.experiment for each in RULES} <= offered
+
+
+def test_no_rule_takes_a_file_for_granted():
+    assert [each.name for each in RULES if "the platform file" in f"{each.title} {each.fix}".lower()] == []

@@ -122,7 +122,7 @@ def test_a_cluster_of_standbys_needs_no_repair(servers, rules):
     rules.content["postgresql"]["processes"] = {"db2": servers.entry["processes"]["db2"]}
     said = rules.command(0)[0]
     assert "INCONCLUSIVE" in said
-    assert "every server follows a leader that the platform file does not name" in said
+    assert "every server follows a leader that is not listed" in said
 
 
 def test_an_archive_command_that_discards_the_wal(servers, rules):

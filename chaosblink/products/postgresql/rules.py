@@ -8,6 +8,7 @@ import struct
 from contextlib import suppress
 
 from chaosblink.components._certificates import Presented, certificate_rule, presented
+from chaosblink.components._members import members_rule
 from chaosblink.components.rules import (
     LOSS,
     SILENT,
@@ -39,7 +40,8 @@ from chaosblink.products.postgresql._readings import (
 from chaosblink.products.postgresql.description import STANDBYS
 from chaosblink.products.postgresql.server import Postgresql, _why_asynchronous
 
-manager, _quorum, _members = _failover.manager, _failover.quorum, _failover.members
+manager, _quorum = _failover.manager, _failover.quorum
+_members = members_rule("postgresql", "PostgreSQL", _failover.KILL, _failover.members)
 candidate, _promotion = _failover.candidate, _failover.promotion
 spare_standby, _writable, _followers = _failover.spare_standby, _failover.writable, _failover.followers
 _service, _rejoin = _failover.service, _failover.rejoin

@@ -124,7 +124,7 @@ class Failover:
         names = sorted({name for view in self.views.values() for name in self.choice(view)})
         if unread := [name for name in names if name not in self.states]:
             why = f"the Sentinels may promote {', '.join(unread)}, which could not be read"
-            self._servers.gaps.append(NotChecked(why, "name every replica in the platform file"))
+            self._servers.gaps.append(NotChecked(why, "name every replica in a platform file"))
         return {name: self.states[name] for name in names if name in self.states}
 
     def misnamed(self, name: str) -> list[str]:

@@ -42,7 +42,7 @@ def to_need_a_replica(servers: Servers, states: Mapping[str, State]) -> str:
         return "first let two replicas follow the master, then ask again; or accept the loss with may_lose"
     return (
         f"{to_set(states, f'{MIN_REPLICAS} 1', f'{MAX_LAG} 3')}; writes then stop if no replica has answered for 3 s, "
-        "and those until then can still be lost, so put may_lose: 6s into the platform file"
+        "and those until then can still be lost, so put may_lose: 6s into a platform file"
     )
 
 

@@ -79,8 +79,8 @@ def _election(servers: Servers, members: list[Member], working: set[str]) -> Fou
     elif left + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
         raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
     elif left + sum(not each.is_healthy for each in unnamed) >= needed:
-        grant = f'name them all, or allow `path "{AUTOPILOT}" {{ capabilities = ["read"] }}`'
-        raise NotChecked("it depends on voters that the platform file does not name", grant)
+        grant = f'list them in a platform file, or allow `path "{AUTOPILOT}" {{ capabilities = ["read"] }}`'
+        raise NotChecked("it depends on voters that are not listed", grant)
     else:
         why = f"the leader's failure would leave {left} of {len(voters) + 1} voters, which is no quorum"
         idle = ", ".join(each.name or each.id for each in members if not each.votes)

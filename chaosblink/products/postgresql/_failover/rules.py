@@ -71,14 +71,6 @@ def quorum(servers: Servers) -> Found:
     return manager_of(servers).quorum()
 
 
-@rule(
-    "postgresql-members",
-    TAKEOVER,
-    "The platform file names every PostgreSQL server",
-    effect="a server that was not read may take over, or may be unable to",
-    fix="add it to the platform file, or count it in `unlisted` if it never takes over",
-    experiment=KILL,
-)
 def members(servers: Servers) -> Found:
     if servers.is_endpoint or not servers.parts:
         raise NotApplicable
@@ -88,7 +80,7 @@ def members(servers: Servers) -> Found:
     if not servers.leaders:
         raise NotApplicable
     if len(strangers := manager_of(servers).strangers()) > servers.unlisted:
-        yield f"the platform file lacks {', '.join(strangers)}"
+        yield f"the list of servers lacks {', '.join(strangers)}"
     elif servers.unlisted:
         yield Unexamined("the unlisted servers")
 
@@ -185,7 +177,7 @@ def followers(servers: Servers) -> Found:
     SUCCESSOR,
     "The clients' address leads to the primary",
     effect="clients may not reach the primary",
-    fix="correct `service` in the platform file, or the proxy behind it",
+    fix="correct that address (`service` in a platform file), or the proxy behind it",
     experiment=KILL,
     step=Step.REACH,
 )
