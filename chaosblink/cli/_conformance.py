@@ -128,11 +128,7 @@ def _judged(name: str, file: Path | None, parts: Parts, variables: Mapping[str, 
     with _own_environment(variables), _opened(name, file, parts) as (target, options):
         results, servers = apply_rules(target), [each.name for each in target.instances()]
     if {each.component for each in results if each.why == NO_ANSWER} == parts.keys():
-        refuse(
-            f"{each.component}: {each.why.partition('); ')[0].removesuffix(')')}); {each.fix}"
-            for each in results
-            if each.status == FAIL
-        )
+        refuse(f"{each.component}: {each.findings[0]}; {each.fix}" for each in results if each.status == FAIL)
     seconds = (_now() - unread.began).total_seconds()
     return replace(unread, results=results, servers=servers, options=options + unread.options, seconds=seconds)
 

@@ -146,6 +146,7 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
     return replace(
         _with_status(rule, wrong, gaps),
         present=present,
+        findings=tuple(dict.fromkeys(each.why for each in wrong)),
         experiment=f"{rule.component}-failover" if sets[0].is_endpoint else rule.experiment,
         blocks=bool(rule.step) and not all(isinstance(each, Risk) for each in wrong),
         has_gaps=bool(gaps),

@@ -76,6 +76,8 @@ class RuleResult:
     successors: tuple[Successor, ...] = field(default=(), compare=False)
     unexamined: tuple[str, ...] = field(default=(), compare=False)
     """What matters to the rule, but no reading shows."""
+    findings: tuple[str, ...] = field(default=(), compare=False)
+    """Each thing that is wrong, if the rule fails; `why` joins them."""
 
     @property
     def is_vital(self) -> bool:

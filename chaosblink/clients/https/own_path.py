@@ -132,17 +132,27 @@ class Request:
 
     def wrong_status(self, reply: Reply, secrets: Iterable[str] = ()) -> str:
         """Return what is wrong with an answer's status, in the server's words and without anything that was sent."""
-        wrong = f"status {reply.status} instead of {self.status}"
+        return self._wrong_status(reply, secrets).why
+
+    def _wrong_status(self, reply: Reply, secrets: Iterable[str]) -> _Wrong:
+        reason, wrong = f"status:{reply.status}", f"status {reply.status} instead of {self.status}"
         body = self.told.get("body", "")
         of_headers = [word for value in self.headers.values() for word in (value, *re.split("[ =;]", value))]
         of_headers += secrets
         if place := re.sub(r"[?#;].*|(?<=//)[^/]*@", "", reply.location):
-            return (
-                f"{wrong}, to {quotes.safe(place, of_headers)}; redirects are not followed, so change url or set status"
-            )
+            step = "redirects are not followed, so change url or set status"
+            return _Wrong(reason, f"{wrong}, to {quotes.safe(place, of_headers)}; {step}")
         sent = [value for _, value in parse_qsl(f"{urlsplit(self.told['url']).query}&{body}")]
         said = quotes.safe(quotes.reason(reply.text), sent + of_headers + re.findall(r':\s*"([^"]+)"', body))
-        return f'{wrong} "{said}"' if said else wrong
+        return _Wrong(reason, f'{wrong} "{said}"' if said else wrong, said)
+
+
+class _Wrong(NamedTuple):
+    """Why an answer is not the expected one: as a code, as a sentence, and in the server's own words."""
+
+    reason: str = ""
+    why: str = ""
+    said: str = ""
 
 
 def _is_json(body: str) -> bool:
@@ -187,7 +197,7 @@ class HttpPath(Path):
         """The placeholders of `read_back` that the answer to a write fills in."""
         self._session: dict[str, str] = self.account.notes().get(LOGIN, {}) if LOGIN in self._requests else {}
         self._logging_in, self._next_login = asyncio.Lock(), -inf
-        self._login_refusal = f"{LOGIN}:no answer", f"{LOGIN}: it got no answer"
+        self._login_refusal = _Wrong(f"{LOGIN}:no answer", f"{LOGIN}: it got no answer")
         self._logins, self._echoes = 0, False
         self.op = "write" if self.read_back else "read"
         self.last_refusal = ""
@@ -251,7 +261,7 @@ class HttpPath(Path):
             key: given[key] for key, old in used.items() if given.get(key, old) != old and (old in sent or key in sent)
         }
         if new and self._session is used:
-            self._session, self._login_refusal = used | new, ("", "")
+            self._session, self._login_refusal = used | new, _Wrong()
             self.account.note(LOGIN, self._session)
             if len(self.account.secrets) < _MOST_SECRETS:
                 self.account.hide(new.values())
@@ -277,7 +287,7 @@ class HttpPath(Path):
             if self._session is expired and time.monotonic() >= self._next_login:
                 self._next_login = time.monotonic() + LOGINS_APART_S
                 await self._log_in()
-        if self._login_refusal[0]:
+        if self._login_refusal.reason:
             raise self._refused(attempt, *self._login_refusal)
 
     async def _log_in(self) -> None:
@@ -289,33 +299,35 @@ class HttpPath(Path):
         self.account.hide(filter(None, session.values()))
         wrong = self._wrong(request, reply, "")
         if not wrong and not session:
-            wrong = "no session", 'it sets no cookie; use its answer in a header, as in "Bearer {login.token}"'
+            wrong = _Wrong("no session", 'it sets no cookie; use its answer in a header, as in "Bearer {login.token}"')
         elif not wrong and (lacking := [each for each in session if not session[each]]):
-            wrong = "no session", f"the answer has no {lacking[0]}"
+            wrong = _Wrong("no session", f"the answer has no {lacking[0]}")
         if wrong:
-            self._login_refusal = f"{LOGIN}:{wrong[0]}", f"{LOGIN}: {wrong[1]}"
+            self._login_refusal = _Wrong(f"{LOGIN}:{wrong.reason}", f"{LOGIN}: {wrong.why}", wrong.said)
             self._next_login += AFTER_REFUSAL_S if reply.status < 500 and reply.status not in _FROM_A_PROXY else 0
         else:
-            self._session, self._login_refusal = session, ("", "")
+            self._session, self._login_refusal = session, _Wrong()
             self._logins += 1
             self.account.note(LOGIN, session)
 
-    def _wrong(self, request: Request, reply: Reply, identity: str) -> tuple[str, str] | None:
-        """Return a short and a long reason why an answer is not the expected one."""
+    def _wrong(self, request: Request, reply: Reply, identity: str) -> _Wrong | None:
         if reply.status != request.status:
-            return f"status:{reply.status}", self.wrong_status(request, reply)
+            return self._wrong_status(request, reply)
         if not request.has_text(reply, identity):
             answer = f"the answer ({len(reply.text)} bytes of {reply.content_type})"
-            return "the expected text is missing", f"{answer} lacks the text of `contains`"
+            return _Wrong("the expected text is missing", f"{answer} lacks the text of `contains`")
         return None
 
     def wrong_status(self, request: Request, reply: Reply) -> str:
         """Return what is wrong with an answer's status, without any secret of the path."""
-        sent = {f"{key} {name}": value for key, each in self._requests.items() for name, value in each.headers.items()}
-        return replace(request, headers=sent).wrong_status(reply, [*self.account.secrets, *self._session.values()])
+        return self._wrong_status(request, reply).why
 
-    def _refused(self, attempt: Attempt, reason: str, why: str) -> Refused:
-        self.last_refusal, said = why, why.partition(' "')[2][:-1] if "status:" in reason else ""
+    def _wrong_status(self, request: Request, reply: Reply) -> _Wrong:
+        sent = {f"{key} {name}": value for key, each in self._requests.items() for name, value in each.headers.items()}
+        return replace(request, headers=sent)._wrong_status(reply, [*self.account.secrets, *self._session.values()])
+
+    def _refused(self, attempt: Attempt, reason: str, why: str, said: str = "") -> Refused:
+        self.last_refusal = why
         attempt.said = re.sub(r"\d{6,}(\.\d+)?", "...", said)  # without times and ids, equal errors add up
         return Refused(reason)
 

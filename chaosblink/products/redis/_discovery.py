@@ -115,6 +115,6 @@ def _logged_in(said: Values, host: str, port: int, secrets: Values, source: str)
                 link.ping()
             return link, login
         link.close()
-    step = f"export the right one as {source}, and a different one of the Sentinels as {_OF_SENTINELS}"
-    step = step.partition(",")[0] if source == _OF_SENTINELS else step
+    step = f"export the right one as {source}"
+    step += "" if source == _OF_SENTINELS else f", and a different one of the Sentinels as {_OF_SENTINELS}"
     raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {step}")
