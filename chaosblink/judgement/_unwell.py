@@ -9,7 +9,8 @@ from chaosblink.history import Operation
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import service
 from chaosblink.judgement.checkers.clients import Client
-from chaosblink.judgement.checkers.finding import Finding, Kind, names, unknown
+from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.finding import Finding, Kind, names
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import last_window
 from chaosblink.judgement.slowness import slow_stretches
@@ -37,14 +38,16 @@ def reconsidered(recorded: Round, kind: Kind, found: Finding, check: Callable[[R
     if stored_by_earlier_release or may_be_late or check(replace(recorded, excused=excused)).verdict != "pass":
         return found.plus(UNWELL)
     where = "the servers' logs" if recorded.number <= 1 else "the servers' logs and the previous round"
-    troubles = names([why for _, why in unwell])
-    return unknown(
-        f"{UNWELL}, so this round cannot judge it: {troubles}; look for the cause in {where}, then run again"
+    step = f"look for the cause in {where}, then run again"
+    exact, plain = (
+        f"{UNWELL}, so this round cannot judge it: {names([fact._worded(plain) for _, fact in unwell])}; {step}"
+        for plain in (False, True)
     )
+    return Finding.of("unknown", None, Fact(What.NOTE, detail=exact, plain_detail=plain))
 
 
-def _trouble(client: Client, begun: int) -> str:
-    return str(service._down_before(client, begun) or service.unwell(service.until(client, begun)))
+def _trouble(client: Client, begun: int) -> Fact | None:
+    return service._down_before(client, begun) or service._unwell(service.until(client, begun))
 
 
 def _not_from_fault(client: Client, begun: int) -> Iterator[Operation]:

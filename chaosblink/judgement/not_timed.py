@@ -15,7 +15,7 @@ from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers.clients import SPARSE_MS
 from chaosblink.judgement.checkers.coverage import disturbance, stalls
-from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, milliseconds
 from chaosblink.judgement.checkers.rounds import T0, Round
 from chaosblink.judgement.checkers.windows import covered, last_window
@@ -46,7 +46,8 @@ def reconsidered(recorded: Round, promise: Promise, found: Finding, check: Check
     if rule not in _WHY:
         return found
     what = What.NO_EXCUSE if rule is Rule.BEYOND_ALLOWANCE else What.NOTE
-    found = found.plus(Fact(what, detail=_WHY[rule].format(machine=_evidence(recorded), again=again.why)))
+    exact, plain = (_WHY[rule].format(machine=_evidence(recorded, plain), again=again.why) for plain in (False, True))
+    found = found.plus(Fact(what, detail=exact, plain_detail=plain))
     if verdict == found.verdict:
         return found
     return replace(found, verdict=verdict, only_late=True, too_small=rule is Rule.MACHINE_TOO_SMALL)
@@ -98,12 +99,13 @@ def blind_spot(recorded: Round, promise: Promise, found: Finding) -> str:
     return disturbance(recorded) if max(stalled, default=0) > SPARSE_MS else ""
 
 
-def _evidence(recorded: Round) -> str:
+def _evidence(recorded: Round, plain: bool = False) -> str:
     """Say what the machine did in the round; empty if it was never slow."""
     machine, parts = Slowness(recorded.events), []
     if slow := sum(end - start for start, end in machine.stretches(drains_ns=0)):
         worst = max(value for _, value in machine.curve())
         parts.append(f"the machine was slow for {slow / 1e9:.0f} s (work took up to {worst:.1f} times as long)")
     if stalled := sum(end - start for start, end in stalls(recorded)):
-        parts.append(f"our clients stood still for {milliseconds(stalled):g} ms")
+        ms = milliseconds(stalled)
+        parts.append(f"our clients stood still for {seconds(ms) if plain else f'{ms:g} ms'}")
     return " and ".join(parts)

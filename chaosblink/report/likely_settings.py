@@ -65,7 +65,7 @@ def _failure(row: Row) -> Failure:
 def _quoted(row: Row) -> list[str]:
     """Return what the servers said, in which a product looks for its own errors."""
     said = [error.get("said") or error["reason"] for fact in _facts(row) for error in fact.get("errors", ())]
-    return said + [fact.get("detail", "") for fact in _facts(row, What.NOT_REDUNDANT)]
+    return said + [fact.get("detail", "") for fact in _facts(row, What.NOT_REDUNDANT, What.REDUNDANCY_LOST)]
 
 
 def _of_product(settings: Any, kind: str, failure: Failure) -> Iterator[str]:

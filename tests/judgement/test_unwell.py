@@ -32,3 +32,9 @@ def test_a_sound_platform_is_not_called_unwell():
 def test_a_round_of_an_earlier_release_keeps_its_verdict():
     found = judged(NORMAL, recorded(OUTAGE, SOUND, machine_watched=True))
     assert (found.verdict, UNWELL in found.why) == ("fail", True)
+
+
+def test_readers_get_the_earlier_outage_in_seconds():
+    found = judged(NORMAL, recorded(OUTAGE, SOUND, machine_watched=True, locust_rate=0))
+    assert " ms before the fault" in found.why
+    assert " s before the fault" in found.facts[0]["text"]

@@ -83,6 +83,16 @@ def test_a_higher_limit_is_offered_only_where_it_would_help(why, figure, headlin
             "vault (new connections) was unavailable for 30.4 s (allowed: 8 s)",
         ),
         (
+            Fact(What.BACK, ["login"], ms=10500, was_ms=0, limit_ms=3000),
+            "login was back after 0 ms but failed again: unavailable for 10500 ms in total (allowed: 3000 ms)",
+            "login was served right after the fault, but later unavailable for 10.5 s (allowed: 3 s)",
+        ),
+        (
+            Fact(What.BACK_AFTER_END, ["login"], ms=0, was_ms=0),
+            "login was back 0 ms after the fault ended",
+            "login was served when the fault ended",
+        ),
+        (
             Fact(What.WRONG_ITEMS, server="a", count=1, ids=[AN_ID], detail="stored twice"),
             f"a: 1 stored twice ({AN_ID})",
             "a: 1 stored twice",

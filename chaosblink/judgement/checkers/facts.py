@@ -79,11 +79,20 @@ class What(Wording):
     KEPT_CLAIMING = "the old leader claimed to lead until {ms} after {detail}"
     NOT_REDUNDANT = "no full redundancy within {limit_ms}{because}", "a server was still missing{because}"
     REDUNDANT_LATE = "full redundancy took {ms}{detail}{allowed}"
+    REDUNDANCY_LOST = "full redundancy after {ms} was lost again{because}"
     # Causes
     SETTINGS_ALLOW = "its live settings alone allow {ms}"
     FIXED_WAIT = "its {detail} alone waits {ms}", "with the servers' timeouts, any failover takes at least {ms}"
     NO_EXCUSE = "{detail}, which does not explain it"
+    SPARSE = "{detail} were {ms} apart"
     TOO_LITTLE_LOAD = "{detail}"
+
+
+_WITHOUT_A_WAIT: dict[Wording, str] = {
+    What.BACK: "{clients} was served right after the fault{later}{allowed}{errors}",
+    What.BACK_AFTER_END: "{clients} was served when the fault ended{later}{allowed}{errors}",
+}
+"""The plain sentences if `was_ms` is 0."""
 
 
 class Errors(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -133,13 +142,15 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
     ids: Sequence[str] = ()
     detail: str = ""
     wave: int | None = None
+    plain_detail: str = ""
+    """The `detail` for readers, if it has times."""
 
     def __str__(self) -> str:
         return self._worded(plain=False)
 
     def stored(self) -> dict[str, Any]:
         """Return its entry in verdicts.json, with the plain sentence as `text`."""
-        fields = msgspec.to_builtins(msgspec.structs.replace(self, ids=self.ids[:NAMED]))
+        fields = msgspec.to_builtins(msgspec.structs.replace(self, ids=self.ids[:NAMED], plain_detail=""))
         return {**fields, "what": self.what.name.lower(), "text": self._worded(plain=True)}
 
     def _worded(self, plain: bool) -> str:
@@ -153,10 +164,13 @@ class Fact(msgspec.Struct, frozen=True, omit_defaults=True):
             "errors": f": {', '.join(each.worded(plain) for each in self.errors)}" if self.errors else "",
             "allowed": "" if self.limit_ms is None else f" (allowed: {words['limit_ms']})",
             "again": "" if self.ms == self.was_ms else f" but failed again: unavailable for {words['ms']} in total",
+            "later": f", but later unavailable for {words['ms']}" if self.ms else "",
+            "detail": (plain and self.plain_detail) or self.detail,
             "returned": ONLY_AFTER_UNDO if self.needed_undo else NEVER,
             "because": self.detail and f": {self.detail}",
         }
-        sentence = (self.what.plain if plain else self.what.exact).format_map(words)
+        for_readers = (self.was_ms == 0 and _WITHOUT_A_WAIT.get(self.what)) or self.what.plain
+        sentence = (for_readers if plain else self.what.exact).format_map(words)
         return sentence if self.wave is None else f"wave {self.wave}: {sentence}"
 
 

@@ -49,7 +49,7 @@ def _served(recorded: Round, client: Client, bound: float) -> Finding:
         return unknown(thin)
     why = f"{found.attempted} {what}, {len(found.in_flight)} failed in flight, availability {found.availability:.3%}"
     if client.blind_ms:
-        return Finding("not timed", len(found.failed), f"{why}; they were {client.blind_ms:g} ms apart")
+        return Finding.of("not timed", len(found.failed), why, Fact(What.SPARSE, ms=client.blind_ms, detail="they"))
     return Finding("pass", len(found.failed), why)
 
 

@@ -188,7 +188,7 @@ def within(client: Client, ms: float, bound: float, told: Fact | str) -> Finding
     if ms - client.blind_ms > bound:
         return Finding.of("fail", ms, told)
     if max(ms, client.blind_ms) > bound:
-        return Finding.of("not timed", ms, told, f"its operations were {client.blind_ms:g} ms apart")
+        return Finding.of("not timed", ms, told, Fact(What.SPARSE, ms=client.blind_ms, detail="its operations"))
     return Finding.of("pass", ms, told)
 
 

@@ -8,7 +8,7 @@ from chaosblink.history import Event
 from chaosblink.judgement.checkers._sent_load import shortfall
 from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
 from chaosblink.judgement.checkers.durability import LEADERS
-from chaosblink.judgement.checkers.facts import Fact, What
+from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
 from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import HISTORY, JOURNAL, T0, TIMELINE, Round
@@ -100,18 +100,21 @@ def redundancy(recorded: Round, bound: float, since: Literal["t0", "heal"] = "t0
     measured = recorded.settings.get("redundant_ms")
     answers = _answers(recorded)
     last = answers[-1].data if answers else {}
+    why = last.get("why") or ""
     if measured is None and last.get("redundant") is False and _watched_ms(recorded) - held > bound:
-        return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=last.get("why") or ""))
+        return Finding.of("fail", None, Fact(What.NOT_REDUNDANT, limit_ms=bound, detail=why))
     if measured is None:
-        return unknown(f"full redundancy was not recorded again{_because(last)}")
+        return unknown(f"full redundancy was not recorded again{why and f': {why}'}")
     if last.get("redundant") is False:
-        return Finding("fail", measured, f"full redundancy after {measured:g} ms was lost again{_because(last)}")
+        return Finding.of("fail", measured, Fact(What.REDUNDANCY_LOST, ms=measured, detail=why))
     if behind := _left_behind(recorded):
         return behind
     measured = round(max(0.0, max(measured, _regained_ms(answers, recorded.hit_at)) - held), 1)
-    origin = f" from the end of the fault, which had lasted {held:g} ms" if held else ""
+    after = " from the end of the fault, which had lasted {}" if held else ""
+    origin, plain = after.format(f"{held:g} ms"), after.format(seconds(held))
     if measured > bound:
-        return Finding.of("fail", measured, Fact(What.REDUNDANT_LATE, ms=measured, limit_ms=bound, detail=origin))
+        fact = Fact(What.REDUNDANT_LATE, ms=measured, limit_ms=bound, detail=origin, plain_detail=plain)
+        return Finding.of("fail", measured, fact)
     return Finding("pass", measured, f"full redundancy after {measured:g} ms{origin}")
 
 
@@ -146,10 +149,6 @@ def _regained_ms(answers: list[Event], t0: int) -> float:
     """Return the ms from t0 until redundancy returned for good; 0 if it was never seen to be lost."""
     noes = [position for position, event in enumerate(answers) if not event.data.get("redundant")]
     return milliseconds(answers[noes[-1] + 1].at - t0) if noes else 0.0
-
-
-def _because(answer: dict[str, object]) -> str:
-    return f": {answer['why']}" if answer.get("why") else ""
 
 
 @checks(HISTORY, TIMELINE, T0, sampled=False)
