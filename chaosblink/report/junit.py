@@ -13,6 +13,7 @@ from typing import Any
 
 from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
+from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.promises import of_run
 from chaosblink.judgement.recorded_run import read_object
 from chaosblink.report.outcome import Outcome, decide, key
@@ -64,14 +65,15 @@ def _case(experiment: str, verdict: dict[str, Any], share: float, outcome: Outco
     case = ElementTree.Element("testcase", classname=_plain(experiment), name=_plain(verdict["name"]), time=time)
     if word not in (PASS, NOT_RUN) and key(verdict) in outcome.failing:
         message = f"{word}: {why}"
-        ElementTree.SubElement(case, "failure", type=word, message=message).text = _plain(
-            f"{message}\n{_details(verdict)}"
-        )
+        cause = f"It is not broken, but it fails this run: {outcome.sentence}\n" if word == NOT_TIMED else ""
+        text = _plain(f"{message}\n{cause}{_details(verdict)}")
+        ElementTree.SubElement(case, "failure", type=word, message=message).text = text
     elif excuse := outcome.let_pass.get(key(verdict)):
         message = _plain(f"{excuse}: {word}: {why}")
         ElementTree.SubElement(case, "skipped", message=message).text = _plain(f"{message}\n{_details(verdict)}")
     elif word in (NOT_RUN, NOT_TIMED):
-        ElementTree.SubElement(case, "skipped", message=why).text = why
+        message = why if word == NOT_RUN or verdict.get("component") == TESTS else f"{word}: {why}"  # a test says so
+        ElementTree.SubElement(case, "skipped", message=message).text = message
     return case
 
 

@@ -253,3 +253,11 @@ def test_a_bad_ceiling_is_refused(tmp_path, ceiling):
 def test_a_ceiling_covers_only_what_it_measures(unit, rounds, said):
     [entry] = known.read(listed(TIME, ceiling="7s").known)
     assert said in entry.excess({"verdict": "fail", "unit": unit, "bound": 0, "measured": {"rounds": rounds}})
+
+
+@pytest.mark.parametrize(("name", "tag"), [("not timed", "skipped"), ("strict", "failure"), ("too small", "failure")])
+def test_junit_names_what_was_not_timed_and_why_that_fails_the_run(ran, name, tag):
+    ran(CASES[name])
+    [told] = ElementTree.parse("run/junit.xml").iterfind(".//testcase/*")
+    assert (told.tag, told.get("message")) == (tag, "not timed: as seen")
+    assert CASES[name].shown in told.text
