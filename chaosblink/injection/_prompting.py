@@ -10,6 +10,7 @@ from typing import Any
 from chaosblink import components
 from chaosblink.components._disk import Disk
 from chaosblink.instances import PlatformError
+from chaosblink.platforms import Target
 from chaosblink.waiting import Timeout, until
 
 FAULT = "full-disk"
@@ -57,7 +58,7 @@ def prompted(target: Any, fault: str, names: Collection[str], is_full: bool) -> 
 
 def _disks(target: Any, fault: str, names: Collection[str]) -> dict[str, Disk]:
     with suppress(PlatformError, OSError):
-        if fault == FAULT and hasattr(target, "services"):  # an agent has none
+        if fault == FAULT and isinstance(target, Target):  # an agent has no accounts
             servers = {each: components.of(target, each.component) for each in target.instances() if each.name in names}
             return {each.name: server.disk(server, each) for each, server in servers.items()}
     return {}
