@@ -66,13 +66,7 @@ def worst(harms: Sequence[Harm | None]) -> dict[str, Any]:
 
 
 def _loss(recorded: Round, stores: str, copies: dict[str, int]) -> Harm:
-    written = recorded.written
-    held = [
-        copy
-        for store in recorded.stores(stores)
-        for copy in durability.durability(written, recorded.final_reads, store)
-    ]
-    damaged = [copy for copy in held if copy.lost]
+    damaged = [copy for copy in durability._copies(recorded, recorded.stores(stores)) if copy.lost]
     if any(durability._is_total(recorded, copy) or copy.store in vanished(recorded) for copy in damaged):
         return Harm(total_loss=True)
     around = durability.bounded_loss(recorded, inf, stores, copies, "around")

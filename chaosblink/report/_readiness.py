@@ -18,6 +18,7 @@ from chaosblink import __version__
 from chaosblink.judgement._forecast import WORKS, Forecast, forecasts
 from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, OFF, PASS, UNKNOWN, RuleResult, to_json
 from chaosblink.report.junit import _plain
+from chaosblink.report.verdict_view import counted
 from chaosblink.terminal import is_verbose
 
 FORMAT = 1
@@ -86,7 +87,7 @@ class Readiness:
     def text(self) -> str:
         """Return the answer, the verdict, each finding, and the rules without an answer."""
         verdict = click.style(self.verdict, fg=COLOURS.get(self.status, "yellow"), bold=True)
-        servers = f"{len(self.servers)} {'server' if len(self.servers) == 1 else 'servers'}"
+        servers = counted(len(self.servers), "server")
         head = f"{verdict}   {self.counts}\n{servers} read in {self.seconds:.1f} s; nothing was written"
         held = "\n".join(_wrapped(f"✓ {each.rule}: {each.title}") for each in self._with(PASS) if is_verbose())
         head = "\n".join([*(_wrapped(each.answer) for each in self.forecasts), head])

@@ -103,7 +103,7 @@ def check(recorded: Round, bound: float, stores: str, copies: Mapping[str, int])
     judged = recorded.stores(stores)
     if not judged:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = [copy for store in judged for copy in durability(recorded.written, recorded.final_reads, store)]
+    found = _copies(recorded, judged)
     wrong = {operation for copy in found for operation in copy.wrong}
     if len(wrong) > bound:
         why = "; ".join([*whereabouts(found), *(str(one) for one in found if one.wrong)])
@@ -203,6 +203,11 @@ def durability(operations: Iterable[Operation], reads: Iterable[FinalRead], stor
     return copies
 
 
+def _copies(recorded: Round, stores: Iterable[str]) -> list[Copy]:
+    written = recorded.written
+    return [copy for store in stores for copy in durability(written, recorded.final_reads, store)]
+
+
 def _last_reads(reads: Iterable[FinalRead], store: str) -> list[FinalRead]:
     """Return one read per server: a later line replaces an earlier, failed one."""
     return list({read.instance: read for read in reads if read.store == store}.values())
@@ -250,7 +255,7 @@ def bounded_loss(
     judged = recorded.stores(stores)
     if not judged:
         return unknown(f"round.json names no path on a store {stores.replace('-', ' ')}")
-    found = [copy for store in judged for copy in durability(recorded.written, recorded.final_reads, store)]
+    found = _copies(recorded, judged)
     strange = any(copy.strange for copy in found)
     lost = {operation for copy in found for operation in copy.lost}
     far, wrong_side = _distances(recorded, lost, side)

@@ -284,4 +284,4 @@ def _presented(servers: Postgresql, server: Instance) -> Presented | None:
     return presented(server, servers.service.ca_file, begin=_begins_tls) if servers.service.ca_file else None
 
 
-_certificate = certificate_rule("postgresql", _KILL, _presented, "run `SELECT pg_reload_conf()`")
+_certificate = certificate_rule("postgresql", _KILL, _presented, f"run {RELOAD}")

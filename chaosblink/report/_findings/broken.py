@@ -6,9 +6,8 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 from itertools import groupby
 
-from chaosblink.judgement.checkers.facts import names
+from chaosblink.judgement.checkers.facts import names, seconds
 from chaosblink.judgement.own_tests import TESTS
-from chaosblink.report.answers import seconds
 from chaosblink.report.downtime import Judged
 from chaosblink.report.single_points import CHECKER
 from chaosblink.report.verdict_view import (

@@ -15,8 +15,7 @@ from chaosblink.components.advice import _Likely
 from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement._releases import cause_and_fix
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
 from chaosblink.report._findings import clues, harms
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import PRICE, Spent, _divided, explained

@@ -6,8 +6,7 @@ from collections.abc import Sequence
 
 from chaosblink.history import OWN_PATH, kind_of, store_of
 from chaosblink.judgement.checkers.coverage import LOGIN
-from chaosblink.judgement.checkers.facts import What, is_about
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import What, is_about, names
 from chaosblink.report.answers import AFTER, _allowed, seconds
 from chaosblink.report.downtime import Judged, downtimes
 from chaosblink.report.figures import RoundFigures

@@ -13,8 +13,7 @@ from chaosblink.history import MAINTENANCE, OWN_PATH, Event, Operation, store_of
 from chaosblink.judgement.checkers._maintenance import OUTPUT, changes, facts, interruptions, measuring
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.durability import durability
-from chaosblink.judgement.checkers.facts import seconds
-from chaosblink.judgement.checkers.finding import names
+from chaosblink.judgement.checkers.facts import names, seconds
 from chaosblink.judgement.checkers.leaders import peers
 from chaosblink.judgement.checkers.outage import commonest_errors
 from chaosblink.judgement.checkers.rounds import Round

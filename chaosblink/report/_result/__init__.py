@@ -17,7 +17,7 @@ from chaosblink.components.other_servers import SERVERS
 from chaosblink.judgement import reruns
 from chaosblink.judgement.checkers import of_kind
 from chaosblink.judgement.checkers.coverage import LOGIN, too_thin
-from chaosblink.judgement.checkers.durability import durability, unread
+from chaosblink.judgement.checkers.durability import _copies, unread
 from chaosblink.judgement.checkers.failover import leadership
 from chaosblink.judgement.checkers.finding import Kind
 from chaosblink.judgement.checkers.leaders import peers
@@ -128,8 +128,7 @@ class _Measurements:
         gaps = self._reasons(UNKNOWN, *of_kind(Kind.LOSS))
         for each in self._rounds:
             stores = sorted({*each.stores("all"), *(read.store for read in each.final_reads)})
-            written = each.written
-            copies = [copy for store in stores for copy in durability(written, each.final_reads, store)]
+            copies = _copies(each, stores)
             lost += dict.fromkeys(write for copy in copies for write in copy.lost)
             gaps += [gap for store in each.stores("all") for gap in unread(each, store, {})]
             gaps += [] if copies else ["no store was read"]
