@@ -168,7 +168,9 @@ def test_a_rule_is_turned_off_only_by_its_name_and_with_a_reason(rules, off, lin
 def test_a_wrong_password_is_bad_input(rules, caller):
     caller("WRONG", "not-the-password")
     rules.content = {"redis": rules.content["redis"] | {"account": {"password": "env:WRONG"}}}
-    assert rules.command(2)[0].endswith("correct the account in the platform file")
+    said = rules.command(2)[0]
+    assert said.endswith("); correct the account in the platform file")
+    assert said.count("is silent") == 1
 
 
 def test_a_rule_without_its_right_names_a_grant_that_works(rules, content):

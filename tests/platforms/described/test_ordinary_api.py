@@ -289,3 +289,12 @@ def test_a_request_frees_its_local_port_at_once(shop):
     used, closed = [], asyncio.Event()
     asyncio.run(ask())
     assert " ".join(used[0]) not in Path("/proc/net/tcp").read_text()
+
+
+@pytest.mark.parametrize(("keys", "said"), [(BY_NUMBER, "no database"), (BEARER, "*** is wrong")])
+def test_a_refused_request_keeps_the_servers_words(shop, keys, said):
+    shop.describe(keys, "guessed")
+    shop.instead = [(503, {"message": said})] if keys == BY_NUMBER else []
+    with pytest.raises(Refused):
+        asyncio.run(shop.client.operate(attempt := Attempt("", 0, 0, 5)))
+    assert attempt.said == said
