@@ -38,7 +38,7 @@ def test_the_second_night_passes_and_a_tripled_outage_fails_the_third(tmp_path, 
             return json.loads(page.with_name("figures.json").read_text())
 
         first, second, third = night(0, 2000), night(0, 2000), night(1, 8500)
-    before, after = (each["figures"][f"{KILL}/redis-writes-back"] for each in (second, third))
+    before, after = (each["figures"][f"{KILL}/redis-writes-within"] for each in (second, third))
     assert first["rates"] == second["rates"] == third["rates"]
     assert 2 < median(after["rounds"]) / median(before["rounds"]) < 4
     assert {each["verdict"] for each in third["figures"].values()} == {"pass"}, "only the comparison may object"
