@@ -135,4 +135,4 @@ def method(summary: Summary) -> Iterator[Note]:
     if summary.logins_through:
         yield Note(f"Logins were measured through {summary.logins_through}.")
     if summary.rates:
-        yield Note(f"Load: {summary.rates}")
+        yield Note(summary.rates)
