@@ -220,7 +220,9 @@ class Peers:
         carried_on = self.says_it_leads(old.server, new.since)
         if old.server == new.server or not (carried_on or late.since < new.last or self.lasts(new)):
             return None
-        start = new.since if carried_on else min(sign.end for sign in old.signs if sign.end > new.since)
+        heard = min(sign.end for sign in old.signs if sign.end > new.since)
+        was_down = any(new.since < each.at < heard and each.data.get("down") for each in self.answers[old.server])
+        start = new.since if carried_on and not was_down else heard
         until = [max(sign.until for sign in term.signs) for term in (old, new)]
         end = max(start, until[0] if self.lasts(new) else min(until))
         to_the_end = self.lasts(old) and self.lasts(new)

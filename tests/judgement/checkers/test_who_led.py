@@ -60,6 +60,11 @@ def test_an_orderly_failover_has_no_two_leaders() -> None:
     assert (verdicts(recorded), two_leaders(recorded)) == (["pass"] * 3, [])
 
 
+def test_a_leader_that_stops_right_after_its_hand_over_does_not_lead_while_it_is_down() -> None:
+    [both] = two_leaders(held({6: DOWN, 40: "primary", 42: "standby"}))
+    assert both.ms == pytest.approx(2000, abs=100)
+
+
 def test_an_old_leader_is_not_called_idle_while_an_application_loses_writes() -> None:
     recorded, at = held(THAWS), T0 + 21 * SECOND
     recorded.operations += [Operation("http-orders/write", "write", name, at, at, at + MS, "ok") for name in "ab"]
