@@ -76,6 +76,26 @@ def test_no_repmgrd_holds_an_election(cli: Cli, platform: str) -> None:
 
 
 @pytest.mark.long
+def test_servers_that_were_scaled_away_lose_their_votes_in_a_rollout(cli: Cli, platform: str) -> None:
+    assert cli("status", "--name", platform, "--within", "60").returncode == 0
+    postgresql = Postgresql(target := open_target(platform))
+    servers = {each.name: each for each in postgresql.instances()}
+    old = next(name for name, role in postgresql.roles().items() if role == "primary")
+    user, _, password = postgresql._account(administrator=True)
+    with postgresql._connect(servers[old], user, "repmgr", password) as session:
+        session.execute(
+            "INSERT INTO repmgr.nodes (node_id, upstream_node_id, node_name, type, conninfo, repluser, config_file)"
+            " SELECT id, node_id, 'gone-' || id, 'standby', 'host=127.0.0.1 port=1', repluser, config_file"
+            " FROM repmgr.nodes, generate_series(4, 5) id WHERE node_name = %s",
+            [old],
+        )
+    _, new, _ = switch_over(target, "postgresql/primary")
+    with postgresql._connect(servers[new], user, "repmgr", password) as session:
+        names = "SELECT node_name FROM repmgr.nodes"
+        until(lambda: {name for (name,) in session.execute(names)} == {*servers}, 60, "only three are registered")
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("victim", ["primary", "successor"])
 @pytest.mark.parametrize("moment", ["received fast shutdown request", "received promote request"])
 def test_a_crash_in_the_middle_loses_nothing(cli: Cli, platform: str, victim: str, moment: str) -> None:

@@ -104,19 +104,21 @@ latest_timeline_among() {
   awk '$3 > latest { latest = $3 } END { print latest + 0 }' <<<"$1"
 }
 
-# On a primary: remove instances that PEERS no longer names. They would count as absent in every election of repmgrd, and
-# their slots hold back WAL. True if there is nothing (more) to remove.
+# forget_departed [PRIMARY]: remove the instances that PEERS no longer names. They would count as absent in every election
+# of repmgrd, and their slots hold back WAL. One that streams stays, because it may be newer than this instance's PEERS.
 forget_departed() {
   local peer ids=""
   for peer in $PEERS; do
     ids+="${ids:+, }$(node_id_of "${peer%%=*}")"
   done
-  sql "$INSTANCE" "BEGIN;
+  ids="SELECT unnest(ARRAY[$ids])
+    UNION SELECT node_id FROM repmgr.nodes JOIN pg_stat_replication ON application_name = node_name"
+  sql "${1:-$INSTANCE}" "BEGIN;
     UPDATE repmgr.nodes SET upstream_node_id = NULL WHERE upstream_node_id NOT IN ($ids);
     DELETE FROM repmgr.nodes WHERE node_id NOT IN ($ids);
     COMMIT;
     SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active
-      AND slot_name ~ '^repmgr_slot_[0-9]+$' AND substr(slot_name, 13)::int NOT IN ($ids)" >/dev/null
+      AND slot_name ~ '^repmgr_slot_[0-9]+$' AND substr(slot_name, 13)::int NOT IN ($ids)" 10 >/dev/null
 }
 
 # The number of standbys that must confirm a commit, so that every majority has a server with that commit.

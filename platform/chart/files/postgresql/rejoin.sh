@@ -47,8 +47,10 @@ try_standby() {
     leads "$1" || return 1
     rm -f "$DATA/superseded"
     log "streaming from $1"
-    wait_until 20 register_standby "$1" && return 0
-    return 1
+    wait_until 20 register_standby "$1" || return 1
+    # A rollout after scaling in has only hand-overs, so no server starts as the primary or is elected.
+    forget_departed "$1" || log "could not forget instances that are gone"
+    return 0
   fi
   log "does not stream from $1"
   stop_postgres
