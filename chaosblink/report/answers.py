@@ -269,6 +269,9 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
             answer = replace(answer, promised=_NO_NEW_FAILURE, details=early)
         else:
             worst, bound, after = _figure(verdict, "max"), verdict.get("bound"), AFTER.get(checked_by, "")
+            if checked_by == EACH and worst and about_writes(promise):  # its figure may be that of the writes
+                own = (each.longest_downtime_ms for one in rounds for each in one.served.login_outages)
+                worst = min(worst, max(own, default=worst))
             numbers |= {"worst": worst, "promised": bound, "judged": worst if after else numbers.get("down")}
             answer = replace(answer, promised=seconds(bound) + after if bound else _NO_NEW_FAILURE)
     figure = _time(numbers.get("down"), not numbers.get("never_back"))

@@ -134,6 +134,12 @@ def test_slow_logins_show_although_none_failed():
     assert "4.8 s" in str(printed(logins=slow))
 
 
+def test_logins_do_not_get_the_time_of_writes_that_share_their_promise():
+    row, promise = failed("each_outage", figure=1900, bound=15_000, paths=["postgresql/fresh", "login"])
+    answer = answers.logins([(row | {"verdict": "pass"}, promise)], [a_round()])
+    assert (answer.figure, answer.remarks) == ("none", ["logins down at a time: 0 s (limit 15 s)"])
+
+
 def test_the_time_left_follows_the_pace_of_the_finished_rounds():
     now = 0
     bar = RunBar([("a", 60), ("a", 60), ("a", 60), ("b", 100)], lambda: now)
