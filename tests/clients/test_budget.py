@@ -12,6 +12,7 @@ from pathlib import Path
 
 import psycopg
 import pytest
+import uvloop
 
 from chaosblink.clients import _budget, workload
 from chaosblink.clients.spec import PathSpec, Spec
@@ -118,6 +119,22 @@ def test_the_observer_leaves_few_questions_at_a_paused_pooler(console, spec_of):
         await link.close()
 
     asyncio.run(observe())
+
+
+def test_the_observer_does_not_spin_after_leaving_a_server_in_the_middle_of_a_question(console, spec_of):
+    spec = spec_of(console.info.port)
+    link = Pooler.question.link(replace(spec.instances[0], port=console.info.port), spec.known)
+
+    async def idle_cost():
+        assert (await reply_or_error(link, 30))[0]
+        console.execute("PAUSE")
+        assert not (await reply_or_error(link, 0.05))[0]
+        await link.close()
+        before = time.thread_time()
+        await asyncio.sleep(0.5)  # the time that is measured
+        return time.thread_time() - before
+
+    assert uvloop.run(idle_cost()) < 0.05
 
 
 @pytest.mark.long

@@ -310,6 +310,10 @@ class SqlLink(Link):
         if self._login is not None:
             self._login.cancel()
             self._login = None
-        if self._link is not None:
-            await self._link.close()
+        if (link := self._link) is not None:
             self._link = None
+            if link.lock.locked():
+                cut(link)
+            # A query must leave the event loop first. The budget's copy of its socket would keep waking that forever.
+            async with link.lock:
+                await link.close()
