@@ -13,7 +13,7 @@ from blinkchamber.locations import CHART
 FILES = CHART / "files"
 PSQL = """#!/bin/bash
 # The server at this address says the same to every question; without a file it refuses.
-# Its pg_sleep lasts until the next question arrives.
+# Its pg_sleep lasts until the next question arrives. With the file `later`, its stream ends when it is asked about.
 host=$(grep -o 'host=[^ ]*' <<<"$*" | head -n 1)
 cat "$DATA/says-${host#host=}" 2>/dev/null || exit 2
 [[ $* == *" -c "* ]] || while read -r line; do
@@ -21,6 +21,7 @@ cat "$DATA/says-${host#host=}" 2>/dev/null || exit 2
   [[ $line != '\\echo '* ]] || echo "${line#* }"
   [[ $line != "SELECT pg_sleep("* ]] || { until read -t 0; do sleep 0.05; done; echo late; continue; }
   [[ $line != *"ELSE 'attached' END;" ]] || { cat "$DATA/detached-${host#host=}" && continue; } || exit 2
+  [[ $line != "SELECT EXISTS"* ]] || ! mv "$DATA/later" "$DATA/says-${host#host=}" || { echo f; continue; }
   [[ $line != *";" ]] || cat "$DATA/says-${host#host=}"
 done
 """
@@ -82,6 +83,20 @@ def test_a_standby_with_the_votes_of_a_majority_is_promoted(cluster: Cluster) ->
     cluster.says(2, "vote 4 1000")
     promoted, said = cluster.promoted()
     assert promoted, said
+
+
+def test_a_standby_whose_stream_outlasts_the_election_is_promoted_when_it_ends(cluster: Cluster) -> None:
+    cluster.says(0, "streaming 4 1000")
+    cluster.says(2, "vote 4 1000")
+    (cluster.folder / "later").write_text("vote 4 1000\n")
+    promoted, said = cluster.promoted()
+    assert promoted, said
+
+
+def test_a_standby_does_not_wait_for_its_stream_to_end_if_a_primary_answers(cluster: Cluster) -> None:
+    cluster.says(0, "streaming 4 1000")
+    cluster.says(2, "primary 4 1000")
+    assert not cluster.promoted()[0]
 
 
 def test_a_server_that_leads_already_asks_for_no_votes(cluster: Cluster) -> None:
@@ -197,7 +212,7 @@ def test_a_standby_is_not_promoted(cluster: Cluster, own: str, other: str, why: 
     for number, answer in {0: own, 2: other}.items():
         if answer:
             cluster.says(number, answer)
-    promoted, said = cluster.promoted(gives_up_after_s=1 if why == "no majority" else None)
+    promoted, said = cluster.promoted(gives_up_after_s=1 if why in ("no majority", "streaming from a primary") else None)
     assert not promoted
     assert f"{why}" in said
     assert "not promoting" in said

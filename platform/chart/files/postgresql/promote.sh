@@ -27,6 +27,15 @@ refuse() {
   exit 1
 }
 
+# stream_ends DEADLINE: false if this standby still streams then, or as soon as a primary answers. If the primary's name
+# vanishes with its pod, repmgrd gives up before the WAL receiver does, and it never holds a second election.
+stream_ends() {
+  until [[ $(ask_voter "$INSTANCE" "SELECT $STREAMS" 1) == f ]]; do
+    ((SECONDS < $1)) && [[ $(every_answer) != *" primary "* ]] || return 1
+    pause 0.2
+  done
+}
+
 # Return true once this standby may lead, false if it already does. Two candidates may deny each other a majority, so
 # each waits for a random time before it asks again.
 win_votes() {
@@ -38,7 +47,7 @@ win_votes() {
     own=$(awk -v own="$INSTANCE" '$1 == own' <<<"$heard")
     case $own in
       *" primary "*) return 1 ;;
-      *" streaming "*) refuse "streaming from a primary" ;;
+      *" streaming "*) stream_ends "$deadline" || refuse "streaming from a primary" ;;
     esac
     [[ $heard != *" primary "* ]] || refuse "$(primary_among "$heard") is primary"
     [[ $won == no || $own != *" vote "* || $heard == *" streaming "* ]] || break
