@@ -197,6 +197,9 @@ class Earlier:
             why = comparison_view.sentence(compared) + (f" {_ACCEPT}" if self.gate else "")
             circumstances.fail(folder, Failure(NOT_WORSE, promised, why, verdict="fail"))
             return
+        is_copy = (self.baseline.wall, self.baseline.figures) == (own.wall, own.figures)
+        if is_copy and any(each.id == NOT_WORSE for each in circumstances.read(folder).failures):
+            return  # a run's own figures cannot clear it
         with circumstances.changed(folder) as stored:
             stored.was_worse += [each.why for each in stored.failures if (each.id, each.verdict) == (NOT_WORSE, "fail")]
         known = decide(folder).known  # a time that may be broken may also be not timed

@@ -168,13 +168,20 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
 
 
 def _lost_tests(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change]:
-    """Return the tests that passed before and did not run now, except in an experiment that was left out."""
+    """Return the tests and promises that passed before and did not run now, unless their experiment was left out."""
     ran = {figure.experiment for figure in new.figures.values()}
     is_whole = not partial and not Comparison(old, new).left_out
+
+    def is_due(was: Figure) -> bool:
+        if not was.rounds:
+            return is_whole or was.experiment in ran
+        # Earlier releases had other promises. One about time may need a second experiment, such as a crash.
+        return old.rules is not None and was.experiment in ran and (is_whole or was.about_data)
+
     return {
         key: Change(key, WORSE, was, None, "it passed before, and did not run now")
         for key, was in old.figures.items()
-        if was.verdict == "pass" and not was.rounds and key not in new.figures and (is_whole or was.experiment in ran)
+        if was.verdict == "pass" and key not in new.figures and is_due(was)
     }
 
 

@@ -35,7 +35,11 @@ def test_a_test_that_passed_may_be_missing_only_from_a_partial_run(old, new, par
     assert ("did not run now" in next(lines(compared))) == bool(lost)
 
 
-def test_neither_a_failed_test_nor_a_promise_is_missed():
+def test_a_promise_that_was_kept_must_be_judged_again():
+    assert [each.key for each in compare(replace(run(SOUND, SOUND), rules={}), run(SOUND)).of(WORSE)] == ["kill/1"]
+
+
+def test_neither_a_failed_test_nor_an_earlier_releases_promise_is_missed():
     assert not compare(with_tests("kill/a", verdict="fail"), run(SOUND)).of(WORSE)
     assert not compare(run(SOUND, SOUND), run(SOUND)).of(WORSE)
 
@@ -70,6 +74,8 @@ def test_a_rule_that_held_must_still_hold(old, new, why):
         (run(SOUND), run(SOUND, verdict="not timed"), {"known": ["kill/0"]}, ""),
         (run(SOUND, verdict="not timed"), run(SOUND), {}, ""),
         (run(SOUND, verdict="unknown"), run(SOUND), {}, ""),
+        (run(SOUND), replace(run(SOUND), rates={"pace": "4"}), {}, "different rates"),
+        (run(SOUND), replace(run(SOUND), rates={"pace": "4"}), {"timed": False}, ""),
         (with_tests("pause/a"), run(SOUND), {}, "lacks its experiment"),
         (with_tests("pause/a"), run(SOUND), {"partial": True}, ""),
         (replace(run(SOUND), target="other"), run(SOUND), {"timed": False}, "targets differ"),
