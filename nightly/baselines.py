@@ -9,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from chaosblink.instances import PlatformError
 from chaosblink.locations import RUNS
 from chaosblink.report.earlier import snapshot_of
 from chaosblink.signoff import files, signature
@@ -17,6 +18,8 @@ from nightly import nights
 from nightly.nights import REPORT, RESULT, Night
 from nightly.parts import PARTS, Experiments
 from nightly.rules import PASSED
+
+_CHOSEN = "compared-with.json"
 
 
 class _Word(msgspec.Struct):
@@ -33,6 +36,16 @@ def last(night: Night, part: str) -> Night | None:
     since = started(snapshot_of(fixed(part)).wall) if fixed(part).exists() else 0
     later = (each for each in night.earlier() if each.plan.began.timestamp() >= since)
     return next((each for each in later if each.size.covers(night.size) and _is_accepted(each, part)), None)
+
+
+def chosen(night: Night, part: str) -> Night | None:
+    """Return the `last` night, and remember it. PlatformError if it is gone, as from a copy that is judged again."""
+    file = night.folder / part / _CHOSEN
+    if (name := nights.read(file, str)) and not (night.folder.parent / name).exists() and not fixed(part).exists():
+        raise PlatformError(f"its baseline is missing: put the night {name} beside this one")
+    if found := last(night, part):
+        nights.write(file, found.folder.name)
+    return found
 
 
 def figures(night: Night, part: str) -> Snapshot:

@@ -15,7 +15,7 @@ from nightly.nights import Night
 from nightly.parts import PARTS, QUESTIONS, Experiments
 from nightly.recorded import Cell
 from nightly.results import Result, stored
-from nightly.rules import CODES, FAILED, INCOMPLETE, PASSED, Reply, worst
+from nightly.rules import CODES, FAILED, INCOMPLETE, PASSED, Reply, Rule, worst
 
 _SHOWN = 12
 """The most lines of a part's list that are shown at once."""
@@ -31,6 +31,8 @@ class Answer:
     question: str
     answer: str
     parts: dict[str, Result]
+    whole_group: str = ""
+    """The name of its group, if the night has all of its parts in full length. `verify --expect` takes it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +99,9 @@ def _answer(night: Night, question: str, results: dict[str, Result]) -> Answer:
         Reply.SHORT_NIGHT: "Not known: nothing failed, but this was a short night.",
         Reply.YES: f"{yes}, with {counted(known, 'known failure')}." if known else f"{yes}.",
     }
-    return Answer(QUESTIONS[question], answers[rules.reply(words, needed, is_short=is_short)], own)
+    is_whole = not is_short and all(name in own and Rule.STEPS_END not in own[name].unmet for name in needed)
+    answer = answers[rules.reply(words, needed, is_short=is_short)]
+    return Answer(QUESTIONS[question], answer, own, question if is_whole else "")
 
 
 def _rows(night: Night, name: str, result: Result) -> Iterator[_Row]:
@@ -126,6 +130,8 @@ def _limits(results: dict[str, Result]) -> dict[str, list[str]]:
 
 def _about(night: Night, results: dict[str, Result]) -> Iterator[str]:
     yield f"{sum(each.word == PASSED for each in results.values())} of {counted(len(results), 'part')} passed"
+    if known := sum(len(each.known) for each in results.values()):
+        yield counted(known, "known failure")
     recorded = {name: each.recorded for name, each in results.items() if each.recorded}
     if (gate := recorded.get("gate")) and (counts := [gate.rounds.get(name, 0) for name in gate.faults]):
         fewest = f"{min(counts)} to " if min(counts) < max(counts) else ""

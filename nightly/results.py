@@ -14,6 +14,7 @@ from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import RUN
 from chaosblink.report import comparison_view, highest_load, summary
+from chaosblink.report._night import evidence_of
 from chaosblink.report.combining import SUITES
 from chaosblink.report.outcome import Outcome, decide, key
 from chaosblink.report.verdict_view import FAIL, WORDS, Row, sentence, word_of
@@ -45,6 +46,8 @@ class Result:
     """A sentence on each failure that `--known` lets pass."""
     unmet: dict[Rule, str] = field(default_factory=dict)
     """The rules for which `sign` needs a waiver, besides the promises of the report."""
+    evidence: dict[str, str] = field(default_factory=dict)
+    """The digests that show whether a step or the report has changed since."""
 
     def add(self, rule: Rule, why: str) -> None:
         """Note a rule that is not met. That can only make the result worse."""
@@ -62,10 +65,11 @@ def stored(night: Night, name: str) -> Result | None:
 
 
 def reopen(night: Night, parts: list[Part]) -> None:
-    """Let the parts that did not pass be judged again, as after a new baseline or a full disk. Their steps stay."""
+    """Let the parts be judged again that did not pass, as on a full disk, or whose files have changed."""
     for part in parts:
         found, home = stored(night, part.name), night.folder / part.name
-        if found and found.word != PASSED and not is_signed(home / REPORT):
+        is_open = found and (found.word != PASSED or found.evidence not in ({}, evidence_of(home)))
+        if is_open and not is_signed(home / REPORT):
             (home / nights.RESULT).unlink()
 
 
@@ -104,6 +108,7 @@ def concluded(night: Night, part: Part) -> Result:
     except PlatformError as error:
         result.add(Rule.COMPARABLE, f"It was not compared: {error}")
     result.seconds += round(time.monotonic() - began, 1)
+    result.evidence = evidence_of(night.folder / part.name)
     if all(ends.values()):
         nights.write(night.folder / part.name / nights.RESULT, result)
     return result
@@ -219,7 +224,7 @@ def _search(night: Night, part: Part) -> highest_load.Search | None:
 
 def _compare(night: Night, part: Part, result: Result) -> None:
     """Compare with the last night in which the part passed or was signed."""
-    if not (last := baselines.last(night, part.name)):
+    if not (last := baselines.chosen(night, part.name)):
         return
     if isinstance(part, Experiments):
         if not result.recorded:

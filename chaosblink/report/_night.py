@@ -18,9 +18,11 @@ from chaosblink.report import signing
 from chaosblink.report.publish import mirror, rendered
 from chaosblink.report.verdict_view import FAIL, PASS, Row
 from chaosblink.signoff import snapshot
+from chaosblink.signoff.files import digest
 from chaosblink.signoff.signature import Decision, Scope
 
 _PAGE, _PLACE = "index.html", "<!-- decision -->"
+_EVIDENCE = ("*/ended.json", "*/*/verdicts.json", "report/verdicts.json")
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,6 +30,7 @@ class _Part:
     word: str
     links: dict[str, str]
     unmet: dict[str, str] = field(default_factory=dict)
+    evidence: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +38,7 @@ class _Answer:
     question: str
     answer: str
     parts: dict[str, _Part]
+    whole_group: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +48,12 @@ class _Summary:
     result: str
     about: str
     answers: list[_Answer]
+
+
+def evidence_of(part: Path) -> dict[str, str]:
+    """Return the digests of the files from which a part's result was made."""
+    files = (file for pattern in _EVIDENCE for file in sorted(part.glob(pattern)))
+    return {file.relative_to(part).as_posix(): digest(file) for file in files}
 
 
 def sign(night: Path, decision: Decision, key: Path) -> Decision:
@@ -78,6 +88,8 @@ def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
     for own, rows in judged:
         signing._check_waivers(own, rows)
     scope = _joined([own.scope for own, _ in judged if own.scope])
+    groups = [each.whole_group for each in summary.answers if each.whole_group]
+    scope = replace(scope, experiments=[*scope.experiments, *groups])
     answers = [f"{each.question} {each.answer}" for each in summary.answers if each.parts]
     return replace(
         decision,
@@ -88,6 +100,8 @@ def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
 
 def _judged(night: Path, name: str, part: _Part, decision: Decision) -> tuple[Decision, list[Row]]:
     """Return the decision on one part, and the rows that may need a waiver."""
+    if part.evidence and part.evidence != evidence_of(night / name):
+        raise PlatformError(f"{night / name} has changed since it was judged: judge it with the night's --page-only")
     rows: list[Row] = []
     unmet, explained = part.unmet, part.word == "PASSED"
     if "report" in part.links:

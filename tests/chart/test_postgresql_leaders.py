@@ -212,7 +212,9 @@ def test_a_standby_is_not_promoted(cluster: Cluster, own: str, other: str, why: 
     for number, answer in {0: own, 2: other}.items():
         if answer:
             cluster.says(number, answer)
-    promoted, said = cluster.promoted(gives_up_after_s=1 if why in ("no majority", "streaming from a primary") else None)
+    promoted, said = cluster.promoted(
+        gives_up_after_s=1 if why in ("no majority", "streaming from a primary") else None
+    )
     assert not promoted
     assert f"{why}" in said
     assert "not promoting" in said

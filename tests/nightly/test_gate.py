@@ -92,6 +92,23 @@ def test_a_regression_fails_every_night(home, gate):
         result = gate(name)
         assert (result.word, result.compared_with) == ("FAILED", "1")
     assert ("--waive nothing-is-worse" in latest(home), "before: " in latest(home)) == (True, True)
+    shutil.rmtree(home / "1")
+    assert "put the night 1 beside" in gate("3").unmet["comparable"]
+
+
+def test_a_step_that_is_replaced_after_a_pass_is_judged(home, gate, key):
+    assert gate("1").word == "PASSED"
+    shutil.rmtree(home / "1/gate/step-1")
+    assert "has changed since it was judged" in call(2, "sign", home / "1", key)
+    assert gate("1", broken="lost").word == "FAILED"
+
+
+def test_a_copy_of_a_run_does_not_clear_its_failed_comparison(recording, tmp_path):
+    call(0, "report", run := shutil.copytree(recording(), tmp_path / "run"))
+    copy, quick = (shutil.copytree(run, tmp_path / name) for name in ("copy", "quick"))
+    make_quicker(quick)
+    for baseline in (quick, copy):
+        call(1, "report", run, "--baseline", baseline)
 
 
 @pytest.mark.long
@@ -178,4 +195,13 @@ def test_a_signature_covers_the_whole_night(home, gate, key):
 def test_only_a_whole_night_says_yes(home, size, answer):
     passed = {part.name: results.Result() for part in parts.named([parts.PLATFORM], Size())}
     whole = nights.opened(home, "1", nights.Tested("abc1234", "", size, ""), [*passed])
-    assert page.write(whole, passed).answers[0].answer.startswith(answer)
+    found = page.write(whole, passed).answers[0]
+    assert (found.answer.startswith(answer), found.whole_group) == (True, "platform" if answer == "Yes." else "")
+
+
+@pytest.mark.parametrize(("left_out", "code"), [("", 0), ("cluster", 1)])
+def test_verify_can_demand_a_whole_night(home, key, left_out, code):
+    passed = {part.name: results.Result() for part in parts.named([parts.PLATFORM], Size()) if part.name != left_out}
+    page.write(nights.opened(home, "1", nights.Tested("abc1234", "", Size(), ""), [*passed]), passed)
+    call(0, "sign", home / "1", key)
+    call(code, "verify", home / "1", "--expect=platform")
