@@ -12,7 +12,7 @@ from chaosblink.judgement.checkers import checker
 from chaosblink.judgement.checkers._sent_load import shortfall
 from chaosblink.judgement.checkers.facts import Fact, What
 from chaosblink.judgement.checkers.failover import unreplaced_ms
-from chaosblink.judgement.checkers.finding import Finding, Kind, unknown
+from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Kind, unknown
 from chaosblink.judgement.checkers.outage import configured_ms
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
@@ -64,10 +64,15 @@ def _rests_on_load(promise: Promise, found: Finding) -> bool:
 def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
     def check(other: Round, bound: float | None = promise.bound) -> Finding:
         try:
-            return checker(promise.checker).check(other, bound, **promise.arguments)
+            found = checker(promise.checker).check(other, bound, **promise.arguments)
         except (AttributeError, KeyError, TypeError, ValueError) as error:
             # One file in an unexpected format must not stop the judgement of the others.
             return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
+        except SystemExit:  # a plug-in must not choose our exit code
+            found = None
+        if isinstance(found, Finding) and found.verdict in WORST_FIRST:
+            return found
+        return unknown(f"the checker {promise.checker} returned no Finding with a verdict such as pass or fail")
 
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")

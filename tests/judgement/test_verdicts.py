@@ -17,7 +17,7 @@ import pytest
 from chaosblink.history import APPLICATIONS, Operation
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement.checkers import checker
-from chaosblink.judgement.checkers.finding import Finding
+from chaosblink.judgement.checkers.finding import Checker, Finding
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.promises import Promise
 from chaosblink.judgement.verdicts import (
@@ -374,3 +374,11 @@ def test_the_judgement_imports_nothing_that_talks_to_a_server() -> None:
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"
+
+
+@pytest.mark.parametrize("answer", [lambda: "fine", lambda: Finding("failed"), sys.exit])
+def test_a_checker_without_a_verdict_keeps_no_promise(run: Path, monkeypatch, answer) -> None:
+    monkeypatch.setattr(Checker, "check", lambda *_, **__: answer())
+    found = judge(run)
+    assert {each.verdict for each in found} == {"unknown"}
+    assert "returned no Finding" in found[0].why
