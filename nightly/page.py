@@ -15,7 +15,7 @@ from nightly.nights import Night
 from nightly.parts import PARTS, QUESTIONS, Experiments
 from nightly.recorded import Cell
 from nightly.results import Result, stored
-from nightly.rules import CODES, FAILED, INCOMPLETE, PASSED, Reply, Rule, worst
+from nightly.rules import CODES, FAILED, INCOMPLETE, PASSED, Reply, worst
 
 _SHOWN = 12
 """The most lines of a part's list that are shown at once."""
@@ -99,7 +99,7 @@ def _answer(night: Night, question: str, results: dict[str, Result]) -> Answer:
         Reply.SHORT_NIGHT: "Not known: nothing failed, but this was a short night.",
         Reply.YES: f"{yes}, with {counted(known, 'known failure')}." if known else f"{yes}.",
     }
-    is_whole = not is_short and all(name in own and Rule.STEPS_END not in own[name].unmet for name in needed)
+    is_whole = not is_short and all(name in own and rules.is_whole(own[name].unmet) for name in needed)
     answer = answers[rules.reply(words, needed, is_short=is_short)]
     return Answer(QUESTIONS[question], answer, own, question if is_whole else "")
 

@@ -30,6 +30,8 @@ class Rule(StrEnum):
 
 _FAILING = frozenset({Rule.STEPS_PASS, Rule.PROMISES_KEPT, Rule.NOTHING_IS_WORSE})
 """These show a fault of the platform. If another rule is not met, the night merely cannot tell."""
+_OF_FINDINGS = _FAILING | {Rule.PROMISES_JUDGED, Rule.COMPARABLE}
+"""These are about what a part found. The others are about what it tested."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +60,11 @@ def out_of_scope(asked: Scope, recorded: Scope) -> dict[Rule, list[str]]:
         Rule.CONFORMANCE_RAN: {"conformance": asked.conformance and not recorded.conformance},
     }
     return {rule: short for rule, row in table.items() if (short := [name for name in row if row[name]])}
+
+
+def is_whole(unmet: Collection[Rule]) -> bool:
+    """Return whether a part has tested all that it was asked to, whatever it found. A waiver does not change that."""
+    return _OF_FINDINGS.issuperset(unmet)
 
 
 def of_verdict(failing: str) -> Rule:

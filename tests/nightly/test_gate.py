@@ -12,6 +12,7 @@ from chaosblink import cli
 from chaosblink.runs import experiment
 from nightly import nights, page, parts, results, steps
 from nightly.parts import CHAOSBLINK, Experiments, Size
+from nightly.rules import Rule
 from tests.nightly.test_night import latest, night
 from tests.signoff.test_commands import _quick_reports, call, edit  # noqa: F401
 from tests.support import synthetic_run
@@ -197,6 +198,15 @@ def test_only_a_whole_night_says_yes(home, size, answer):
     whole = nights.opened(home, "1", nights.Tested("abc1234", "", size, ""), [*passed])
     found = page.write(whole, passed).answers[0]
     assert (found.answer.startswith(answer), found.whole_group) == (True, "platform" if answer == "Yes." else "")
+
+
+@pytest.mark.parametrize("rule", Rule)
+def test_a_night_that_tested_less_or_something_else_is_not_whole(home, rule):
+    found = {part.name: results.Result() for part in parts.named([parts.PLATFORM], Size())}
+    found["gate"].add(rule, "it fell short")
+    summary = page.write(nights.opened(home, "1", nights.Tested("abc1234", "", Size(), ""), [*found]), found)
+    findings = ("steps-pass", "promises-kept", "promises-judged", "nothing-is-worse", "comparable")
+    assert summary.answers[0].whole_group == ("platform" if rule in findings else "")
 
 
 @pytest.mark.parametrize(("left_out", "code"), [("", 0), ("cluster", 1)])
