@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from math import inf
+from math import inf, isfinite
+from typing import SupportsFloat
 
 from chaosblink.judgement import _harm, _out_of_sight, _unwell, not_timed, own_making
 from chaosblink.judgement._releases import SLOW_STRETCHES, applies
@@ -70,9 +71,12 @@ def _finding(recorded: Round, promise: Promise, allowed: Allowed) -> Finding:
             return unknown(f"the round's files have an unexpected format: {type(error).__name__}: {error}")
         except SystemExit:  # a plug-in must not choose our exit code
             found = None
-        if isinstance(found, Finding) and found.verdict in WORST_FIRST:
+        if not isinstance(found, Finding) or found.verdict not in WORST_FIRST:
+            return unknown(f"the checker {promise.checker} returned no Finding with a verdict such as pass or fail")
+        if found.measured is None or (isinstance(found.measured, SupportsFloat) and isfinite(found.measured)):
             return found
-        return unknown(f"the checker {promise.checker} returned no Finding with a verdict such as pass or fail")
+        why = f"the checker {promise.checker} returned {found.measured!r} instead of a finite number"
+        return replace(found, measured=None).plus(why) if found.verdict == "fail" else unknown(why)
 
     if early := recorded.settings.get("ended_early"):
         return unknown(f"ended early: {early}")

@@ -382,3 +382,12 @@ def test_a_checker_without_a_verdict_keeps_no_promise(run: Path, monkeypatch, an
     found = judge(run)
     assert {each.verdict for each in found} == {"unknown"}
     assert "returned no Finding" in found[0].why
+
+
+@pytest.mark.parametrize("figure", [float("nan"), float("inf"), "3"])
+@pytest.mark.parametrize(("returned", "verdict"), [("pass", "unknown"), ("fail", "fail")])
+def test_a_figure_that_is_no_number_keeps_no_promise(run: Path, monkeypatch, figure, returned, verdict) -> None:
+    monkeypatch.setattr(Checker, "check", lambda *_, **__: Finding(returned, figure))
+    found = judge(run)
+    assert {each.verdict for each in found} == {verdict}
+    assert "instead of a finite number" in found[0].why
