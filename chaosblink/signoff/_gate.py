@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from chaosblink.signoff.comparison import SAME, TOO_FEW, UNCLEAR, Comparison, compare
+from chaosblink.signoff.comparison import TOO_FEW, UNCLEAR, Change, Comparison, compare
 from chaosblink.signoff.snapshot import Snapshot
 
 _WITHOUT_FIGURE = ("unknown", "not timed")
@@ -17,7 +17,8 @@ def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: boo
     `known` names the new run's known failures. Runs that are not `timed` have too few rounds on purpose, and a
     `partial` one leaves out experiments on purpose.
     """
-    whole, changes = compare(old, new, partial), []
+    whole = compare(old, new, partial)
+    changes = [Change("rates", UNCLEAR, None, None, whole.other_rates)] if timed and whole.other_rates else []
     left_out = [] if partial else whole.left_out
     for each in whole.changes:
         # A baseline was accepted as it is. If its gaps were obstacles, no run could ever replace it.
@@ -27,8 +28,6 @@ def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: boo
             changes.append(replace(each, word=UNCLEAR, why="the new run lacks its experiment"))
         elif each.word == TOO_FEW and timed:
             changes.append(replace(each, word=UNCLEAR, why=f"it takes {whole.needed} rounds in each run"))
-        elif each.word == SAME and each.ranked and timed and whole.other_rates:
-            changes.append(replace(each, word=UNCLEAR, why=whole.other_rates))
         elif each.word != UNCLEAR or not (accepted_gap or known_gap or (each.ranked and not timed)):
             changes.append(each)
     return replace(whole, changes=changes)

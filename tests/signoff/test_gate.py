@@ -75,6 +75,7 @@ def test_a_rule_that_held_must_still_hold(old, new, why):
         (run(SOUND, verdict="not timed"), run(SOUND), {}, ""),
         (run(SOUND, verdict="unknown"), run(SOUND), {}, ""),
         (run(SOUND), replace(run(SOUND), rates={"pace": "4"}), {}, "different rates"),
+        (run([0] * 6), replace(run([0] * 6), rates={"pace": "4"}), {}, "different rates"),
         (run(SOUND), replace(run(SOUND), rates={"pace": "4"}), {"timed": False}, ""),
         (with_tests("pause/a"), run(SOUND), {}, "lacks its experiment"),
         (with_tests("pause/a"), run(SOUND), {"partial": True}, ""),
