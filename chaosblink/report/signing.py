@@ -134,7 +134,8 @@ def completed(scope: Scope, folder: Path) -> Scope:
     for name in (each.name for each in run.experiments if each.name in scope.experiments):
         every = [read_object(file, {}) for file in sorted((folder / name).glob("round-*/round.json"))]
         ended = [each for each in every if each and not each.get("ended_early")]
-        rounds[name] = sum(not each.get("repeats") for each in ended)
+        starts = {each.get("monotonic_ns", place) for place, each in enumerate(ended) if not each.get("repeats")}
+        rounds[name] = len(starts)  # a copy of a round is not another round
         loads[name] = ", then ".join(dict.fromkeys(str(each["load"]) for each in ended if each.get("load")))
         rates[name] = min((each.get("offered") or rate_in(str(each.get("load"))) for each in ended), default=0)
     tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))

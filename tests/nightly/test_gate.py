@@ -86,6 +86,16 @@ def test_the_page_states_what_was_recorded_and_each_shortfall(home, gate):
     assert "hunter2" not in latest(home)
 
 
+def test_a_copied_round_counts_once(home, gate, recording):
+    run = shutil.copytree(recording(), home / "1/gate/step-1/run")
+    edit(
+        shutil.copytree(run / KILL / "round-01", run / KILL / "round-02") / "round.json",
+        lambda each: each.update(round=2),
+    )
+    nights.write(run.with_name(steps.ENDED), steps.Ended(0))
+    assert gate("1", [*SHORT, "--rounds=2"]).unmet["all-rounds"] == f"Rounds are missing: {KILL} has 1 of 2."
+
+
 def test_a_regression_fails_every_night(home, gate):
     assert gate("1").word == "PASSED"
     make_quicker(home / "1/gate/report")
