@@ -148,12 +148,29 @@ def test_a_standby_that_would_wait_for_its_own_name(three):
     paste(three, "spare-standby", "db2 waits for 1", "db2", lambda: three.sql("db2", peers))
 
 
-def test_an_archiver_does_not_count_as_a_standby(three):
-    three.set("db1", NAMES, "ANY 1 (*)")
-    three.run("mkdir wal")
-    three.spawn("archiver", f"pg_receivewal --synchronous -D wal -d '{three.conninfo('db1')}'")
-    paste(three, "synchronous", "pg_receivewal confirms commits")
-    three.kill("archiver")
+@contextmanager
+def archiver(cluster, name):
+    folder, source = f"wal-{time.monotonic_ns()}", f"{cluster.conninfo('db1')} application_name={name}"
+    cluster.run(f"mkdir {folder}")
+    cluster.spawn("archiver", f"pg_receivewal --synchronous -D {folder} -d '{source}'")
+    cluster.wait_for("db1", "SELECT count(flush_lsn) = 3 FROM pg_stat_replication")
+    yield
+    cluster.kill("archiver")
+    cluster.wait_for("db1", "SELECT count(*) = 2 FROM pg_stat_replication")
+
+
+@pytest.mark.parametrize(("names", "when"), [("ANY 1 (*)", ","), ("db2, db3, archive", " while the standbys are down")])
+def test_an_archiver_does_not_count_as_a_standby(three, names, when):
+    three.set("db1", NAMES, names)
+    with archiver(three, "archive"):
+        paste(three, "synchronous", f"archive confirms commits{when}")
+
+
+def test_commits_are_not_made_to_wait_for_a_name_that_an_archiver_shares(three):
+    three.set("db1", NAMES, "")
+    with archiver(three, "DB2"):
+        assert commands(three, "synchronous", NAMES) == []
+    paste(three, "synchronous", NAMES)
 
 
 def test_an_unlogged_table_is_not_waited_for_while_it_is_in_use(three):

@@ -88,14 +88,15 @@ def synchronous(servers: Servers) -> Found:
         why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
         yield Finding(why, _to_waiting_commits(found, settings))
     elif not servers.is_endpoint:
-        others = [row["application_name"] for row in _confirming(found) if not row["is_standby"]]
+        others = [row for row in _confirming(found, "potential") if not row["is_standby"]]
         if len(others) >= StandbyNames.of(settings[STANDBYS]).needed:
-            why = f"{', '.join(others)} confirms commits, but is no standby"
+            when = "" if any(row in _confirming(found) for row in others) else " while the standbys are down"
+            why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
             yield Finding(why, _to_waiting_commits(found, settings))
 
 
-def _confirming(found: Manager) -> list[Row]:
-    return [row for row in found.senders if row["sync_state"] in ("sync", "quorum")]
+def _confirming(found: Manager, *also: str) -> list[Row]:
+    return [row for row in found.senders if row["sync_state"] in ("sync", "quorum", *also)]
 
 
 def _to_waiting_commits(found: Manager, settings: Row) -> str:

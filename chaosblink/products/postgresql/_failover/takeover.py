@@ -127,13 +127,16 @@ class Manager:
         if len(found) < 2:
             needed = "two standbys that keep up, may take over and have plain names"
             return f"first have {needed}, or commits would hang when one is down"
+        others = {row["application_name"].lower() for row in self.senders if not row["is_standby"]}
+        if shared := [name for name in found if name.lower() in others]:
+            return f"first give the archiver or subscriber that streams as {shared[0]} an application_name of its own"
         if restart := self.state(self.servers.leader).on_command_line(STANDBYS):
             return restart
         listed = ", ".join(f'"{name}"' for name in dict.fromkeys(found))
         return (
             f"unless a chart or an operator owns the setting, run `ALTER SYSTEM SET {STANDBYS} = 'ANY 1 ({listed})';` "
             f"and {RELOAD} on {self.servers.leader.name}; commits then hang while all of those standbys are down. "
-            "Give each standby such a list of its peers"
+            "Give each standby such a list of its peers, and reload it, or commits will not wait after a failover"
         )
 
     def why_slow(self, standby: Instance) -> Finding | None:
