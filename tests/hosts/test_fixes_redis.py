@@ -58,6 +58,7 @@ def hardened(tmp_path_factory):
         ("redis-redirection", "r1: ACL SETUSER watcher -slaveof"),
         ("redis-lone-master", "redis: CONFIG SET min-replicas-to-write 0"),
         ("redis-lone-master", "redis: CONFIG SET min-replicas-max-lag 0 min-replicas-to-write 5"),
+        ("redis-lone-master", "redis: CONFIG SET min-replicas-max-lag 3600"),
         ("redis-persistence", "redis: CONFIG SET appendonly no"),
         ("redis-masterauth", "r1: CONFIG SET masterauth '' masteruser ''"),
         ("redis-masterauth", "r2: CONFIG SET masterauth old"),
@@ -81,6 +82,19 @@ def test_a_pasted_fix_cures_lasts_and_fails_no_write(hardened, tmp_path, rule, m
     saved = files()
     hardened.do("redis: CONFIG REWRITE", "sentinel: SENTINEL FLUSHCONFIG")
     assert [set(text.splitlines()) for text in files()] == [set(text.splitlines()) for text in saved]
+
+
+def test_a_master_keeps_its_memory_limit(hardened, tmp_path):
+    hardened.do("r1: CONFIG SET maxmemory 50000000")
+    rules = Rules(tmp_path, hardened.content())
+    paste(hardened, rules.until("redis-same-settings", "fail").fix)
+    assert {hardened.answers(name)["maxmemory"] for name in ("r1", "r2", "r3")} == {50_000_000}
+    hardened.do("redis: CONFIG SET maxmemory 0", "redis: CONFIG REWRITE")
+
+
+def test_a_server_without_a_file_does_not_keep_the_others_from_saving():
+    step = check._saved({"config_file": "redis.conf"}, {"config_file": ""})
+    assert ("`CONFIG REWRITE`" in step, "start command" in step) == (True, True)
 
 
 def test_a_setting_that_was_not_saved(hardened, tmp_path):

@@ -58,12 +58,16 @@ def to_append(servers: Servers, states: Mapping[str, State]) -> str:
 
 
 def to_align(servers: Servers, states: Mapping[str, State], name: str) -> str:
-    """Return how to make a setting equal. A lower limit or another policy on the master would hit its clients now."""
+    """Return how to make a setting equal. A lower limit or another policy on the master would hit its clients now.
+
+    A master also keeps having a limit, or a cache would stop evicting and fill its machine.
+    """
     if not servers.is_healthy or servers.gaps:
         return "first bring every server into service, then ask again"
     values = {one: its.settings[name] for one, its in states.items()}
-    wanted = values[servers.leader.name]
-    if is_limit := name in ("maxmemory", "maxclients"):
-        wanted = max(values.values(), key=lambda value: int(value) or float("inf"))
+    wanted, caution = values[servers.leader.name], ""
+    if name in ("maxmemory", "maxclients"):
+        wanted = max(values.values(), key=int) if int(wanted) else wanted
+        caution = ", if the machine has room" + ("" if int(wanted) else "; 0 means no limit")
     differing = {one: its for one, its in states.items() if values[one] != wanted}
-    return to_set(differing, f"{name} {shlex.quote(wanted)}") + (", if the machine has room" if is_limit else "")
+    return to_set(differing, f"{name} {shlex.quote(wanted)}") + caution

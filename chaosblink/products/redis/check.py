@@ -46,8 +46,10 @@ def of_server(name: str, told: Told) -> Iterator[Concern]:
 
 def _saved(*servers: Told) -> str:
     """Return the step that makes a changed setting outlast a restart."""
-    has_file = all(each.get("config_file") for each in servers)
-    return "`CONFIG REWRITE`" if has_file else "add that to the start command"
+    files = [each.get("config_file") for each in servers]
+    if not any(files):
+        return "add that to the start command"
+    return "`CONFIG REWRITE`" + ("" if all(files) else " (a server without a file needs that in its start command)")
 
 
 def of_provider(told: Told) -> Iterator[Concern]:

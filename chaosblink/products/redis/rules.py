@@ -28,6 +28,8 @@ from chaosblink.products.redis._readings import COPYING, DEFAULTS, State, certif
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
 _PROVIDERS = "the provider decides how a master is stopped and replaced"
+_LONGEST_LAG_S = 60
+"""A master that takes writes for longer without a replica's answer counts as one that never stops."""
 
 quorum, placement, timeout = _sentinel_rules.quorum, _sentinel_rules.placement, _sentinel_rules.timeout
 candidate, _promotion = _successor_rules.candidate, _successor_rules.promotion
@@ -58,6 +60,9 @@ def lone_master(servers: Servers) -> Found:
     for name in (MIN_REPLICAS, MAX_LAG):
         if unlimited := [one for one, its in states.items() if its.settings[name] == "0"]:
             yield Finding(f"{name} is 0 on {', '.join(unlimited)}", _fixes.to_need_a_replica(servers, states))
+    if late := [one for one, its in states.items() if int(its.settings[MAX_LAG]) > _LONGEST_LAG_S]:
+        why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(late)}"
+        yield Finding(why, _fixes.to_need_a_replica(servers, states))
 
 
 @rule(
