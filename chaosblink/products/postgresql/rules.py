@@ -90,7 +90,7 @@ def synchronous(servers: Servers) -> Found:
     elif not servers.is_endpoint:
         others = [row for row in _confirming(found, "potential") if not row["is_standby"]]
         if len(others) >= StandbyNames.of(settings[STANDBYS]).needed:
-            when = "" if any(row in _confirming(found) for row in others) else " while the standbys are down"
+            when = " while the standbys are down" if all(row["sync_state"] == "potential" for row in others) else ""
             why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
             yield Finding(why, _to_waiting_commits(found, settings))
 
