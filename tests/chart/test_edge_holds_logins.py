@@ -101,11 +101,18 @@ def test_requests_wait_for_the_time_that_was_last_announced(platform: Platform) 
     assert 0.95 < time.monotonic() - began < 2.5
 
 
-def test_a_pgpool_that_dies_cannot_hold_requests_for_long(platform: Platform) -> None:
+def test_a_pgpool_cannot_hold_requests_for_long(platform: Platform) -> None:
+    platform.announce(3600)
+    until(platform.is_held, 2, "requests are held")
+    until(lambda: not platform.is_held(), 8, "the hold ends")
+
+
+@pytest.mark.measures_time
+def test_a_hold_ends_with_the_connection_that_would_announce_its_end(platform: Platform) -> None:
     platform.announce(3600)
     until(platform.is_held, 2, "requests are held")
     platform.announcer.kill()
-    until(lambda: not platform.is_held(), 8, "the hold ends")
+    assert platform.client.get("/", timeout=2).is_success
 
 
 @pytest.mark.measures_time

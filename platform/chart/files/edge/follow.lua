@@ -145,6 +145,10 @@ for _, name in ipairs(names_in("PGPOOL")) do
         assert(socket:send(line .. "\n"))
       end)
       core.msleep(RECONNECT_MS)
+      if now() < (holds[name] or 0) then -- its end may have been announced meanwhile
+        core.Warning("the connection to " .. name .. " was lost, so its hold ends")
+        holds[name] = now()
+      end
       if again and not withdrawn and now() - heard > PGPOOL_TIMEOUT and not is_up(checked) then
         withdrawn = true
         withdraw(checked, again)
