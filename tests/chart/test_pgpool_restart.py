@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 from contextlib import suppress
 from pathlib import Path
+
+import pytest
 
 from blinkchamber.locations import CHART
 
@@ -45,6 +48,7 @@ def test_no_process_survives(tmp_path: Path) -> None:
 def test_only_surplus_idle_processes_end_before_a_switchover() -> None:
     script = f"""
         set -euo pipefail; pause() {{ sleep "$1"; }}; source {CHART}/files/pgpool/kill.sh
+        PGPOOL_BACKEND_PORT=1
         titles() {{ ps -o args= --ppid "$PGPOOL" | grep '^pgpool:'; }}
         (for title in "wait for accept lock"{{,,,,,,}} INSERT; do
           (exec -a "pgpool: $title" sleep 60) &
@@ -57,3 +61,22 @@ def test_only_surplus_idle_processes_end_before_a_switchover() -> None:
     """
     left = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True, timeout=30).stdout
     assert (left.count("accept lock"), left.count("INSERT")) == (4, 1)
+
+
+@pytest.mark.measures_time
+@pytest.mark.parametrize("server_closes", [True, False])
+def test_a_switchover_waits_briefly_for_the_server_to_end_those_sessions(server_closes: bool) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        socket.create_connection(server.getsockname()).close()
+        session, _ = server.accept()
+        script = f"""
+            set -euo pipefail; pause() {{ echo waiting; read -rt 2 || true; }}; source {CHART}/files/pgpool/kill.sh
+            PGPOOL_BACKEND_PORT={server.getsockname()[1]} wait_for_sessions_to_end
+        """
+        with session, subprocess.Popen(["bash", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+            assert shell.stdout.readline() == b"waiting\n"
+            if server_closes:
+                session.close()
+            else:  # the pause outlasts the deadline
+                shell.wait(10)
+            assert (shell.communicate(timeout=10)[0], shell.returncode) == (b"", 0)

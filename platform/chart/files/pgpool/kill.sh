@@ -35,6 +35,15 @@ kill_idle_children() {
     fi
   done
   wait_until_gone "${killed[@]}"
+  wait_for_sessions_to_end
+}
+
+# Wait up to a second for the server's processes behind those sessions, which cost more to end than PgPool's. Until each
+# has closed its socket, ours is in FIN_WAIT (04 or 05).
+wait_for_sessions_to_end() {
+  local port deadline=$((${EPOCHREALTIME/[.,]/} + 1000000))
+  printf -v port %04X "$PGPOOL_BACKEND_PORT"
+  while ((${EPOCHREALTIME/[.,]/} < deadline)) && grep -qs ":$port 0[45] " /proc/net/tcp /proc/net/tcp6; do pause 0.05; done
 }
 
 # A parent that waits for a server reacts only to SIGKILL, and its children would keep its port.
