@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import socket
 from pathlib import Path
 
 import pytest
 
 from blinkchamber.clients.restore import Backups
-from blinkchamber.clients.restore_drill import Rows
+from blinkchamber.clients.restore_drill import Rows, restore_drill
 from blinkchamber.components.postgresql import Postgresql
 from chaosblink.platforms import open_target
 from chaosblink.platforms.selectors import resolve
@@ -50,6 +51,32 @@ def test_the_drill_reads_a_database_whatever_its_name(platform: str) -> None:
                 assert "beside an odd name" in rows.read(backups)
         finally:
             asked.execute('DROP DATABASE "-old orders year=2026 *"')
+
+
+@pytest.mark.parametrize("store", ["postgresql", "vault", "redis"])
+def test_a_second_drill_leaves_the_first_one_alone(cli: Cli, platform: str, store: str) -> None:
+    target = open_target(platform)
+    backups = Backups(target)
+    backups.until_there()
+    backups.make(store)
+    drill = str(target.state / "files" / "backup" / f"drill-{store}.sh")
+    with backups.restored(store):
+        second = cli("exec", "--name", platform, "backup-0", "env", "TURN_WITHIN=1", drill)
+        server = backups.server(store)
+        socket.create_connection((server.address, server.port), timeout=5).close()
+    assert second.returncode == 1
+    assert f"another drill of {store} is still running" in second.stderr
+
+
+def test_a_scheduled_copy_does_not_disturb_the_drill(platform: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    restored = Backups.restored
+
+    def after_another_copy(backups: Backups, store: str, moment: str):
+        backups.make(store)
+        return restored(backups, store, moment)
+
+    monkeypatch.setattr(Backups, "restored", after_another_copy)
+    assert [drill.right for drill in restore_drill(open_target(platform))] == [True] * 3
 
 
 def test_a_damaged_repository_fails_the_drill(cli: Cli, platform: str) -> None:

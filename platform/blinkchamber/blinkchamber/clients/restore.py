@@ -57,7 +57,7 @@ class Backups:
 
     @contextmanager
     def restored(self, store: str, moment: str = "") -> Iterator[float]:
-        """Restore a store's newest backup, or PostgreSQL to a point in time, and yield the duration in seconds.
+        """Restore a store's newest backup, or its state at a point in time, and yield the duration in seconds.
 
         The restored servers (`server`) run until the block ends; PlatformError when there is nothing to restore.
         """

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterator
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import Any
 
 from blinkchamber.clients.restore import Backups
@@ -62,7 +63,8 @@ def restore_drill(target: Target) -> Iterator[Drill]:
         if moment:  # the repository must also contain later writes
             marked.write(later)
         backups.make(store)
-        if not moment:
+        if not moment:  # the schedule may make a newer copy meanwhile
+            moment = datetime.now(UTC).isoformat()
             marked.write(later)
         with backups.restored(store, moment) as seconds:
             found = marked.read(backups)

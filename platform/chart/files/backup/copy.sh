@@ -55,4 +55,5 @@ copy_redis() {
   done
 }
 
+take_turn copy "$1"
 "copy_$1"

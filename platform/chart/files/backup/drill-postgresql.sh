@@ -16,14 +16,15 @@ remove() {
   rm -rf "$RESTORED"
 }
 
-# It must neither replicate nor archive.
+# It must neither replicate nor archive. If it outlives this script, the next drill must get its turn to remove it.
 start() {
   pg_ctl -D "$RESTORED" -w -t 600 -l "$DATA/restored.log" \
-    -o "$ALONE -c port=$RESTORED_PORT -c primary_conninfo= -c archive_mode=off" start >/dev/null
+    -o "$ALONE -c port=$RESTORED_PORT -c primary_conninfo= -c archive_mode=off" start >/dev/null {TURN}>&-
 }
 
 asked() { psql -XAtqw -d "host=$ADDRESS port=$RESTORED_PORT user=repmgr dbname=postgres" -c "$@"; }
 
+take_turn drill postgresql
 trap remove EXIT
 remove
 began=$(milliseconds)

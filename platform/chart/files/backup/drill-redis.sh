@@ -2,6 +2,8 @@
 # Restores the newest copy of every Redis set into separate servers, prints `ready`, and removes them when its
 # standard input ends. Set 1 listens at ADDRESS, port 6550, each further set at the next port, with the cluster's password.
 #
+#   drill-redis.sh [TIME]    the copies that were newest at that time
+#
 # Environment: as start.sh.
 set -euo pipefail
 # shellcheck source=platform/chart/files/backup/settings.sh
@@ -17,11 +19,11 @@ remove() {
 
 ask() { REDISCLI_AUTH=$(<"$SECRETS/redis-password") redis-cli -h "$ADDRESS" -p "$1" "${@:2}"; }
 
-# serve NUMBER: a server of one set; it writes nothing.
+# serve NUMBER TIME: a server of one set; it writes nothing.
 serve() {
   local home=$RESTORED-redis/$1 port=$((RESTORED_REDIS_PORT + $1 - 1))
   mkdir -p "$home"
-  newest "redis-$1" "$home/dump.rdb"
+  newest "redis-$1" "$home/dump.rdb" "$2"
   redis-server - >"$home/log" <<CONF &
 bind $ADDRESS
 port $port
@@ -32,11 +34,12 @@ requirepass $(<"$SECRETS/redis-password")
 CONF
 }
 
+take_turn drill redis
 trap remove EXIT
 remove
 began=$(milliseconds)
 sets=$(redis_sets)
-for ((number = 1; number <= sets; number++)); do serve "$number"; done
+for ((number = 1; number <= sets; number++)); do serve "$number" "${1:-}"; done
 for ((number = 1; number <= sets; number++)); do
   until [[ $(ask $((RESTORED_REDIS_PORT + number - 1)) ping 2>/dev/null) == PONG ]]; do
     kill -0 "$(jobs -p "%$number")" || { tail -n 5 "$RESTORED-redis/$number/log" >&2 && exit 1; }

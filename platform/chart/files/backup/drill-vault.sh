@@ -2,6 +2,8 @@
 # Restores the newest copy of Vault into a fresh server, logs in there, says `ready`, and removes the server when its
 # standard input ends. It listens at ADDRESS, port 6544, with the policies, logins and secrets of the cluster.
 #
+#   drill-vault.sh [TIME]    the copy that was newest at that time
+#
 # Environment: as start.sh, VAULT_PRODUCT (openbao),
 # VAULT_AUTO_UNSEAL (true). Needs Vault's seal key: a copy cannot be read without it. With false,
 # Vault is unsealed by hand, and its shares are not here. Then only the copy's checksums are verified.
@@ -88,11 +90,12 @@ until_true() {
   done
 }
 
+take_turn drill vault
 trap remove EXIT
 remove
 mkdir -p "$HOME/raft"
 began=$(milliseconds)
-newest vault "$HOME/snapshot"
+newest vault "$HOME/snapshot" "${1:-}"
 gzip -t "$HOME/snapshot"
 if [[ ${VAULT_AUTO_UNSEAL:-true} != true ]]; then
   tar -xzf "$HOME/snapshot" -C "$HOME"

@@ -17,6 +17,7 @@ FULL_EVERY=${FULL_EVERY:-86400}              # seconds
 INCREMENTAL_EVERY=${INCREMENTAL_EVERY:-3600} # seconds
 DRILL_EVERY=${DRILL_EVERY:-86400}            # seconds
 RETRY_AFTER=${RETRY_AFTER:-600}              # seconds, for what failed
+TURN_WITHIN=${TURN_WITHIN:-120}              # seconds that a copy or drill waits for another one of the same store
 KEPT=${KEPT:-2}                              # full backups, with all that belongs to them
 # Seconds after which an incomplete WAL segment is archived too. This limits what a restore from the repository can lose.
 SEGMENT_EVERY=${SEGMENT_EVERY:-300}
@@ -35,6 +36,15 @@ export PGPASSFILE=$DATA/pgpass PGCONNECT_TIMEOUT=3
 PATH=${PG_BIN:-$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)}:$PATH
 
 log() { echo "$(date -u +%H:%M:%S.%3N) $INSTANCE: $*" >&2; }
+
+# take_turn KIND STORE: wait for any other copy or drill of this store, which uses the same files and ports. The schedule
+# starts them too, so the wait is limited: a drill that somebody keeps open must not stop the backups.
+take_turn() {
+  exec {TURN}>"turn-$1-$2"
+  flock -n "$TURN" && return
+  log "waiting for another $1 of $2"
+  flock -w "$TURN_WITHIN" "$TURN" || { log "ERROR: another $1 of $2 is still running: try again when it has ended" && exit 1; }
+}
 
 # cluster ATTRIBUTES: how to reach a server of the cluster: `any`, or the `primary`.
 cluster() {
@@ -59,11 +69,12 @@ keep() {
 
 all_copies() { find copies -name "$1.*[0-9]" 2>/dev/null | sort; }
 
-# newest NAME FILE: decrypt the newest copy of NAME into FILE.
+# newest NAME FILE [TIME]: decrypt the newest copy of NAME into FILE, or the one that was newest at TIME.
 newest() {
-  local copy
-  copy=$(all_copies "$1" | tail -n 1)
-  [[ -n $copy ]] || { log "there is no copy of $1" && return 1; }
+  local copy latest=""
+  [[ -z ${3:-} ]] || latest=$(date -d "$3" +%s%3N)
+  copy=$(all_copies "$1" | awk -F. -v latest="$latest" '!latest || $NF <= latest' | tail -n 1)
+  [[ -n $copy ]] || { log "there is no copy of $1${3:+ from before $3}" && return 1; }
   cipher -d -in "$copy" -out "$2"
 }
 
