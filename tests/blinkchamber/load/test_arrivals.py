@@ -48,11 +48,20 @@ class Scene:
         return found()
 
     def processes(self) -> list[psutil.Process]:
-        return [each for each in psutil.Process().children(recursive=True) if str(self.folder) in str(each.cmdline())]
+        """Return Locust's processes. Earlier tests may have left others, which are ending or dead."""
+        children = psutil.Process().children(recursive=True)
+        return [each for each in children if str(self.folder) in _command_line(each)]
 
     def gaps_ms(self) -> list[int]:
         dues = sorted(each.due for each in read_arrivals(self.folder / ARRIVALS))
         return [round((later - earlier) / 1e6) for earlier, later in pairwise(dues)]
+
+
+def _command_line(process: psutil.Process) -> str:
+    try:
+        return " ".join(process.cmdline())
+    except psutil.NoSuchProcess:
+        return ""
 
 
 @contextmanager
