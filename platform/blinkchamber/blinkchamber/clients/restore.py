@@ -57,8 +57,9 @@ class Backups:
 
     @contextmanager
     def restored(self, store: str, moment: str = "") -> Iterator[float]:
-        """Restore a store's newest backup, or its state at a point in time, and yield the duration in seconds.
+        """Restore a store's newest backup, and yield the duration in seconds.
 
+        With `moment`, PostgreSQL returns to that time, and Vault and Redis to their last copy before it.
         The restored servers (`server`) run until the block ends; PlatformError when there is nothing to restore.
         """
         command, variables = self._script(f"drill-{store}.sh", *filter(None, [moment]))
