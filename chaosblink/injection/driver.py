@@ -28,6 +28,8 @@ _OF_DISKS = ("full-disk", "slow-disk")
 """Their `restore` reverts them, and then waits until the victims work. That wait is not part of the fault."""
 HEAL_S = 30.0
 """An instance runs again within this time. The round, not the fault, waits for redundancy."""
+_PODS_TAKE_LONGER = 4
+"""A pod must be scheduled and run its init containers first, and after a node's fault many do so at once."""
 
 
 def undo(target: Platform, place: Path) -> str:
@@ -71,7 +73,8 @@ def _revert(target: Platform, entry: journal.Entry, notes: list[str]) -> list[st
         mark("fault", entry.label("reverted") | ({"notes": notes} if notes else {}), at=ended)
         for note in notes:
             mark("mark", {"text": note, journal.TO_USER: True})
-        until(lambda: not fault.residue(entry.victims), HEAL_S, f"nothing is left of {entry.id}")
+        within = HEAL_S * (_PODS_TAKE_LONGER if faults.needs_cluster(entry.fault) else 1)
+        until(lambda: not fault.residue(entry.victims), within, f"nothing is left of {entry.id}")
     except (PlatformError, Timeout) as error:
         return traces(target, entry) or [str(error)]
     return []

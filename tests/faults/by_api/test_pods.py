@@ -143,6 +143,16 @@ def test_a_drained_node_is_cordoned_emptied_and_uncordoned(cluster: FakeCluster,
     assert residue(target) == []
 
 
+def test_an_undo_gives_pods_twice_the_minute_that_redundancy_may_take(
+    cluster: FakeCluster, target: ReleaseTarget, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    inject(target, "drain", "postgresql/any", seed=2)
+    patience = []
+    monkeypatch.setattr(driver, "until", lambda check, within, what: patience.append(within))
+    rollback(target)
+    assert (cluster.cordoned, patience) == ([True, False], [120])
+
+
 def test_the_platforms_other_pods_are_evicted_too(cluster: FakeCluster, target: ReleaseTarget) -> None:
     extra = fake_api.pod("injector-x", "injector", "10.1.0.20", owner="ReplicaSet")
     extra["spec"]["nodeName"] = "worker0"
