@@ -148,7 +148,7 @@ def test_an_undo_gives_pods_twice_the_minute_that_redundancy_may_take(
 ) -> None:
     inject(target, "drain", "postgresql/any", seed=2)
     patience = []
-    monkeypatch.setattr(driver, "until", lambda check, within, what: patience.append(within))
+    monkeypatch.setattr(driver, "until", lambda _check, within, _what: patience.append(within))
     rollback(target)
     assert (cluster.cordoned, patience) == ([True, False], [120])
 
