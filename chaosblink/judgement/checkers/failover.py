@@ -84,6 +84,8 @@ def _failover(group: Peers, t0: int, returns: bool) -> Failover:
         return judged_by_writes and term.server == old.server and not term.confirmed and not group.lasts(term)
 
     led = [term for term in _succession(group, old, t0) if not idle(term)] or [old.after(t0)]
+    if len(led) > 1 and _was_only_slow(group, old, led[0], t0):
+        del led[0]
     if not led[-1].signs:
         return Failover("unknown", [], why="no leader was recorded after the fault")
     promotions = [term.server for term in led]
@@ -94,6 +96,18 @@ def _failover(group: Peers, t0: int, returns: bool) -> Failover:
         kind = "restarted in place"
     began = led[-1].claims[0].start if led[-1].claims else led[-1].since
     return Failover(kind, promotions, promotions[-1], milliseconds(began - t0))
+
+
+def _was_only_slow(group: Peers, old: Term, back: Term, t0: int) -> bool:
+    """Return whether the old leader's return only ended a series of timeouts: the same process still led."""
+    if back.server != old.server or not back.claims:
+        return False
+    answers = group.answers[old.server]
+    before = [each for each in answers if each.at <= t0 and each.data["role"]][-1:]
+    meanwhile = [each for each in answers if each.at > t0 and asked(each) <= back.claims[0].start]
+    said = {(each.data["role"], each.data.get("identity")) for each in before + meanwhile if each.data["role"]}
+    timed_out = all(each.data["role"] or each.data.get("down") is False for each in meanwhile)
+    return bool(before) and timed_out and len(said) == 1 and bool(before[0].data.get("identity"))
 
 
 def _succession(group: Peers, old: Term, t0: int) -> list[Term]:

@@ -91,6 +91,31 @@ def test_an_old_leader_that_resumes_before_another_is_promoted_makes_two_changes
     assert "postgresql-0 then postgresql-1" in finding.why
 
 
+@pytest.mark.parametrize(
+    ("silence", "started", "changes"),
+    [
+        ({"down": False}, "at noon", 1),
+        ({"down": False}, "just now", 2),
+        ({"down": False}, None, 2),
+        ({"down": True}, "at noon", 2),
+        ({}, "at noon", 2),
+    ],
+)
+def test_timeouts_are_no_leader_change_if_the_same_process_answers_again(silence, started, changes) -> None:
+    def saying(event: Event, **more: object) -> Event:
+        return replace(event, data=event.data | more)
+
+    events = [
+        saying(BEFORE[0], identity="at noon"),
+        BEFORE[1],
+        saying(role(540, "postgresql-0", ""), **silence),
+        saying(role(900, "postgresql-0", "primary"), identity=started),
+        saying(role(1500, "postgresql-0", ""), down=True),
+        role(4000, "postgresql-1", "primary"),
+    ]
+    assert failover_checker.check(a_round([], events), 1).measured == changes
+
+
 def test_an_old_leader_that_comes_back_as_leader_beside_the_new_one_is_a_second_change() -> None:
     found = failover([*FAILED_OVER[:-1], role(9000, "postgresql-0", "primary")], T0)
     assert found.kind == "several failovers"
