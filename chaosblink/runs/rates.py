@@ -176,7 +176,7 @@ class Rates:
         if self.capacity:
             yield f"The capacity is {self.capacity:.0f} requests a second"
         if self.given:
-            yield f"Set in `{RATES}`: {', '.join(self.given)}"
+            yield f"The settings fix these rates: {', '.join(self.given)}"
         yield from self.changes
         if self.lower_load and self.arriving and not self.load:
             why = self.lowered_because and f", because {self.lowered_because}"
