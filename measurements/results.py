@@ -193,7 +193,7 @@ def _answer(question: Callable[..., answers.Answer], results: Results) -> answer
 
 def _logins(results: Results) -> str:
     found = _answer(answers.logins, results)
-    return ", ".join([*(found.remarks or [found.measured]), *found.details])
+    return "; ".join([*(found.remarks or [found.measured]), *found.details])
 
 
 def _lost(results: Results) -> str:
