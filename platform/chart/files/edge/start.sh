@@ -272,6 +272,20 @@ wait_for_dns() {
   done
 }
 
+# Network policies drop a new pod's packets until they know its address, which takes a few seconds. An edge that started
+# meanwhile would count as ready and answer 503. A refusal also ends the wait, because identity needs an edge to start.
+wait_for_network() {
+  deadline=$(($(date +%s) + 10))
+  while [ -n "$KNOWN" ] && [ "$(date +%s)" -lt "$deadline" ]; do
+    for node in $KNOWN; do
+      status=0
+      curl -s --noproxy '*' --connect-timeout 0.3 --max-time 1 -o /dev/null \
+        "http://$node:${IDENTITY_PORT:-8080}/debug/healthz" || status=$?
+      [ "$status" = 28 ] || return 0 # 28 is a timeout
+    done
+  done
+}
+
 run_as() {
   if [ "$(id -u)" = 0 ] && [ "${RUN_AS:-root}" != root ]; then
     printf '  user %s\n  group %s\n' "$RUN_AS" "$(id -gn "$RUN_AS")"
@@ -293,6 +307,7 @@ if [ "${EDGE_RESOLVE:-false}" != false ]; then
   # HAProxy accepts requests before it has resolved any name, and would answer 503 until then. So resolve the name first,
   # for at most 2 s: without a DNS it would take ten.
   KNOWN=$(timeout 2 getent ahostsv4 "${IDENTITY_NODES:-localhost}" | sed -n 's/ *STREAM.*//p' | sort -u | tr '\n' ' ') || true
+  [ -z "${KUBERNETES_SERVICE_HOST-}" ] || wait_for_network
 fi
 RESOLVE=$(by_dns "${KNOWN:+libc}")
 
