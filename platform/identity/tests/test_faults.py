@@ -12,7 +12,7 @@ import httpx
 import psycopg
 import pytest
 from standin_login import AUTHORIZE, Login, bearer, complete
-from standin_servers import USER_PASSWORD, Node, Platform, until
+from standin_servers import LOOPBACK, USER_PASSWORD, Node, Platform, until
 
 Clients = list[httpx.Client]
 
@@ -164,9 +164,11 @@ def test_a_node_with_a_stop_delay_serves_until_the_edge_has_dropped_it(platform:
     node.start()
     try:
         node.wait_until_ready()
+        alive = f"http://{LOOPBACK}:{node.port}/debug/healthz"
+        assert "x-leaving" not in httpx.get(alive, trust_env=False).headers
         node.process.terminate()
         until(lambda: node.status("/debug/ready") == 412, 2, "it is not ready")
-        assert node.status("/debug/healthz") == 200
+        assert "x-leaving" in httpx.get(alive, trust_env=False).raise_for_status().headers
         node.process.wait(10)
     finally:
         node.stop()

@@ -8,6 +8,7 @@ import os
 import signal
 import socket
 import sys
+from types import FrameType
 from typing import cast
 
 import uvicorn
@@ -24,12 +25,21 @@ class Server(uvicorn.Server):
     This stands in for an ingress controller, which drops a terminating pod while its preStop hook waits.
     """
 
+    def handle_exit(self, sig: int, frame: FrameType | None) -> None:
+        """Start to leave at once: uvicorn notices a signal up to 0.1 s late."""
+        if self.started:
+            self._node.leaving = True
+        super().handle_exit(sig, frame)
+
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Fail the edge's checks for the delay, then finish the open requests."""
-        node: Node = cast("Starlette", self.config.app).state.node
-        node.leaving = True
-        await asyncio.sleep(node.settings.stop_delay)
+        self._node.leaving = True
+        await asyncio.sleep(self._node.settings.stop_delay)
         await super().shutdown(sockets)
+
+    @property
+    def _node(self) -> Node:
+        return cast("Node", cast("Starlette", self.config.app).state.node)
 
 
 def main() -> None:

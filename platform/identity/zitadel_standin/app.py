@@ -39,9 +39,9 @@ which takes up to 1.5 s. The edge retries a refused connection at another node, 
 def create(settings: Settings) -> Starlette:
     """Return the ASGI application of a node."""
     metrics.BCRYPT_COST.set(settings.bcrypt_cost)
-    app = Starlette(
+    app: Starlette = Starlette(
         routes=[*health.ROUTES, *discovery.ROUTES, *oauth.ROUTES, *logout.ROUTES, *api.ROUTES],
-        middleware=[Middleware(Boundary, instance=settings.instance, external_url=settings.external_url)],
+        middleware=[Middleware(Boundary, settings.instance, settings.external_url, lambda: app.state.node.leaving)],
         exception_handlers={
             ApiError: _refuse,
             OAuthError: _refuse,

@@ -41,7 +41,11 @@ backend identity
   default-server maxconn $EDGE_IDENTITY_REQUESTS
   timeout queue 10s
   option abortonclose
+  http-after-response del-header x-leaving
 CFG
+  # Checks need up to 1.5 s to drop a node. One whose pod was deleted by force can open no connection meanwhile, because
+  # network policies no longer know it. So its own word counts, unless it is the last one.
+  [ -z "$CHECK" ] || echo '  http-response lua.drop_node if { res.hdr(x-leaving) -m found } { nbsrv(identity) gt 1 }'
   # Without checks, the edge ignores dead servers completely: a refused connection gets no second server either.
   [ -n "$CHECK" ] || printf '  retries 0\n  no option redispatch\n'
   options="${SECURED:+$SECURED verifyhost identity }$CHECK"
