@@ -31,7 +31,7 @@ NODE, OTHER_NODE = "127.77.3.1", "127.77.3.2"
 
 
 @contextmanager
-def edge_in_a_cluster(folder: Path, port: int, nodes: str = NODE, unanswered: int = 0) -> Iterator[None]:
+def edge_in_a_cluster(folder: Path, port: int | str, nodes: str = NODE, unanswered: int = 0) -> Iterator[None]:
     for name, text in {"getent": GETENT, "haproxy": HAPROXY, "curl": COUNTING_CURL}.items():
         (folder / name).write_text(text)
         (folder / name).chmod(0o755)
@@ -62,6 +62,11 @@ def test_it_waits_until_the_clusters_dns_answers(unanswered: int, tmp_path: Path
         servers = started(tmp_path)
     assert f"identity-1 nodes:{port} check resolvers dns resolve-prefer ipv4 init-addr {NODE},none" in servers
     assert "init-addr libc,none" in servers
+
+
+def test_identity_has_its_default_port(tmp_path: Path) -> None:
+    with edge_in_a_cluster(tmp_path, port="", nodes=""):  # without an address, the edge contacts nobody
+        assert "identity-1 nodes:8080 check" in started(tmp_path)
 
 
 def test_it_waits_while_its_packets_are_dropped(tmp_path: Path) -> None:

@@ -168,7 +168,8 @@ def test_a_node_with_a_stop_delay_serves_until_the_edge_has_dropped_it(platform:
         assert "x-leaving" not in httpx.get(alive, trust_env=False).headers
         node.process.terminate()
         until(lambda: node.status("/debug/ready") == 412, 2, "it is not ready")
-        assert "x-leaving" in httpx.get(alive, trust_env=False).raise_for_status().headers
+        assert node.status("/debug/healthz") == 200
+        assert "x-leaving" in httpx.get(alive, trust_env=False).headers
         node.process.wait(10)
     finally:
         node.stop()
