@@ -4,16 +4,40 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import yaml
 
 from chaosblink.scalars import Written
 from chaosblink.text_files import FileError, read_text
 
-LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+_MOST_REPEATED = 100_000
+"""How many values the aliases of one text may repeat. A long value counts once more for every 100 characters."""
+_DEEPEST = 100
+"""How many lists and mappings may be inside each other, with those that aliases stand for."""
+_FASTEST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """libyaml's loader if available, which is ten times as fast as PyYAML's own."""
+
+
+class _TooLargeError(yaml.MarkedYAMLError):
+    """A text is beyond a limit. The message quotes nothing of it."""
+
+
+class _Limited(_FASTEST):  # type: ignore[misc, valid-type]
+    """Refuse a text that is too deep, or whose aliases expand too far, before anything is built from it."""
+
+    def __init__(self, stream: str | bytes | IO[Any]) -> None:
+        text = stream if isinstance(stream, str | bytes) else stream.read()
+        with suppress(yaml.scanner.ScannerError, yaml.parser.ParserError):  # raised again when that document is read
+            _check_size(text)
+        super().__init__(text)
+
+
+LOADER: Any = _Limited
+"""The base of every loader, so that each has the limits."""
 
 
 def load(text: str) -> Any:
@@ -21,7 +45,7 @@ def load(text: str) -> Any:
     return yaml.load(text, Loader=LOADER)
 
 
-def load_all(text: str) -> Iterator[Any]:
+def load_all(text: str | bytes) -> Iterator[Any]:
     """Yield every document of a YAML text, None for an empty one; yaml.YAMLError if one is invalid."""
     yield from yaml.load_all(text, Loader=LOADER)
 
@@ -48,6 +72,8 @@ def parsed(text: str, path: Path, written: bool = False) -> Any:
 
 
 def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
+    if isinstance(error, _TooLargeError):
+        return str(error.problem)
     lines = text.split("\n")[:line]
     if re.match(r" *\t", lines[-1]):
         return "it begins with a tab, and YAML wants spaces"
@@ -56,7 +82,52 @@ def _cause(text: str, line: int, error: yaml.MarkedYAMLError) -> str:
     return " ".join(filter(None, (error.context, error.problem)))
 
 
-class _EachKeyOnce(LOADER):  # type: ignore[misc, valid-type]
+@dataclass
+class _Size:
+    """How many values a node has, and how many levels, once its aliases are expanded."""
+
+    values: int = 1
+    levels: int = 0
+    complete: bool = True
+
+
+def _check_size(text: str | bytes) -> None:
+    """Raise _TooLargeError at the first place where a text exceeds a limit; all its documents share one allowance.
+
+    This reads the parser's events, because libyaml crashes the process when it composes a very deep document.
+    """
+    anchors: dict[str | None, _Size] = {}
+    around, repeated = [_Size()], 0
+    for event in yaml.parse(text, Loader=_FASTEST):
+        size = _Size(0)
+        if isinstance(event, yaml.CollectionStartEvent):
+            anchors[event.anchor] = _Size(levels=1, complete=False)
+            around.append(anchors[event.anchor])
+        elif isinstance(event, yaml.CollectionEndEvent):
+            size = around.pop()
+            size.complete = True
+        elif isinstance(event, yaml.ScalarEvent):
+            size = anchors[event.anchor] = _Size(1 + len(event.value) // 100)
+        elif isinstance(event, yaml.AliasEvent):
+            size = anchors.get(event.anchor, size)  # the loader reports an unknown one
+            repeated += size.values
+        if problem := _exceeded(size, len(around) - 1, repeated):
+            raise _TooLargeError(problem=problem, problem_mark=event.start_mark)
+        around[-1].values += size.values
+        around[-1].levels = max(around[-1].levels, size.levels + 1)
+
+
+def _exceeded(size: _Size, depth: int, repeated: int) -> str:
+    if not size.complete:
+        return "an alias is inside the value that it stands for: remove it"
+    if repeated > _MOST_REPEATED:
+        return f"aliases repeat more than {_MOST_REPEATED:,} values: use fewer aliases inside each other"
+    if depth + size.levels > _DEEPEST:
+        return f"lists and mappings are more than {_DEEPEST} levels deep: look for missing brackets, or flatten them"
+    return ""
+
+
+class _EachKeyOnce(_Limited):
     """Reject duplicate keys, which YAML forbids and PyYAML silently accepts."""
 
     def construct_document(self, node: yaml.Node) -> Any:

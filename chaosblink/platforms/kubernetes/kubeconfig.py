@@ -14,6 +14,7 @@ from kubernetes import client
 from kubernetes.config import ConfigException, kube_config
 from kubernetes.config.dateutil import parse_rfc3339
 
+from chaosblink import yaml_files
 from chaosblink.instances import PlatformError
 
 QUIET_S = 2.0
@@ -63,7 +64,7 @@ def _read(path: Path) -> dict[str, Any]:
         try:
             content = json.loads(text)  # YAML would refuse the tabs that JSON allows
         except ValueError:
-            content = next(yaml.safe_load_all(text), None) or {}
+            content = next(yaml_files.load_all(text), None) or {}
     except OSError as error:
         raise PlatformError(f"the kubeconfig {path} cannot be read ({error.strerror}): check KUBECONFIG") from None
     except yaml.YAMLError:

@@ -9,6 +9,7 @@ from pathlib import PurePosixPath
 import psycopg
 import yaml
 
+from chaosblink import yaml_files
 from chaosblink.components.rules import NotChecked
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import _readings, waits
@@ -65,7 +66,7 @@ def _section(link: waits.Connection) -> Row:
     for place in _PLACES:
         with suppress(NotChecked, yaml.YAMLError, LookupError, TypeError):
             for file in _readings._rows(link, _FILE, place):
-                section = yaml.safe_load(file["text"])["postgresql"]
+                section = yaml_files.load(file["text"])["postgresql"]
                 if PurePosixPath(section["data_dir"]) == PurePosixPath(file["data"]):
                     return dict(section)
     return {}
