@@ -20,6 +20,7 @@ from chaosblink.components.rules import (
     Found,
     NotApplicable,
     NotChecked,
+    NotUnderstood,
     Present,
     Risk,
     Rule,
@@ -42,7 +43,7 @@ from chaosblink.judgement.rule_results import (
 )
 
 RULES_OFF = "rules_off"
-"""The key of a platform file that maps rules to the reasons for turning them off."""
+"""The key of a platform file that maps rules, or `RULE/NAME`, to the reasons for turning them off."""
 NO_ANSWER = "no server answers"
 WITHIN_S = 2 * PATIENCE_S + 1
 """Seconds for all answers: one timeout for the servers' roles, and one for the rules' own questions."""
@@ -88,7 +89,7 @@ def apply_rules(
             return _result(rule, OFF, off[rule.name])
         parts, kept = Abilities(target).parts, had.get(rule.name, ())
         sets = calls.result(calls.start(_roles, component, calls))
-        return _judged(rule, [Servers(component, answers, parts, kept, calls) for answers in sets], kept)
+        return _judged(rule, [Servers(component, answers, parts, kept, calls) for answers in sets], kept, off)
 
     results = []
     for rule, future in [(rule, calls.start(judge, rule, component)) for rule, component in rules]:
@@ -122,9 +123,9 @@ def _answer(component: Server, server: Instance, calls: _Calls) -> Answer:
     return calls.fairly(component._answer_or_own_role, server, is_answer=lambda answer: answer.role)
 
 
-def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult | None:
+def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...], off: Mapping[str, str]) -> RuleResult | None:
     """Return a rule's result for all sets together; None if it applies to none."""
-    said: list[str | Finding | Present | Successor | Unexamined] = []
+    said: list[str | Finding | Present | Successor | Unexamined | NotUnderstood] = []
     applies = len(sets)
     for servers in sets:
         try:
@@ -141,8 +142,11 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
     present = tuple(dict.fromkeys(each.what for each in said if isinstance(each, Present)))
     wrong = [each if isinstance(each, Finding) else Finding(each) for each in said if isinstance(each, str | Finding)]
     wrong += [Finding(f"{what} is gone") for what in had if what not in present and not gaps]
-    if not (wrong or gaps or applies):
+    strange, waived = _not_understood(rule, [each for each in said if isinstance(each, NotUnderstood)], off)
+    if not (wrong or gaps or strange or applies):
         return None
+    if strange:
+        gaps.append(NotChecked(f"BlinkChaos does not understand {'; '.join(strange.values())}", _to_waive(strange)))
     return replace(
         _with_status(rule, wrong, gaps),
         present=present,
@@ -152,8 +156,30 @@ def _judged(rule: Rule, sets: list[Servers], had: tuple[str, ...]) -> RuleResult
         has_gaps=bool(gaps),
         leaders=tuple(one.name for servers in sets for one in servers.leaders if not servers.is_endpoint),
         successors=tuple(each for each in said if isinstance(each, Successor) and each.names),
-        unexamined=tuple(dict.fromkeys(each.what for each in said if isinstance(each, Unexamined))),
+        unexamined=(*dict.fromkeys(each.what for each in said if isinstance(each, Unexamined)), *waived),
+        not_understood=tuple(strange.values()),
     )
+
+
+def _not_understood(rule: Rule, found: list[NotUnderstood], off: Mapping[str, str]) -> tuple[dict[str, str], list[str]]:
+    """Return a text for each open subject, by its key for `rules_off`, and for each subject that is turned off."""
+    subjects: dict[str, list[NotUnderstood]] = {}
+    for each in found:
+        subjects.setdefault(f"{rule.name}/{re.sub(r'[^A-Za-z0-9_.-]', '_', each.name) or '_'}", []).append(each)
+    strange, waived = {}, []
+    for key, alike in subjects.items():
+        servers, why = ", ".join(dict.fromkeys(x.server for x in alike if x.server)), _joined(x.why for x in alike)
+        subject = f"{alike[0].name}{servers and ' on ' + servers}"
+        if key in off:
+            waived.append(f"{subject}, which is turned off ({off[key].strip()})")
+        else:
+            strange[key] = f"{subject} ({why})" if why else subject
+    return strange, waived
+
+
+def _to_waive(keys: Iterable[str]) -> str:
+    reasons = ", ".join(f"{key}: REASON" for key in keys)
+    return f"prove a failover with that on a test installation, then add `rules_off: {{{reasons}}}` to a platform file"
 
 
 def _need_listed_leader(servers: Servers) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Container, Iterable, Mapping
 from concurrent.futures import Future, wait
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -39,9 +39,26 @@ class Risk(Finding):
 
 
 class Unexamined(NamedTuple):
-    """Something that matters, but that no reading shows. The output lists it, and the verdict stays."""
+    """Something about these very servers that no reading shows. The output lists it, and the verdict stays.
+
+    A caveat that every cluster would get belongs in docs/limits.md instead.
+    """
 
     what: str
+
+
+class NotUnderstood(NamedTuple):
+    """A setting or state that differs from its default, and that is neither judged nor known to be harmless.
+
+    The verdict is at best INCONCLUSIVE until `rules_off` has a reason for `RULE/NAME`.
+    """
+
+    name: str
+    """The product's own name for it. Its value is left out, because it may be a secret."""
+    server: str = ""
+    """Empty if it concerns the whole cluster."""
+    why: str = ""
+    """How it may affect a failover, if that is known."""
 
 
 class Present(NamedTuple):
@@ -50,7 +67,7 @@ class Present(NamedTuple):
     what: str
 
 
-Found = Iterable[str | Finding | Present | Successor | Unexamined]
+Found = Iterable[str | Finding | Present | Successor | Unexamined | NotUnderstood]
 """What a rule yields; a plain text says what is wrong."""
 
 
@@ -271,6 +288,23 @@ class Servers:
             self.need_all_listed()
             raise NotApplicable
         return self.each(reader)
+
+
+def not_understood(
+    settings: Mapping[str, Mapping[str, Any]], known: Container[str], defaults: Mapping[str, Any] | None = None
+) -> Found:
+    """Yield each server's settings that are not `known`, as judged or as harmless, and differ from their default.
+
+    A setting without an entry in `defaults` is at its default only if it is empty.
+    """
+    for server, its in settings.items():
+        for name, value in its.items():
+            if name not in known and _as_text(value) != _as_text((defaults or {}).get(name)):
+                yield NotUnderstood(name, server)
+
+
+def _as_text(value: object) -> str:
+    return "" if value in (None, [], {}) else str(value).lower()
 
 
 def differences(settings: Mapping[str, Mapping[str, Any]], names: Iterable[str]) -> Found:

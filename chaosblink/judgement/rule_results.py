@@ -78,6 +78,8 @@ class RuleResult:
     """What matters to the rule, but no reading shows."""
     findings: tuple[str, ...] = field(default=(), compare=False)
     """Each thing that is wrong, if the rule fails; `why` joins them."""
+    not_understood: tuple[str, ...] = field(default=(), compare=False)
+    """The settings and states that no rule judges. With one, the status is at best NOT_CHECKED."""
 
     @property
     def is_vital(self) -> bool:

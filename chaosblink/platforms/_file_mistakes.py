@@ -105,7 +105,8 @@ def _unknown_rules(parts: Parts) -> Iterator[str]:
     if RULES_OFF not in parts.content or DESCRIPTION in os.environ:  # a run's pod may lack the user's plug-ins
         return
     known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
-    for name in (each for each in parts.content[RULES_OFF] if each not in known):
+    named = (str(key).partition("/")[0] for key in parts.content[RULES_OFF])  # a setting's name may follow
+    for name in (each for each in named if each not in known):
         hint = schemas.did_you_mean(name, known) or "; docs/reference/rules.md lists the rules"
         yield f"{RULES_OFF}: there is no rule {name!r}{hint}"
 

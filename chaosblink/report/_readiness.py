@@ -69,6 +69,10 @@ class Readiness:
         return [*dict.fromkeys(what for each in self.results for what in each.unexamined), *off]
 
     @property
+    def not_understood(self) -> list[str]:
+        return list(dict.fromkeys(what for each in self.results for what in each.not_understood))
+
+    @property
     def verdict(self) -> str:
         return VERDICTS[self.status]
 
@@ -109,6 +113,7 @@ class Readiness:
             "servers": self.servers,
             "failovers": msgspec.to_builtins(self.forecasts),
             "not_examined": self.unexamined,
+            "not_understood": self.not_understood,
             "rules": to_json(self.results),
         }
 
@@ -142,6 +147,8 @@ class Readiness:
         for (word, why, grant), rules in alike.items():
             lines = [f"{word}: {', '.join(rules)}", f"  Reason: {why}", grant and f"  To check it: {grant}"]
             yield "\n".join(map(_wrapped, filter(None, lines)))
+        for each in (one for one in self.results if one.not_understood and one.status != NOT_CHECKED):
+            yield _wrapped(f"Not understood by {each.rule}: {'; '.join(each.not_understood)}")
 
     def suite(self, among_others: bool) -> ElementTree.Element:
         """Return its part of the JUnit file. CI tells cases apart by their class, so that then names the cluster."""
