@@ -66,7 +66,7 @@ def tox(environment: str, *commands: str) -> Any:
     settings = ConfigParser()
     settings.read(ROOT / "tox.ini")
     text = settings[f"testenv:{environment}"]["commands"].replace("--target kind", f"--context {CONTEXT}")
-    text = re.sub(r'scripts/logged.sh ".*?"', "", text)
+    text = re.sub(r'(- )?scripts/logged.sh ".*?"', "", text)
     lines = [shlex.split(line)[1:] for line in text.replace("{posargs}", "vault-leader-kill").strip().splitlines()]
     return [CliRunner().invoke(main, line, catch_exceptions=False) for line in lines if line[0] in commands][-1]
 
@@ -82,6 +82,17 @@ def test_the_only_report_has_every_result(words, tmp_path, environment, eviction
     assert f"promises kept; 1 of {1 + code} conformance tests passed" in " ".join(done.stdout.split())
     assert done.stdout.count("when this happens") == 1
     assert "Test of conformance" in (folder / "index.html").read_text()
+
+
+@pytest.mark.parametrize("environment", ["kind", "kind-whole"])
+def test_only_a_step_whose_result_the_run_includes_may_fail(environment):
+    settings = ConfigParser()
+    settings.read(ROOT / "tox.ini")
+    own, commands = settings[f"testenv:{environment}"], settings["testenv:kind"]["commands"]
+    assert "ignore_errors" not in own, "a failed deployment must end it"
+    assert own["commands_post"] in ("chaosblink down --target kind", "{[testenv:kind]commands_post}")
+    forgiven = re.findall(r'^- .*" (?:chaosblink )?(\w+)', commands, re.MULTILINE)
+    assert forgiven == re.findall(r"--include (\w+)", commands) == ["conformance", "procedures"]
 
 
 @pytest.mark.usefixtures("words")
