@@ -5,7 +5,7 @@ TOX    := $(VENV)/bin/tox
 KIND_TESTS := node-kill
 KIND_ENV   := kind-whole
 KIND_OPTIONS := --slow-machine
-# ZITADEL=PATH runs `chaos` and `kind` on ZITADEL itself (docs/guides/zitadel.md).
+# ZITADEL=release, or a path, runs `chaos`, `chaos-container`, `kind` and `nightly` on ZITADEL itself (docs/guides/zitadel.md).
 WITH_ZITADEL := $(if $(ZITADEL),--set "zitadel.program=$$ZITADEL")
 
 .PHONY: help help-all chaos chaos-container nightly lock reference packages-kind-only defects track-record check test test-long test-hosts kind test-kind test-your-platform bitnami load packages packages-kind packages-hosts packages-remove browser helm clean

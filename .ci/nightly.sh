@@ -85,11 +85,7 @@ operators() {
   CHAOSBLINK_CHARTS=$downloads make test-your-platform
 }
 
-zitadel() {
-  download_folder
-  .ci/install-zitadel.sh "$downloads"
-  make chaos ZITADEL="$downloads/zitadel" OPTIONS="--set vault.product=vault"
-}
+zitadel() { make chaos ZITADEL=release OPTIONS="--set vault.product=vault"; }
 
 download_folder() {
   downloads=$(mktemp -d)

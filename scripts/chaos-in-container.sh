@@ -34,11 +34,15 @@ build() (
     refuse "the image could not be built; behind a mirror or a proxy, name a Debian image that knows it: BASE_IMAGE=NAME"
 )
 
-# Set the engine's options that mount ZITADEL's program, which is named by its path or found on the PATH.
+# Set the engine's options that mount ZITADEL's program, which is named by its path, found on the PATH or downloaded.
 find_zitadel() {
   zitadel=()
   [[ -n ${ZITADEL:-} ]] || return 0
   local program=${ZITADEL/#\~\//${HOME:-}/}
+  if [[ $program == release ]]; then # out here, because the container's cache does not last
+    program=${XDG_CACHE_HOME:-$HOME/.cache}/chaosblink/zitadel/zitadel
+    scripts/fetch-zitadel.sh "${program%/*}"
+  fi
   [[ $program == */* ]] || program=$(type -P "$program") || true
   [[ $program == /* ]] || program=$PWD/$program
   [[ -f $program && $program != *:* ]] || refuse "ZITADEL=$ZITADEL: name its program for Linux, by a path without a colon"

@@ -2,7 +2,7 @@
 # `env` goes unchanged to the component's start script, which explains each variable.
 zitadel:
   enabled: true # false where a real ZITADEL is installed beside this chart (platform/upstream)
-  program: "" # the path of ZITADEL's own program, which then runs in place of the stand-in (docs/guides/zitadel.md)
+  program: "" # `release`, or the path of ZITADEL's program, to run it in place of the stand-in (docs/guides/zitadel.md)
   generatedIds: true # as in ZITADEL, clients have random ids, which are kept in Vault; decided at the first installation
   replicaCount: 2
   podDisruptionBudget: {minAvailable: 1}

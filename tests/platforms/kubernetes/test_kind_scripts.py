@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from chaosblink.locations import ROOT
+from tests.support import zitadel_release
 
 TOOLS = "bash cat cp cut dirname env find git grep ln mkdir rm sed sha256sum sort tail timeout touch xargs basename"
 
@@ -161,6 +162,17 @@ def test_the_container_for_make_chaos_gets_zitadels_program(laptop: Laptop) -> N
     codes = [laptop.run("scripts/chaos-in-container.sh", ZITADEL=name).returncode for name in ("absent", "", "zitadel")]
     assert codes == [2, 0, 0]
     assert [f"--volume {laptop.programs}/zitadel:" in call for call in laptop.calls("docker run")] == [False, True]
+
+
+def test_the_container_gets_the_release_from_this_machines_cache(laptop: Laptop) -> None:
+    for tool in ("chmod", "curl", "gzip", "mktemp", "mv", "tar", "uname"):
+        (laptop.programs / tool).symlink_to(str(shutil.which(tool)))
+    variables = {"ZITADEL": "release", "HOME": str(laptop.folder), zitadel_release.MIRROR: laptop.folder.as_uri()}
+    assert laptop.run("scripts/chaos-in-container.sh", **variables).returncode == 2
+    zitadel_release.publish(laptop.folder)
+    assert laptop.run("scripts/chaos-in-container.sh", **variables).returncode == 0
+    [call] = laptop.calls("docker run")
+    assert f"--volume {laptop.folder}/.cache/chaosblink/zitadel/zitadel:" in call
 
 
 def test_a_docker_without_cpu_weights_still_makes_a_cluster(laptop: Laptop) -> None:

@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 import filelock
 
+from blinkchamber.chart.programs import _cached
 from chaosblink.environment import of_caller
 from chaosblink.instances import PlatformError
 from chaosblink.ownership import usual_umask
-from chaosblink.state import state_root, unwritable
 
 
 class Package(NamedTuple):
@@ -46,14 +46,8 @@ WITHIN_S = 900
 
 
 def place() -> Path:
-    """Return where the program is cached. Root's cache is in no home, because the servers' users must reach it."""
-    cache = Path(os.environ.get("XDG_CACHE_HOME", ""))
-    if not cache.is_absolute():
-        cache = Path.home().absolute() / ".cache" if os.geteuid() else Path("/var/cache")
-    program = cache / "chaosblink" / f"vault-{VERSION}" / "vault"
-    if not os.access(program, os.X_OK) and unwritable(program.parent):
-        return state_root() / program.parent.name / program.name
-    return program
+    """Return where the program is cached."""
+    return _cached(f"vault-{VERSION}", "vault")
 
 
 def fetch(progress: Callable[[str], None]) -> Path:

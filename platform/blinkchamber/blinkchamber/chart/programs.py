@@ -1,4 +1,4 @@
-"""Finds the program of a product that users install themselves."""
+"""Finds the program of a product that users install themselves, or that we download."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from chaosblink.environment import for_tools, minimal
 from chaosblink.instances import PlatformError
+from chaosblink.state import state_root, unwritable
 
 ANSWERS_WITHIN_S = 30.0
 """Seconds for a program to print its version; it may have to read 400 MB from a slow disk."""
@@ -44,3 +45,14 @@ class Program(NamedTuple):
         if not (version := re.match(self.pattern, said)):
             raise PlatformError(f"`{found} {self.argument}` does not name {self.product}: {self.how_to_get}")
         return Path(found).resolve(), version[1].decode(errors="replace")
+
+
+def _cached(folder: str, name: str) -> Path:
+    """Return where a download is cached. Root's cache is in no home, because the servers' users must reach it."""
+    cache = Path(os.environ.get("XDG_CACHE_HOME", ""))
+    if not cache.is_absolute():
+        cache = Path.home().absolute() / ".cache" if os.geteuid() else Path("/var/cache")
+    program = cache / "chaosblink" / folder / name
+    if not os.access(program, os.X_OK) and unwritable(program.parent):
+        return state_root() / folder / name
+    return program

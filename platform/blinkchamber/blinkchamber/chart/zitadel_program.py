@@ -1,24 +1,33 @@
-"""Finds ZITADEL's program, which users download themselves."""
+"""Finds ZITADEL's program, and downloads its official release if the values ask for that."""
 
 from __future__ import annotations
 
+import os
+import subprocess
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from blinkchamber.chart.programs import Program
+from blinkchamber.chart.programs import Program, _cached
 from blinkchamber.components.identity import runs_program
+from blinkchamber.locations import SCRIPTS
+from chaosblink.environment import for_tools, of_caller
 from chaosblink.instances import PlatformError
 
-HOW_TO_GET = "download a release of version 4 (docs/guides/zitadel.md), and name the file `zitadel` in it"
+_RELEASE = "release"
+"""The value of zitadel.program that means the official release."""
+_MIRROR = "CHAOSBLINK_ZITADEL_RELEASES"
+HOW_TO_GET = f"name the program of a version 4, or write `{_RELEASE}` to download it (docs/guides/zitadel.md)"
 PROGRAM = Program("ZITADEL", "zitadel", "--version", rb"zitadel version (\S+)", HOW_TO_GET)
 
 
-def chosen(values: dict[str, Any]) -> Path | None:
+def chosen(values: dict[str, Any], progress: Callable[[str], None] = lambda _: None) -> Path | None:
     """Return the program that the values name, None for the stand-in; PlatformError if it cannot be used."""
     if not runs_program(values):
         return None
     refuse_unfit(values)
-    return find(values["zitadel"]["program"])
+    named = values["zitadel"]["program"]
+    return find(str(_fetched(progress)) if named == _RELEASE else named)
 
 
 def refuse_unfit(values: dict[str, Any]) -> None:
@@ -34,3 +43,21 @@ def refuse_unfit(values: dict[str, Any]) -> None:
 def find(path: str) -> Path:
     """Return the program at `path`, or of that name on the PATH; PlatformError unless it is ZITADEL."""
     return PROGRAM.find(path)[0]
+
+
+def _fetched(progress: Callable[[str], None]) -> Path:
+    """Return the cached release, and download it if it is missing or damaged; PlatformError if that fails."""
+    program, problem = _cached("zitadel", "zitadel"), ""
+    variables = of_caller() | {"PATH": for_tools()["PATH"], _MIRROR: os.environ.get(_MIRROR, "")}
+    command = ["bash", str(SCRIPTS / "fetch-zitadel.sh"), str(program.parent)]
+    with subprocess.Popen(
+        command, env=variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
+    ) as script:
+        for line in map(str.strip, script.stdout or ()):
+            if line.startswith("downloading "):
+                progress(line)
+            else:
+                problem = line
+    if script.returncode:
+        raise PlatformError(problem or "the download of ZITADEL was interrupted: try again")
+    return program

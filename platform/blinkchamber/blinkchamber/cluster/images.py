@@ -14,7 +14,10 @@ def variables(
 ) -> dict[str, str]:
     """Return the environment of the scripts that build them."""
     values = complete(overridden({}, overrides))
-    programs = {"ZITADEL": zitadel_program.chosen(values), "HASHICORP_VAULT": vault_program.chosen(values, progress)}
+    programs = {
+        "ZITADEL": zitadel_program.chosen(values, progress),
+        "HASHICORP_VAULT": vault_program.chosen(values, progress),
+    }
     return {"LEFT_OUT": " ".join(unused(context, overrides))} | {name: str(one or "") for name, one in programs.items()}
 
 

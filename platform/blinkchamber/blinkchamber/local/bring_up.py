@@ -67,7 +67,7 @@ def up(name: str, values: dict, network_kind: str, progress: Progress, start: bo
         progress(f"storage is left out: {why}")
         values = laid_over(values, {"storage": {"enabled": False}})
     namespaces = preflight.check(network_kind, name, values)
-    identity, vault = zitadel.program(values, namespaces), vault_program.chosen(values, progress)
+    identity, vault = zitadel.program(values, namespaces, progress), vault_program.chosen(values, progress)
     values = laid_over(values, {"vault": {"product": "vault" if vault else "openbao"}})
     with usual_umask(), contextlib.ExitStack() as stack:
         layout, state = _claim(name, values, namespaces, stack)

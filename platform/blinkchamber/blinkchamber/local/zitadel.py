@@ -6,6 +6,7 @@ import json
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -18,14 +19,14 @@ from chaosblink.instances import PlatformError
 from chaosblink.state import write_private
 
 
-def program(values: dict[str, Any], namespaces: bool) -> Path | None:
+def program(values: dict[str, Any], namespaces: bool, progress: Callable[[str], None] = lambda _: None) -> Path | None:
     """Return the program that the values name, None for the stand-in; PlatformError if it cannot run here."""
     if runs_program(values) and not namespaces:
         raise PlatformError(
             "ZITADEL listens on every address, so its nodes need network namespaces: run as root without "
             "`--network loopback`, or leave out zitadel.program"
         )
-    return zitadel_program.chosen(values)
+    return zitadel_program.chosen(values, progress)
 
 
 def set_up(target: LocalTarget) -> None:

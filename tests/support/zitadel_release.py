@@ -1,0 +1,29 @@
+"""Lays out a mirror of ZITADEL's releases, whose program only tells its version."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import os
+import tarfile
+from pathlib import Path
+
+import yaml
+
+from chaosblink.locations import PLATFORM
+
+MIRROR = "CHAOSBLINK_ZITADEL_RELEASES"
+VERSION = yaml.safe_load((PLATFORM / "upstream/zitadel.yaml").read_text())["image"]["tag"]
+NAME = f"zitadel-linux-{'arm64' if os.uname().machine == 'aarch64' else 'amd64'}"
+PROGRAM = f"#!/bin/sh\necho zitadel version {VERSION}\n".encode()
+
+
+def publish(mirror: Path, member: str = f"{NAME}/zitadel", listed_as: str = f"{NAME}.tar.gz") -> Path:
+    """Write the archive and checksums.txt, and return the archive."""
+    file, entry = mirror / VERSION / f"{NAME}.tar.gz", tarfile.TarInfo(member)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    entry.size = len(PROGRAM)
+    with tarfile.open(file, "w:gz") as archive:
+        archive.addfile(entry, io.BytesIO(PROGRAM))
+    file.with_name("checksums.txt").write_text(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {listed_as}\n")
+    return file
