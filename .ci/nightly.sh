@@ -3,7 +3,7 @@
 #
 #   nightly.sh install [TARGET...]         install the suite, and make these targets of the Makefile, such as packages
 #   nightly.sh run [PART...] [OPTION...]   run a night; `run --help` lists the options
-#   nightly.sh part NAME [NUMBER COUNT]    run a part, or a shard of it, into reports/nights/parts; ROUNDS are the gate's
+#   nightly.sh part NAME [NUMBER COUNT]    run a part, or a shard of it, into reports/nights/parts; it reads ROUNDS and GATE_ZITADEL
 #   nightly.sh shard REPORT NUMBER COUNT   run one shard of a report of shards.py; ROUNDS overrides the files' rounds
 #   nightly.sh combine REPORT FOLDER       combine the runs below FOLDER, and compare them with the last signed run
 #   nightly.sh hunt STORE                  hunt for ten minutes
@@ -30,7 +30,8 @@ run() {
 part() {
   # Interrupt it before GitHub kills the job, so that it still writes its report.
   PATH=$own_path exec timeout --foreground --kill-after 15m 320m \
-    .ci/nightly.sh run "$1" --night parts --shard "${2:-1}" "${3:-1}" ${ROUNDS:+--rounds "$ROUNDS"}
+    .ci/nightly.sh run "$1" --night parts --shard "${2:-1}" "${3:-1}" ${ROUNDS:+--rounds "$ROUNDS"} \
+    ${GATE_ZITADEL:+--gate-zitadel "$GATE_ZITADEL"}
 }
 
 shard() {

@@ -44,6 +44,9 @@ _POSITIVE = click.IntRange(1)
     show_default=True,
     help="The gate's requests a second.",
 )
+@click.option(
+    "--gate-zitadel", default="", metavar="PROGRAM", help="Run only the gate on ZITADEL: `release` or a path."
+)
 @click.option("--known", metavar="FILE", help="A list of known failures [default: reports/known.yaml, if it exists].")
 @click.option("--steps", type=_POSITIVE, metavar="N", help="Stop after N steps; the same command goes on from there.")
 @click.option("--new", is_flag=True, help="Begin a new night even if the last one was interrupted.")
@@ -73,7 +76,7 @@ def main(words: tuple[str, ...], home: Path, **options: Any) -> None:
     options["known"] = known.as_argument(known.read(listed))
     _pass_on_signals()
     give_back_at_exit(ROOT)
-    size = Size(options["rounds"], options["load"], tuple(sorted({*options["only"]})))
+    size = Size(options["rounds"], options["load"], tuple(sorted({*options["only"]})), options["gate_zitadel"])
     chosen = parts.named(words or [parts.PLATFORM], size)
     try:
         with nights.locked(home):
@@ -195,7 +198,7 @@ def _whole(night: Night, chosen: list[Part], most: int | None) -> int:
         with undisturbed():
             summary = publish()
         click.echo(f"\n{summary.result}: {summary.about}")
-        click.echo("\n".join(f"{each.question} {each.answer}" for each in summary.answers))
+        click.echo("\n".join("\n  ".join([f"{each.question} {each.answer}", *each.tested]) for each in summary.answers))
         click.echo(f"page: {night.folder / 'index.html'}")
     return summary.exit_code
 

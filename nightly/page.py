@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from chaosblink import text_files
+from chaosblink.judgement.recorded_run import RUN
 from chaosblink.report.publish import write_page
 from chaosblink.report.terminal import plain
 from chaosblink.report.verdict_view import SYMBOLS, counted
 from nightly import nights, rules
 from nightly.nights import Night
-from nightly.parts import PARTS, QUESTIONS, Experiments
-from nightly.recorded import Cell
+from nightly.parts import PARTS, PLATFORM, QUESTIONS, Experiments
+from nightly.recorded import Cell, tested_in
 from nightly.results import Result, stored
 from nightly.rules import CODES, FAILED, INCOMPLETE, PASSED, Reply, worst
 
@@ -33,6 +34,8 @@ class Answer:
     parts: dict[str, Result]
     whole_group: str = ""
     """The name of its group, if the night has all of its parts in full length. `verify --expect` takes it."""
+    tested: list[str] = field(default_factory=list)
+    """What the answer is about, such as a stand-in."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +104,18 @@ def _answer(night: Night, question: str, results: dict[str, Result]) -> Answer:
     }
     is_whole = not is_short and all(name in own and rules.is_whole(own[name].unmet) for name in needed)
     answer = answers[rules.reply(words, needed, is_short=is_short)]
-    return Answer(QUESTIONS[question], answer, own, question if is_whole else "")
+    tested = _tested(night, own) if question == PLATFORM else []
+    return Answer(QUESTIONS[question], answer, own, question if is_whole else "", tested)
+
+
+def _tested(night: Night, parts: Iterable[str]) -> list[str]:
+    """Return what the runs of these parts tested. The parts are named if they differ."""
+    found: dict[str, list[str]] = {}
+    for name in parts:
+        runs = (file.parent for file in sorted((night.folder / name).glob(f"step-*/*/{RUN}")))
+        for said in filter(None, dict.fromkeys(map(tested_in, runs))):
+            found.setdefault(said, []).append(name)
+    return [f"{said} (In {', '.join(names)}.)" if len(found) > 1 else said for said, names in found.items()]
 
 
 def _rows(night: Night, name: str, result: Result) -> Iterator[_Row]:
@@ -149,6 +163,7 @@ def _markdown(summary: Summary, tables: dict[str, list[_Row]], limits: dict[str,
     yield f"## {summary.result}\n\n{plain(summary.about)}"
     for each in summary.answers:
         yield f"\n### {each.question} {plain(each.answer)}\n"
+        yield from (f"**{plain(line)}**\n" for line in each.tested)
         for name, result in each.parts.items():
             yield f"- **{name}: {result.word}** ({took(result.seconds)})"
             yield from (f"  - {plain(line)}" for line in details(result))

@@ -39,6 +39,8 @@ class Size:
     rounds: int = ROUNDS
     load: int = LOAD
     only: tuple[str, ...] = ()
+    gate_zitadel: str = ""
+    """ZITADEL's program for the gates alone."""
 
     @property
     def is_short(self) -> bool:
@@ -127,6 +129,8 @@ class Experiments(Part):
         usable = [each for each in self.chosen(size) if not each.broken]
         count = ceil(shards.seconds(usable, rounds) / (_KIND_STEP_S if self.on_kind else _STEP_S))
         run = [*CHAOSBLINK, "run", *self.options(size), *values, *([f"--rounds={rounds}"] if rounds else [])]
+        if self.is_gate and size.gate_zitadel:
+            run.append(f"--set=zitadel.program={size.gate_zitadel}")
         packages = [["make", "packages-kind-only"]] if self.on_kind else []
         steps: list[Step] = []
         every = list(filter(None, shards.split(usable, max(count, 1), rounds)))

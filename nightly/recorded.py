@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blinkchamber.local.layout import load_values
+from chaosblink.instances import PlatformError
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.judgement.recorded_run import Run, read_run
+from chaosblink.judgement.recorded_run import Run, _facts, read_run
 from chaosblink.report import conditions, signing, summary
 from chaosblink.report._overview.view import cell
 from chaosblink.report.combining import SUITES
@@ -22,7 +23,7 @@ from nightly.nights import Night
 from nightly.parts import Experiments
 from nightly.rules import Rule, Scope
 
-_PACE, _VAULT = "rates.pace", "vault.product"
+_PACE, _VAULT, _ZITADEL = "rates.pace", "vault.product", "zitadel.program"
 """The values that the night sets itself."""
 
 
@@ -72,6 +73,14 @@ def read(night: Night, part: Experiments, report: Path) -> tuple[Recorded, dict[
     return told, {rule: _why(rule, short, asked, found) for rule, short in rules.out_of_scope(asked, found).items()}
 
 
+def tested_in(run: Path) -> str:
+    """Return the words beside a run's verdict on what it tested; empty if it has none or cannot be read."""
+    try:
+        return conditions._tested(_facts(run, {}))
+    except PlatformError:
+        return ""
+
+
 def _scope(run: Run) -> Scope:
     signed = signing.completed(signing._scope(read_rows(run.folder, [])), run.folder)
     return Scope(
@@ -98,7 +107,8 @@ def _asked(night: Night, part: Experiments, run: Run) -> Scope:
         subject=tested.subject,
         # An empty section is listed as one value, until a run adds a key to it.
         values={name: value for name, value in values.items() if not _PACE.startswith(f"{name}.")}
-        | {_VAULT: chosen.get(_VAULT, part.vault)},
+        | {_VAULT: chosen.get(_VAULT, part.vault)}
+        | ({_ZITADEL: size.gate_zitadel} if part.is_gate and size.gate_zitadel else {}),
         rounds={each.name: rounds or each.rounds for each in part.chosen(size) if each.name not in impossible},
         load=size.load if part.is_gate else 0,
         conformance=part.has_conformance(size),

@@ -68,7 +68,7 @@ jobs:
           pattern: part *
           merge-multiple: true
           path: reports/nights/${{ env.NIGHT }}
-      - run: .ci/nightly.sh run platform ${WEEKLY:+suite extras weekly} --rounds "$ROUNDS" --night "$NIGHT" --page-only
+      - run: .ci/nightly.sh run platform ${WEEKLY:+suite extras weekly} --rounds "$ROUNDS" --gate-zitadel release --night "$NIGHT" --page-only
       - run: cat "reports/nights/$NIGHT/summary.md" >>"$GITHUB_STEP_SUMMARY"
         if: always()
       - uses: actions/cache/save@v5

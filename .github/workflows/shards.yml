@@ -12,6 +12,7 @@ permissions:
   contents: read
 env:
   ROUNDS: ${{ inputs.rounds }}
+  GATE_ZITADEL: release # every job of a night needs the same, also the page in nightly.yml
 jobs:
   debian:
     runs-on: ubuntu-24.04
@@ -77,7 +78,7 @@ jobs:
       - run: sudo ln -s "$(command -v micromamba)" /usr/local/bin/micromamba # sudo has its own PATH
         if: matrix.part == 'test-hosts' || matrix.part == 'your-platform'
       - run: .ci/nightly.sh install
-      - run: sudo --preserve-env=CI,ROUNDS .ci/nightly.sh part ${{ matrix.part }}
+      - run: sudo --preserve-env=CI,ROUNDS,GATE_ZITADEL .ci/nightly.sh part ${{ matrix.part }}
       - uses: actions/upload-artifact@v7
         if: always()
         with:

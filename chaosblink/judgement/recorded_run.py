@@ -17,7 +17,7 @@ RUN, PLAN = "run.json", "plan.json"
 SHARDS = "shards"
 """In the run.json of a combined run: the experiments, seed and machine of each shard."""
 WORDS = "words"
-"""The key of run.json with the report's wording for the `platform`, the `load` and the `stand_ins`."""
+"""The key of run.json with the report's wording for the `platform`, `load`, `stand_ins` and what was `tested`."""
 
 
 @dataclass(frozen=True, slots=True)

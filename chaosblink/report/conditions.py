@@ -37,6 +37,11 @@ def words(run: Run) -> dict[str, Any]:
     return general | run.facts[WORDS] if isinstance(run.facts.get(WORDS), dict) else general
 
 
+def _tested(facts: dict[str, Any]) -> str:
+    """Return the platform's words on what a verdict is about; empty if it has none."""
+    return str(own.get("tested") or "") if isinstance(own := facts.get(WORDS), dict) else ""
+
+
 def left_behind(run: Run) -> list[str]:
     """Return what the run wrote into the user's systems and could not remove, each with the next step."""
     if not (run.folder / LEFT_BEHIND).exists():

@@ -94,6 +94,8 @@ class Summary:
     subject: str = ""
     """The commit or version that was tested; `commit` is that of BlinkChaos."""
     scope: Scope = field(default_factory=Scope)
+    tested: str = ""
+    """What the verdict is about, if a reader could take it for something else."""
 
 
 def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures]) -> Summary:
@@ -121,6 +123,7 @@ def summarise(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFig
         not_run=_not_run([row for row in verdicts if not _does_not_apply(row)], left_out),
         timed_again=[*_timed_again(verdicts, titles), *_started_again(experiments)],
         stand_ins=[real for real, _ in conditions.stand_ins(run)],
+        tested=conditions._tested(run.facts),
         rates=conditions.rates(run),
         load=stated_load.of_run([(one.recorded, one.people) for one in every], [one.sent for one in every]),
         logins_through=conditions.logins_through(run),

@@ -128,6 +128,8 @@ def print_summary(summary: Summary, console: Console | None = None) -> None:
     console = console or Console(width=None if sys.stdout.isatty() else WIDTH, highlight=False)
     word = Text(summary.verdict, style=f"bold {COLOURS[WHOLE[summary.verdict]]}")
     console.print(word + Text(f"   {summary.sentence}"))
+    if summary.tested:
+        console.print(Text(summary.tested, "bold"))
     *facts, ours = headline(summary)
     line = "   ".join([*facts, ours])
     console.print(Text(line if len(line) <= console.width else f"{'   '.join(facts)}\n{ours}"))
@@ -236,6 +238,8 @@ def _stand_ins(summary: Summary) -> str:
 def markdown(summary: Summary) -> Iterator[str]:
     """Write the lines for a CI job's page, with the names from a run or a user escaped."""
     yield f"## {SYMBOLS[WHOLE[summary.verdict]]} {summary.verdict}: {plain(summary.sentence)}\n"
+    if summary.tested:
+        yield f"**{plain(summary.tested)}**\n"
     yield " · ".join(map(plain, headline(summary)))
     above = [summary.load, *(note.text for note in view.above(summary)), summary.comparison]
     yield from (f"\n{plain(line)}" for line in above if line)

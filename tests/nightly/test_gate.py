@@ -225,3 +225,22 @@ def test_verify_can_demand_a_whole_night(home, key, left_out, code):
     page.write(nights.opened(home, "1", nights.Tested("abc1234", "", Size(), ""), [*passed]), passed)
     call(0, "sign", home / "1", key)
     call(code, "verify", home / "1", "--expect=platform")
+
+
+def test_a_gate_on_the_stand_in_says_so_and_is_not_the_gate_on_zitadel(home, gate):
+    result = gate("1", (*SHORT, "--gate-zitadel=release"))
+    assert "zitadel.program" in result.unmet[Rule.SAME_VALUES]
+    box = latest(home).partition('<div class="whole')[2].partition('<p class="since">')[0]
+    assert "Identity server: a stand-in, not ZITADEL. The chart is ours" in box
+    assert "a stand-in, not ZITADEL" in latest(home, "summary.md")
+
+
+def test_the_answer_names_the_parts_if_their_identity_servers_differ(home):
+    for part, stand_ins in (("gate", {}), ("local", {"ZITADEL": "ours"}), ("highest-load", {"ZITADEL": "ours"})):
+        facts = {"stand_ins": {"KMS": "a key", **stand_ins}, "versions": {"identity": "ZITADEL v4.19.2"}}
+        nights.write(home / "1" / part / "step-1/run/run.json", facts)
+    chart = "The chart is ours, not the owner's."
+    assert page._tested(nights.Night(home / "1", None), ["gate", "local", "highest-load"]) == [
+        f"Identity server: ZITADEL v4.19.2. {chart} (In gate.)",
+        f"Identity server: a stand-in, not ZITADEL. {chart} (In local, highest-load.)",
+    ]

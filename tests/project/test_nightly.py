@@ -85,6 +85,14 @@ def test_the_gate_is_strict_at_a_fixed_load_and_has_conformance_once() -> None:
     assert sum("--conformance" in run for run in runs) == 1
 
 
+def test_the_workflow_runs_the_gate_on_zitadel_itself_and_its_page_expects_that() -> None:
+    program = yaml.safe_load((ROOT / ".github/workflows/shards.yml").read_text())["env"]["GATE_ZITADEL"]
+    assert [each for each in commands(JOBS["nightly/page"]) if f"--gate-zitadel {program} " in each]
+    for part, wanted in (("gate", True), ("local", False)):
+        steps = PARTS[part].steps(Size(gate_zitadel=program))
+        assert {"--set=zitadel.program=release" in step.commands[-1] for step in steps} == {wanted}
+
+
 def test_a_pipeline_can_ask_for_the_arguments_of_a_shard() -> None:
     main = runpy.run_path(str(ROOT / ".ci" / "shards.py"))["main"]
     assert {"--strict", *names("gate")} <= {*CliRunner().invoke(main, ["vault", "shard", "1", "1"]).output.split()}
@@ -144,7 +152,7 @@ def test_sudo_names_the_variables_of_its_job() -> None:
         for command in commands(job):
             assert not re.search(r"sudo (-E|--preserve-env(?!=))", command), name
             if kept := re.search(r"sudo (?:--preserve-env=(\S+) )?.*(?:make test|nightly.sh part)", command):
-                needed = {*job.get("env", ()), *(["ROUNDS"] if "part" in command else [])}
+                needed = {*job.get("env", ()), *(["ROUNDS", "GATE_ZITADEL"] if "part" in command else [])}
                 assert needed <= set((kept[1] or "").split(",")), name
 
 

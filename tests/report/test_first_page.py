@@ -242,6 +242,30 @@ def test_an_earlier_run_with_stand_ins_gets_the_words_that_its_report_had(tmp_pa
     assert conditions.words(run)["platform"] == "BlinkChamber"
 
 
+@pytest.mark.parametrize(
+    ("stand_ins", "version", "named"),
+    [
+        ({"ZITADEL": "ours"}, "not told", "a stand-in, not ZITADEL"),
+        ({}, "ZITADEL stand-in, bcrypt cost 4", "a stand-in, not ZITADEL"),
+        ({}, "ZITADEL v4.19.2", "ZITADEL v4.19.2"),
+        ({}, "not told", "ZITADEL, version not told"),
+    ],
+)
+def test_a_run_of_blinkchamber_names_its_identity_server(tmp_path, stand_ins, version, named):
+    facts = {"stand_ins": {"KMS": "a key", **stand_ins}, "versions": {"identity": version}}
+    (tmp_path / "run.json").write_text(json.dumps(facts))
+    said = conditions.words(read_run(tmp_path))["tested"]
+    assert said == f"Identity server: {named}. The chart is ours, not the owner's."
+
+
+def test_the_identity_server_stands_right_below_the_verdict(run, capsys):
+    said = "Identity server: a stand-in, not ZITADEL"
+    assert said in (run / "index.html").read_text().partition('<div class="whole')[2].partition("</div>")[0]
+    assert "a stand-in, not ZITADEL" in (run / "summary.md").read_text().splitlines()[2]
+    print_summary(summary.read(run))
+    assert said in "".join(capsys.readouterr().out.splitlines()[:3])
+
+
 def test_a_round_of_a_store_that_is_not_installed_has_figures_and_a_heading():
     events = [Event(T0, "fault", {"event": "bitten"})]
     assert figures(Round("x", 1, Path("round-01"), {"component": "abacus"}, [], events)).kinds_of_writes == {}

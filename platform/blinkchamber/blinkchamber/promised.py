@@ -9,11 +9,29 @@ DESCRIPTION = PLATFORM / "description.yaml"
 MAINTENANCE = PLATFORM / "maintenance.yaml"
 FAILOVER_SCRIPTS = "Failover scripts"
 OUR_SCRIPTS = "The failover scripts are our own: the owner's charts do not have them."
+_OUR_CHART = "The chart is ours, not the owner's."
 _SCRIPTS = "our own, for PostgreSQL, PgPool, Redis and Vault; the owner's charts do not have them"
 _WORDS = {"platform": "BlinkChamber", "load": "users logged in and wrote data"}
 
 
 def completed(facts: dict[str, Any]) -> dict[str, Any]:
+    """Return run.json with today's words. Those of BlinkChamber say what its verdict is about."""
+    facts = _with_words(facts)
+    words, stand_ins = facts.get("words"), facts.get("stand_ins")
+    if not (isinstance(words, dict) and isinstance(stand_ins, dict) and FAILOVER_SCRIPTS in stand_ins):
+        return facts
+    return facts | {"words": words | {"tested": f"Identity server: {_identity(facts)}. {_OUR_CHART}"}}
+
+
+def _identity(facts: dict[str, Any]) -> str:
+    """Name the server that served a run's logins. It is the stand-in if the values or the server itself said so."""
+    told = str(versions.get("identity")) if isinstance(versions := facts.get("versions"), dict) else ""
+    if "ZITADEL" in facts["stand_ins"] or "stand-in" in told:
+        return "a stand-in, not ZITADEL"
+    return told if told.startswith("ZITADEL") else "ZITADEL, version not told"
+
+
+def _with_words(facts: dict[str, Any]) -> dict[str, Any]:
     """Return run.json as it is written today. Before it had `words`, only BlinkChamber had stand-ins."""
     stand_ins = facts.get("stand_ins")
     if "words" in facts or not stand_ins or not isinstance(stand_ins, dict):
