@@ -116,7 +116,10 @@ def _read(name: str, source: Path | str, strict: bool) -> Iterator[Readiness]:
             return
         for found in _from_address.clusters(source):
             named = replace(unread, cluster=found.name or shown)
-            yield _judged(name, None, _from_address.parts_of(found), found.variables, named)
+            try:
+                yield _judged(name, None, _from_address.parts_of(found), found.variables, named)
+            except PlatformError as error:
+                yield replace(named, error=str(error))
             unread = replace(unread, began=_now())
     except PlatformError as error:
         yield replace(unread, error=str(error))

@@ -17,7 +17,7 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from chaosblink import components
-from chaosblink.components import names
+from chaosblink.components import _own_machine, names
 from chaosblink.components.entry import Url
 from chaosblink.components.server import PATIENCE_S, Server
 from chaosblink.components.tls import system_certificates
@@ -55,6 +55,8 @@ class Cluster:
     content: dict[str, dict[str, Any]]
     variables: dict[str, str] = field(default_factory=dict, repr=False)
     """The secrets that the entries expect in variables. They may have come from elsewhere."""
+    error: str = ""
+    """Why it has no entries. The other clusters behind the same address are read anyway."""
 
 
 class Product(Protocol):
@@ -68,6 +70,9 @@ class Product(Protocol):
 
     def members(self, servers: Any, answering: list[Instance]) -> list[Member]:
         """Return the members of a component that may take over or vote, as the answering servers know them."""
+
+    def cluster_id(self, servers: Any, instance: Instance) -> str:
+        """Return what all members of a server's cluster have in common, and no other server; empty if nothing is."""
 
 
 def product_of(kind: str) -> Product | None:
@@ -97,8 +102,19 @@ def differences(servers: Server, answering: list[Instance]) -> tuple[list[Member
     return [], []
 
 
+def cluster_id(servers: Server, instance: Instance) -> str:
+    """Return the id of a server's cluster; empty if it does not tell."""
+    with suppress(Exception):  # client libraries raise their own types; other checks name silence and refusals
+        if servers.leading and len(servers.instances()) > 1 and (product := product_of(servers.name)):
+            return product.cluster_id(servers, instance)
+    return ""
+
+
 def first_answer(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
-    """Return the answer of the first of a URL's hosts that gives one; otherwise ConnectionError with each reason."""
+    """Return the answer of the first of a URL's hosts that gives one; otherwise ConnectionError with each reason.
+
+    A PlatformError, as for a refused password, ends the search.
+    """
     reasons = []
     for host, port in url.hosts:
         try:
@@ -112,13 +128,38 @@ def first_answer(url: Url, title: str, ask: Callable[[str, int], T]) -> T:
     raise ConnectionError(f"no {title} answers ({'; '.join(dict.fromkeys(reasons))})")
 
 
-def seen_from_here(announced: str, asked: str) -> str:
-    """Return the host that a server at `asked` means. Its loopback is not ours, and must get no password."""
-    return asked if _is_loopback(announced) and not _is_loopback(asked) else announced
+def seen_from_here(announced: str, asked: str, is_here: bool = False) -> str:
+    """Return the host that a server at `asked` means; empty if that is out of reach.
+
+    Its loopback is ours only if the server `is_here`. Otherwise, an address of this machine is a tunnel to it.
+    """
+    if not _is_loopback(announced):
+        return announced
+    if _is_loopback(asked):
+        return announced if is_here else ""
+    return "" if not is_here and any(map(_own_machine.has_address, _addresses(asked))) else asked
+
+
+def runs_here(program: str, asked: Member) -> bool:
+    """Return whether a product's own process on this machine answers at an address, and no tunnel or proxy."""
+    there = _addresses(asked.host)
+    is_ours = _is_loopback(asked.host) or any(map(_own_machine.has_address, there))
+    return is_ours and _own_machine.serves(program, there, asked.port)
+
+
+def located(announced: Iterable[Member], asked: Member, is_here: bool) -> list[Member]:
+    """Return the members that a server has named, at their addresses from here; PlatformError if one has none."""
+    found = {each: each._replace(host=seen_from_here(each.host, asked.host, is_here)) for each in announced}
+    if lost := [each for each, here in found.items() if not here.host]:
+        why = f"{asked} is a tunnel or a proxy, so {lost[0]} may be on another machine, and got no password"
+        raise PlatformError(f"{why}; run this on that machine with a server's own port, or write a platform file")
+    return list(found.values())
 
 
 def _is_loopback(host: str) -> bool:
-    return any(not each or ipaddress.ip_address(each).is_loopback for each in _addresses(host))
+    """Also count the addresses that a client takes for the loopback, such as 0.0.0.0."""
+    found = (ipaddress.ip_address(each or "::") for each in _addresses(host))
+    return any(x.is_loopback or x.is_unspecified for x in (getattr(x, "ipv4_mapped", None) or x for x in found))
 
 
 def _addresses(host: str) -> set[str]:

@@ -11,7 +11,7 @@ from typing import Any
 
 from chaosblink import components, plugins
 from chaosblink.components._deployment import Abilities
-from chaosblink.components._discovery import product_of
+from chaosblink.components._discovery import cluster_id, product_of
 from chaosblink.components._members import members_rule
 from chaosblink.components.advice import PlaceAdvice
 from chaosblink.components.questions import PATIENCE_S, Answer
@@ -112,8 +112,24 @@ def _with_store(result: RuleResult, followed: set[str]) -> RuleResult:
 
 def _roles(component: Server, calls: _Calls) -> list[dict[Instance, Answer]]:
     """Return each server's answer, for each set of servers that has its own leader."""
-    asked = {one: calls.start(_answer, component, one, calls) for one in component.instances()}
-    return [{one: asked[one].result() for one in members} for members in component._by_set(list(asked)).values()]
+    asked = {one: calls.start(_answer_and_cluster, component, one, calls) for one in component.instances()}
+    sets = component._by_set(list(asked)).values()
+    return [_of_one_cluster({one: asked[one].result() for one in members}) for members in sets]
+
+
+def _answer_and_cluster(component: Server, server: Instance, calls: _Calls) -> tuple[Answer, str]:
+    answer = _answer(component, server, calls)
+    return answer, cluster_id(component, server) if answer.role else ""
+
+
+def _of_one_cluster(said: dict[Instance, tuple[Answer, str]]) -> dict[Instance, Answer]:
+    """Take the role from each server that belongs to another cluster than most do, so that no rule counts it."""
+    ids = {one: its for one, (_, its) in said.items() if its}
+    answers = {one: answer for one, (answer, _) in said.items()}
+    if not (member := max(ids, key=lambda one: [*ids.values()].count(ids[one]), default=None)):
+        return answers
+    stranger = Answer("", trouble=f"belongs to another cluster than {member.name}")
+    return answers | {one: stranger for one, its in ids.items() if its != ids[member]}
 
 
 def _answer(component: Server, server: Instance, calls: _Calls) -> Answer:

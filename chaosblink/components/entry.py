@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Service
@@ -37,6 +38,9 @@ _BUDGET_SETTING = Setting("a number from 24 to 99999", r"2[4-9]|[3-9][0-9]|[1-9]
 TLS = "tls"
 """The key that demands TLS and a certificate for the service's name, by default from one of the system's CAs."""
 TLS_SETTING = Setting("true or false", "yes|no", in_cluster=False)
+_NAMES = "certified_names"
+"""The setting of a `Service` that lists the names of the service and its servers. A server's certificate needs one."""
+_ABOUT_SECURITY = re.compile(r"(?ia)(?=.*(ssl|tls|gss|channel|require|verif|cert))[\w.-]{1,40}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +53,14 @@ class Url:
     password: str = field(repr=False)
     path: str
     options: dict[str, str] = field(repr=False)
+    _has_port: bool = True
+    """Whether it names a port itself."""
+
+
+def _refuse_unknown_security(options: Mapping[str, str], known: Collection[str]) -> None:
+    """Raise ValueError for an option that may protect the password, and that our clients would ignore."""
+    for name in (each for each in options if each not in known and _ABOUT_SECURITY.fullmatch(each)):
+        raise ValueError(f"its option {name} is not supported, so no password was sent; use a URL without it")
 
 
 def with_system_ca(values: Values, wanted: bool) -> Values:
@@ -94,6 +106,16 @@ class Entry:
         ValueError with the next step for what its clients cannot do; the message never quotes the URL.
         """
         return {name: value for name, value in (("username", url.username), ("password", url.password)) if value}
+
+    @classmethod
+    def _from_caller(cls, written: Mapping[str, Any]) -> Values:  # noqa: ARG003
+        """Return what the caller's variables demand of an entry without a URL, in the form of `from_url`."""
+        return {}
+
+    @classmethod
+    def _checks_names(cls, service: Service) -> bool:  # noqa: ARG003
+        """Return whether its clients need the setting `_NAMES`, because they reach single servers by address."""
+        return False
 
     @classmethod
     def required(cls) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -32,6 +33,17 @@ def system_certificates() -> str:
     raise PlatformError(
         "this machine has no certificates of CAs; install ca-certificates, or add ca.crt to the account"
     )
+
+
+def _certified(certificate: Any, names: Iterable[str]) -> str:
+    """Return the first of these names or addresses for which a verified certificate was issued; empty if for none."""
+    from urllib3.util.ssl_match_hostname import match_hostname  # slow to import, and few clients need it
+
+    for name in names:
+        with suppress(ValueError):
+            match_hostname(certificate, name, hostname_checks_common_name=True)
+            return name
+    return ""
 
 
 class Trust(ssl.SSLContext):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import ssl
 import threading
 from collections.abc import Callable, Iterable
@@ -20,6 +21,8 @@ from chaosblink import components
 from chaosblink.instances import PlatformError, Service
 from chaosblink.platforms import urls
 from chaosblink.state import write_private
+
+_CERTIFICATE_OR_KEY = re.compile("-----BEGIN (?!X509 CRL)")
 
 
 def note_source(copy: str, source: str, directory: str, url_of: str = "") -> None:
@@ -48,7 +51,9 @@ def renew_certificates(service: Service) -> None:
     An old CA stays trusted, as in an application that has loaded it.
     """
     copies = {copy: Path(copy).read_text(encoding="utf-8") for copy in service.files.values()}
-    latest = {copy: _latest(copy) for copy, text in copies.items() if "-----BEGIN" in text and is_followed(copy)}
+    latest = {
+        copy: _latest(copy) for copy, text in copies.items() if _CERTIFICATE_OR_KEY.search(text) and is_followed(copy)
+    }
     if (authorities := latest.pop(service.ca_file, "")) not in copies.get(service.ca_file, ""):
         with suppress(ssl.SSLError):
             ssl.create_default_context(cadata=authorities.encode("ascii", "ignore").decode())

@@ -105,6 +105,12 @@ def _without_urls(content: dict[str, Any], path: Path) -> tuple[dict[str, Any], 
                     sources[kind] = entry[key]
             except ValueError as error:
                 raise FileError(f"{path}: {kind}.{key}: {error}") from None
+        if kind not in sources and all_sources(entry.get(ACCOUNT)):
+            its = components.entry_of(kind)
+            try:
+                plain[kind] = urls._completed(its, entry, its._from_caller(entry))
+            except ValueError as error:
+                raise FileError(f"{path}: {kind}: {error}") from None
     return plain, sources
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-from chaosblink.components.entry import Entry, Url
+from chaosblink.components.entry import Entry, Url, Values
 from chaosblink.environment import CALLERS
 from chaosblink.instances import ENDPOINT, PlatformError, authority
 from chaosblink.platforms.place_keys import ADDRESS
@@ -17,7 +17,7 @@ FROM_URL = "from_url"
 SOURCE = re.compile(r"(env|file):(?!\d+(,|\Z))[^\x00-\x1f]+")
 """A host may be called `env` too, but then a port follows."""
 URL = re.compile(
-    r"(?:jdbc:)?(?P<scheme>\w+)(?:\+\w+)?://(?:(?P<account>[^/?]*)@)?"
+    r"(?:jdbc:)?(?P<scheme>\w+)(?:\+(?P<driver>\w+))?://(?:(?P<account>[^/?]*)@)?"
     r"(?P<hosts>[^/?@]*)(?:/(?P<path>[^?@]*))?(?:\?(?P<query>.*))?"
 )
 """Also with the driver's name, as SQLAlchemy and JDBC write it. `urlsplit` knows only one host."""
@@ -54,13 +54,17 @@ def spelt_out(kind: type[Entry], entry: dict[str, Any], key: str, directory: Pat
     said = kind.from_url(url)
     if said.pop("password", "") and not SOURCE.fullmatch(written):
         raise ValueError("a URL with a password belongs in a variable or a file; write env:VARIABLE or file:PATH")
-    hosts = ",".join(authority(*each) for each in url.hosts)
+    return _completed(kind, entry, said) | {key: ",".join(authority(*each) for each in url.hosts)}
+
+
+def _completed(kind: type[Entry], entry: dict[str, Any], said: Values) -> dict[str, Any]:
+    """Return an entry with the settings and files of `Entry.from_url` that it does not name itself."""
     files = {name: f"file:{value}" for name, value in said.items() if name not in kind.settings}
     account = {"account": files | entry.get("account", {})} if files else {}
     settings = {
         name: value for name, value in said.items() if name in kind.settings and name not in entry.get("account", {})
     }
-    return settings | entry | account | {key: hosts}
+    return settings | entry | account
 
 
 def password(kind: type[Entry], entry: dict[str, Any]) -> dict[str, str]:
@@ -84,6 +88,8 @@ def _read(kind: type[Entry], written: str, directory: str | Path) -> Url:
         raise ValueError(f"it takes one URL that starts with {starts}, but found {len(fitting)}")
     if not (parts := URL.fullmatch(fitting[0])):
         raise ValueError(MALFORMED)
+    if (parts["driver"] or "").lower() in ("ssl", "tls"):
+        raise ValueError("its scheme is not supported; demand TLS with rediss:// or sslmode=verify-full")
     pairs = [each.partition("=") for each in (parts["query"] or "").split("&") if each]
     if any("@" in name + value and name not in ("user", "username", "password") for name, _, value in pairs):
         raise ValueError(MALFORMED)  # the password has a question mark, and its first part would pass for a host
@@ -94,7 +100,8 @@ def _read(kind: type[Entry], written: str, directory: str | Path) -> Url:
     scheme = parts["scheme"].lower()
     hosts = _hosts(options.get("host") or unquote(parts["hosts"]), options.get("port") or str(kind.schemes[scheme]))
     user, secret = options.get("user", options.get("username", user)), options.get("password", secret)
-    return Url(scheme, hosts, user, secret, unquote(parts["path"] or ""), options)
+    has_port = bool(options.get("port") or re.search(r":\d+(,|\Z)", options.get("host") or parts["hosts"]))
+    return Url(scheme, hosts, user, secret, unquote(parts["path"] or ""), options, has_port)
 
 
 def _hosts(written: str, ports: str) -> list[tuple[str, int]]:

@@ -44,19 +44,27 @@ def clusters(address: str) -> list[Cluster]:
             return answer.result()
     reasons = ", and ".join(str(answer.exception()) for answer in answers)
     step = "name its CA (docs/guides/conformance.md)" if "verify failed" in reasons else "check the address"
+    step = "use the name that is in its certificate" if "mismatch" in reasons else step
     raise PlatformError(f"{printable(reasons)}; {step}")
 
 
 def _behind_each_host(product: Product, url: Url) -> list[Cluster]:
-    """Begin the search once at each host, because they may disagree, as after a split."""
-    turns = [replace(url, hosts=[*url.hosts[n:], *url.hosts[:n]]) for n in range(len(url.hosts))]
+    """Begin the search once at each host, because they may disagree, as after a split.
+
+    The later hosts wait for the first answer, because each refusal of a stale password may help to lock the account.
+    """
+    found = product.clusters(url)
+    later = [] if all(each.error for each in found) else range(1, len(url.hosts))
     with ThreadPoolExecutor() as pool:
-        first, *others = [pool.submit(product.clusters, turn) for turn in turns]
-    found = first.result()
+        others = [pool.submit(product.clusters, replace(url, hosts=[*url.hosts[n:], *url.hosts[:n]])) for n in later]
     for cluster in (each for answer in others if not answer.exception() for each in answer.result()):
-        if not any(each.name == cluster.name and _addresses(each) & _addresses(cluster) for each in found):
+        if not any(_is_the_same(each, cluster) for each in found):
             found.append(cluster)
     return found
+
+
+def _is_the_same(one: Cluster, other: Cluster) -> bool:
+    return one.name == other.name and bool(one.error or other.error or _addresses(one) & _addresses(other))
 
 
 def _addresses(cluster: Cluster) -> set[str]:
@@ -66,6 +74,8 @@ def _addresses(cluster: Cluster) -> set[str]:
 
 def parts_of(cluster: Cluster) -> platform_file.Parts:
     """Return a cluster's entries, checked like a file's, because servers may announce anything."""
+    if cluster.error:
+        raise PlatformError(cluster.error)
     return platform_file._checked(cluster.content, {}, "the members that were found", only_read=True)
 
 

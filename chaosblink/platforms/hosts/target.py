@@ -17,9 +17,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, TypeVar
 
+from chaosblink import components
+from chaosblink.components.entry import _NAMES
 from chaosblink.components.other_servers import PREFIX, is_other
 from chaosblink.environment import DESCRIPTION, forget_network
-from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Services
+from chaosblink.instances import ENDPOINT, Instance, Lifetime, PlatformError, Service, Services, entrances
 from chaosblink.platforms.file_target import SUMMARY, FileTarget
 from chaosblink.platforms.hosts import accounts, engine, logins, other_servers, reach
 from chaosblink.platforms.hosts.endpoint import Endpoint
@@ -28,7 +30,7 @@ from chaosblink.platforms.hosts.process import Machine, Process, own_network_id
 from chaosblink.platforms.hosts.server import HostedServer, Location
 from chaosblink.platforms.path_keys import without_header_values
 from chaosblink.platforms.place_keys import CONTAINERS, MACHINES, PROCESSES, place_of
-from chaosblink.platforms.platform_file import Parts
+from chaosblink.platforms.platform_file import Part, Parts
 from chaosblink.platforms.redaction import NAMED, SHORTEST
 from chaosblink.state import state_root, unwritable, write_private
 
@@ -234,8 +236,26 @@ class HostsTarget(FileTarget):
         return asdict(Instance(name, kind, 0, address, port, node, ",".join(known_as), server.entry["port"]))
 
     def _services(self) -> dict[str, Any]:
-        first = dict(reversed(self.servers.values()))
-        return self.look_up_services(lambda part: accounts.service_of(part, first[part.kind], self._private))
+        return self.look_up_services(self._service_of)
+
+    def _service_of(self, part: Part) -> Service:
+        first = next(server for kind, server in self.servers.values() if kind == part.kind)
+        service = accounts.service_of(part, first, self._private)
+        if part.place != ENDPOINT and part.entry._checks_names(service):
+            service.settings[_NAMES] = ",".join(dict.fromkeys(filter(None, self._names_of(part))))
+        return service
+
+    def _names_of(self, store: Part) -> Iterator[str]:
+        """Yield the names of a store's service and servers, but no address that only a name server vouches for."""
+        yield from (host for host, _ in store.entrances)
+        for one in self.instances():
+            if not is_other(one.component) and components.store_for(one.component) == store.kind:
+                server = self.server(one)
+                yield from one.known_as.split(",")
+                if written := self.parts[one.component].servers[server.name]:
+                    yield entrances(written)[0][0]
+                else:
+                    yield one.address if isinstance(server, Container) else server.host.hostname()
 
     def _header_secret(self, key: str, source: str) -> str:
         return accounts.of_any(key, source, [server for _, server in self.servers.values()])

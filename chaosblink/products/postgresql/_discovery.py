@@ -15,12 +15,15 @@ from urllib.parse import urlsplit
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
+from chaosblink.components import _own_machine, names
 from chaosblink.components._discovery import (
     Cluster,
     Member,
     first_answer,
     is_a_member,
+    located,
     machines,
+    runs_here,
     seen_from_here,
     variable,
     web_client,
@@ -29,9 +32,17 @@ from chaosblink.components.entry import CA, Url
 from chaosblink.components.tls import BUNDLES
 from chaosblink.environment import CALLERS
 from chaosblink.instances import Instance, PlatformError, authority, one_line
-from chaosblink.products.postgresql import libpq
-from chaosblink.products.postgresql._readings import BEGIN
-from chaosblink.products.postgresql.description import CLIENT_CERTIFICATE, PATRONI, PostgresqlEntry
+from chaosblink.products.postgresql import _callers_settings, libpq
+from chaosblink.products.postgresql._readings import BEGIN, _reading
+from chaosblink.products.postgresql.description import (
+    _PROTECTIONS,
+    _REVOKED,
+    _SECURITY,
+    CLIENT_CERTIFICATE,
+    PATRONI,
+    PostgresqlEntry,
+    _in_libpqs_words,
+)
 from chaosblink.products.postgresql.server import IDENTITY, Postgresql
 from chaosblink.products.postgresql.survey import STANDBYS
 
@@ -46,39 +57,54 @@ _PATRONI_FILES = {
 _ETCD_FILES = {"etcd_ca.crt": "ETCDCTL_CACERT", "etcd_cert": "ETCDCTL_CERT", "etcd_key": "ETCDCTL_KEY"}
 _SELF = f"""
 SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(inet_server_addr()),
-    current_setting('port')::int, quote_ident(current_user),
+    host(inet_client_addr()), inet_client_port(), current_setting('port')::int, quote_ident(current_user),
     EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
     (SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgr')
 """
+_SYSTEM = """SELECT CASE WHEN has_function_privilege('pg_control_system()', 'execute')
+    THEN (pg_control_system()).system_identifier::text ELSE '' END"""
 _FED = STANDBYS.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
 _UPSTREAM = "SELECT sender_host, sender_port FROM pg_stat_wal_receiver WHERE sender_host !~ '^/'"
 _NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
 
 
-class _Login:
-    """The account that libpq would use: from the URL, its variables and its password file."""
+class _Refused(PlatformError):
+    """Patroni's API has refused its login, which is then not tried elsewhere."""
 
-    def __init__(self, url: Url) -> None:
-        user = url.username or CALLERS.get("PGUSER") or getpass.getuser()
-        usual = {key: CALLERS.get(f"PG{key.upper()}") for key in ("sslmode", "sslrootcert", *CLIENT_CERTIFICATE)}
-        options = {key: value for key, value in usual.items() if value} | url.options
-        url = replace(url, username=user, path=url.path or CALLERS.get("PGDATABASE", ""), options=options)
-        self._said = PostgresqlEntry.from_url(url)
-        self.password = self._said.pop("password", "") or CALLERS.get("PGPASSWORD", "")
-        self._given = url.hosts
-        if self._said.get("sslmode", "").startswith("verify") and CA not in self._said:
-            files = (Path.home() / ".postgresql/root.crt", CALLERS.get("SSL_CERT_FILE", ""), *BUNDLES)
-            self._said[CA] = next((str(file) for file in files if Path(file).is_file()), "")
+
+class _Login:
+    """The account that libpq would use: from the URL, its service file, its variables and its password file."""
+
+    def __init__(self, url: Url, user: str = "") -> None:
+        """`user` takes the place of the caller's own name."""
+        try:
+            own = _in_libpqs_words(url.options)
+            usual = _callers_settings.resolved({key: own[key] for key in ("service", *_SECURITY) if key in own})
+            user = url.username or usual.get("user") or user or getpass.getuser()
+            options = {key: usual[key] for key in _SECURITY if key in usual} | own
+            path = url.path or usual.get("dbname", "")
+            self._said = PostgresqlEntry.from_url(replace(url, username=user, path=path, options=options))
+        except ValueError as error:
+            raise PlatformError(str(error)) from None
+        self.password = self._said.pop("password", "") or usual.get("password", "")
+        self._passfile, self._given = usual.get("passfile"), [host for host, _ in url.hosts]
+        self._mode = self._said.get("sslmode", "verify-ca" if CA in self._said else "prefer")
+        self.checks_names = self._mode == "verify-full"
+        if self._mode.startswith("verify") and CA not in self._said:
+            # Anybody can get a certificate from a public CA, so those count only together with the name.
+            files = (CALLERS.get("SSL_CERT_FILE", ""), *(BUNDLES if self.checks_names else ()))
+            if not (found := next((file for file in files if Path(file).is_file()), "")):
+                raise PlatformError(f"sslmode={self._mode} needs a CA; name its file in PGSSLROOTCERT")
+            self._said[CA] = found
 
     @contextmanager
     def reading(self, host: str, port: int, database: str = "") -> Iterator[psycopg.Connection[Any]]:
         """Yield a read-only transaction, and keep a password that has come from the password file."""
         said = self._said
         options = libpq.parameters(host, port, said["username"], database or said["dbname"], self.password)
-        secured = libpq.secured(said.get("sslmode", "verify-ca" if CA in said else "prefer"), said.get(CA, ""))
-        options |= libpq._towards(secured, (host, port) in self._given)
-        options |= {key: said[key] for key in CLIENT_CERTIFICATE if key in said}
-        with closing(libpq.connect(**options, passfile=CALLERS.get("PGPASSFILE"))) as link:
+        options |= libpq.secured(self._mode, said.get(CA, "")) | {"passfile": self._passfile}
+        options |= {key: said[key] for key in (*CLIENT_CERTIFICATE, _REVOKED, *_PROTECTIONS) if key in said}
+        with closing(libpq._connect_first(options, [] if host in self._given else self._given)) as link:
             self.password = link.info.password or ""
             link.execute(BEGIN)
             yield link
@@ -100,35 +126,57 @@ class _Seen:
     asked: Member
     fed: list[Member]
     upstream: list[Member]
+    system: str
+    """The system identifier, which all servers of a cluster share; empty if the account may not read it."""
     identity: str
     is_standby: bool
     cluster: str
     host: str | None
+    client: str | None
+    client_port: int | None
     port: int
     user: str
     has_patroni: bool
     repmgr_database: str | None
+    is_here: bool = False
+    """Whether it runs on this machine, so that its loopback is ours."""
+
+    def reached(self, announced: str | None, port: int, name: str = "") -> Member:
+        """Return a server that it has named, without a host if this machine cannot reach that."""
+        return Member(name, seen_from_here(announced, self.asked.host, self.is_here) if announced else "", port)
 
     @property
     def own(self) -> Member:
         """Its address behind any proxy."""
-        return Member("", seen_from_here(self.host or self.asked.host, self.asked.host), self.port)
+        return self.reached(self.host or self.asked.host, self.port)
 
 
 def clusters(url: Url) -> list[Cluster]:
     """Return the cluster behind a connection URL or Patroni's API."""
     if url.scheme not in PostgresqlEntry.schemes:
         name, found, keys = _of_patroni(url)
-        servers = Url("postgresql", [(x.host, x.port) for x in found], CALLERS.get("PGUSER", "postgres"), "", "", {})
-        login = _Login(replace(servers, hosts=[]))
+        servers = Url("postgresql", [(x.host, x.port) for x in found], "", "", "", {})
+        login = _Login(replace(servers, hosts=[]), "postgres")
+        if login.checks_names and url.scheme != "https":
+            raise PlatformError(
+                "with sslmode=verify-full, plain HTTP must not name the servers; use https or postgresql://"
+            )
         return [login.cluster(_first_seen(login, servers).cluster or name, found, _with_etcd(keys))]
     login = _Login(url)
     seen = _first_seen(login, url)
-    found, keys = _of_its_patroni(seen) or (_of_repmgr(login, seen) or _of_replication(login, seen, url), {})
+    found, keys = _of_its_patroni(login, seen) or (_of_repmgr(login, seen) or _of_replication(login, seen, url), {})
     keys = _with_etcd(keys) if seen.has_patroni else keys
     if len(url.hosts) > 1 or not is_a_member(*url.hosts[0], found):
         keys["service"] = [authority(*each) for each in url.hosts]
+    elif login.checks_names:  # its certificate has the name that the user typed
+        found = [x._replace(host=seen.asked.host) if is_a_member(*url.hosts[0], [x]) else x for x in found]
     return [login.cluster(seen.cluster if seen.has_patroni else "", found, keys)]
+
+
+def cluster_id(servers: Postgresql, instance: Instance) -> str:
+    """Return the system identifier."""
+    with _reading(servers, instance, servers._account()) as link:
+        return str(link.execute(_SYSTEM).fetchall()[0][0])
 
 
 def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
@@ -142,25 +190,36 @@ def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
 
 
 def _first_seen(login: _Login, url: Url) -> _Seen:
+    step = "check the address and the account (PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass)"
+
+    def ask(host: str, port: int) -> _Seen:
+        try:
+            return _seen(login, Member("", host, port))
+        except psycopg.OperationalError as error:
+            if libpq._REFUSED in str(error):
+                raise PlatformError(f"{one_line(error)}; {step}") from None
+            raise
+
     try:
-        return first_answer(url, "PostgreSQL", lambda host, port: _seen(login, Member("", host, port)))
+        return first_answer(url, "PostgreSQL", ask)
     except ConnectionError as error:
-        account = "PGUSER, PGDATABASE, and PGPASSWORD or ~/.pgpass"
-        raise PlatformError(f"{error}; check the address and the account ({account})") from None
+        raise PlatformError(f"{error}; {step}") from None
 
 
 def _seen(login: _Login, at: Member) -> _Seen:
     with login.reading(at.host, at.port) as link:
-        seen = _Seen(at, [], [], *link.execute(_SELF).fetchall()[0])
+        seen = _Seen(at, [], [], "", *link.execute(_SELF).fetchall()[0])
+        ends = (seen.host or "", seen.port), (seen.client or "", seen.client_port or 0)
+        seen = replace(seen, is_here=_own_machine.has_connection(*ends) or runs_here("postgres|postmaster", at))
+        with suppress(*libpq.REFUSALS), link.transaction():
+            seen = replace(seen, system=link.execute(_SYSTEM).fetchall()[0][0])
         with suppress(*libpq.REFUSALS):
-            for name, host in link.execute(_FED).fetchall():
-                seen.fed.append(Member(name, seen_from_here(host, at.host) if host else "", seen.port))
-            for host, port in link.execute(_UPSTREAM).fetchall():
-                seen.upstream.append(Member("", seen_from_here(host, at.host), port))
+            seen.fed.extend(seen.reached(host, seen.port, name) for name, host in link.execute(_FED).fetchall())
+            seen.upstream.extend(seen.reached(host, port) for host, port in link.execute(_UPSTREAM).fetchall())
     return seen
 
 
-def _of_patroni(url: Url) -> tuple[str, list[Member], dict[str, Any]]:
+def _of_patroni(url: Url, may_log_in: bool = True) -> tuple[str, list[Member], dict[str, Any]]:
     """Return the cluster's name, its members with the leader first, and the entry's keys for the API."""
     files = {key: CALLERS.get(variable(*usual), "") for key, usual in _PATRONI_FILES.items()}
     logins = {key: variable(f"PATRONI_CTL_{key}", f"PATRONI_RESTAPI_{key}") for key in ("USERNAME", "PASSWORD")}
@@ -168,13 +227,16 @@ def _of_patroni(url: Url) -> tuple[str, list[Member], dict[str, Any]]:
     def ask(host: str, port: int) -> tuple[str, list[Member], dict[str, Any]]:
         account = {key: f"file:{Path(file).absolute()}" for key, file in files.items() if file}
         api = f"{url.scheme}://{authority(host, port)}"
-        if (page := client.get(f"{api}/cluster")).status_code == 401 and all(logins.values()):
+        if (page := client.get(f"{api}/cluster")).status_code == 401 and may_log_in and all(logins.values()):
             page = client.get(page.url, auth=(CALLERS[logins["USERNAME"]], CALLERS[logins["PASSWORD"]]))
             account |= {f"patroni_{key.lower()}": f"env:{name}" for key, name in logins.items()}
+            if page.status_code == 401:
+                raise _Refused(f"{api} refuses the login; correct {' and '.join(logins.values())}")
         if page.status_code == 401:
             raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
         known = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
-        found = [_patroni_member(each, host) for each in known]
+        asked = Member("", host, port)
+        found = located(map(_patroni_member, known), asked, runs_here(r"patroni(\.py)?", asked))
         return page.json().get("scope", ""), found, {"patroni_api": api, "account": account}
 
     with web_client(url.scheme, *files.values()) as client:
@@ -190,22 +252,32 @@ def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
     return keys | place | {"account": keys.get("account", {}) | account}
 
 
-def _patroni_member(said: dict[str, Any], asked: str) -> Member:
+def _patroni_member(said: dict[str, Any]) -> Member:
     host = said.get("host") or urlsplit(said["api_url"]).hostname  # a member that has never started has none
-    return Member(said["name"], seen_from_here(host, asked), int(said.get("port", Postgresql.port)))
+    return Member(said["name"], host, int(said.get("port", Postgresql.port)))
 
 
-def _of_its_patroni(seen: _Seen) -> tuple[list[Member], dict[str, Any]] | None:
-    """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there."""
-    for scheme in ("http", "https") if seen.has_patroni else ():
-        try:
-            _, found, keys = _of_patroni(Url(scheme, [(seen.own.host, _PATRONI_PORT)], "", "", "", {}))
-        except ConnectionError as error:
-            if re.search("timed out|refused", str(error)):
-                break
-        else:
-            is_its = any(each.port == seen.port for each in found)
-            return (found, keys) if is_its else None
+def _of_its_patroni(login: _Login, seen: _Seen) -> tuple[list[Member], dict[str, Any]] | None:
+    """Try the usual port of a server's own Patroni. On a shared machine, another cluster's may answer there.
+
+    Its list decides who gets the password, so it must be as trustworthy as the server. The user has not named this
+    address, so Patroni's own login is sent only with TLS.
+    """
+    schemes = ("https",) if login.checks_names else ("http", "https")
+    for scheme in schemes if seen.has_patroni and seen.own.host else ():
+        by_name = scheme == "https" and seen.own.host in names.addresses(seen.asked.host)
+        for host in dict.fromkeys([seen.asked.host if by_name else seen.own.host, seen.own.host]):
+            try:
+                _, found, keys = _of_patroni(Url(scheme, [(host, _PATRONI_PORT)], "", "", "", {}), scheme == "https")
+            except ConnectionError as error:
+                if re.search("timed out|refused", str(error)):
+                    return None
+            except _Refused:
+                raise
+            except PlatformError:
+                return None
+            else:
+                return (found, keys) if any(each.port == seen.port for each in found) else None
     return None
 
 
@@ -214,10 +286,8 @@ def _of_repmgr(login: _Login, seen: _Seen) -> list[Member]:
         return []
     with suppress(psycopg.Error, KeyError), login.reading(*seen.asked[1:], seen.repmgr_database) as link:
         nodes = {name: conninfo_to_dict(written) for name, written in link.execute(_NODES)}
-        return [
-            Member(name, seen_from_here(str(at["host"]), seen.asked.host), int(at.get("port") or Postgresql.port))
-            for name, at in nodes.items()
-        ]
+        found = [seen.reached(str(x["host"]), int(x.get("port") or Postgresql.port), name) for name, x in nodes.items()]
+        return found if all(each.host for each in found) else []
     return []
 
 
@@ -226,7 +296,9 @@ def _of_replication(login: _Login, first: _Seen, url: Url) -> list[Member]:
     given = [Member("", *each) for each in url.hosts]
     answers, errors = _crawled(login, first, given)
     silent = [at for at, error in errors.items() if isinstance(error, psycopg.errors.ConnectionTimeout)]
-    found = [each.asked for each in answers] + [at for at in errors if at in given]
+    found = [each.asked for each in answers] + [
+        at for at, error in errors.items() if at in given and not isinstance(error, ConnectionError)
+    ]
     fed = [standby for each in answers for standby in each.fed]
     has_primary = not all(each.is_standby for each in answers)
     expected = len(fed) + (1 if has_primary else 2)
@@ -235,9 +307,10 @@ def _of_replication(login: _Login, first: _Seen, url: Url) -> list[Member]:
     if len(found) < expected:
         lacking = f"some standbys ({', '.join(each.name for each in fed)})" if has_primary else "the primary"
         why = "".join(f" ({one_line(error)})" for error in list(errors.values())[:1])
-        steps = ["name Patroni's API instead"] if first.has_patroni else []
+        why = why if first.own.host else f" behind the tunnel at {first.asked}"
+        steps = ["name Patroni's API instead"] if first.has_patroni and first.own.host else []
         steps.append("list every server in the URL, as in db1,db2:5433")
-        if not (first.upstream or any(each.host for each in fed)):
+        if first.own.host and not (first.upstream or any(each.host for each in fed)):
             steps.append(f"run `GRANT pg_read_all_stats TO {first.user}`")
         raise PlatformError(f"{lacking} could not be located{why}; {', or '.join(steps)}")
     return found
@@ -256,5 +329,7 @@ def _crawled(login: _Login, first: _Seen, given: list[Member]) -> tuple[list[_Se
         for at, future in futures.items():
             if error := future.exception():
                 errors[at] = error
-            elif (seen := future.result()).identity not in answers or at == seen.own:
+            elif len({(seen := future.result()).system, first.system} - {""}) > 1:
+                errors[at] = ConnectionError(f"{at} belongs to another cluster")
+            elif seen.identity not in answers or at == seen.own:
                 answers[seen.identity] = seen

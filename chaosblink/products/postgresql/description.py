@@ -8,12 +8,13 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure, _Likely
 from chaosblink.components.entry import (
     _BUDGET,
     _BUDGET_SETTING,
+    _NAMES,
     CA,
     TLS,
     TLS_SETTING,
@@ -22,14 +23,18 @@ from chaosblink.components.entry import (
     Setting,
     Url,
     Values,
+    _refuse_unknown_security,
     with_system_ca,
 )
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
+from chaosblink.environment import CALLERS
+from chaosblink.instances import Service
 
 if TYPE_CHECKING:
-    from chaosblink.products.postgresql import survey
+    from chaosblink.products.postgresql import _callers_settings, survey
 else:
+    _callers_settings = Library("chaosblink.products.postgresql._callers_settings")
     survey = Library("chaosblink.products.postgresql.survey")
 
 TABLES = "chaosblink_scratch_"
@@ -59,7 +64,27 @@ _OTHER_TIMEOUTS = {
     "socket_timeout": ("tcp_user_timeout", 1000),
 }
 """The timeouts of JDBC and Prisma in seconds, each with libpq's closest parameter and the factor to its unit."""
+_REVOKED = "sslcrl"
+_SERVERS_NAMES = "CHAOSBLINK_POSTGRESQL_NAMES"
+"""Environment variable: the service's setting `_NAMES`."""
+_TLS_VERSION = Setting("a version, as in TLSv1.3", r"[Tt][Ll][Ss][Vv]1(\.[123])?", in_cluster=False)
+_PROTECTIONS = {
+    "channel_binding": Setting("disable, prefer or require", "disable|prefer|require", in_cluster=False),
+    "require_auth": Setting("methods, as in scram-sha-256", r"!?[\w-]+(,!?[\w-]+)*", in_cluster=False),
+    "sslcertmode": Setting("disable, allow or require", "disable|allow|require", in_cluster=False),
+    "sslnegotiation": Setting("postgres or direct", "postgres|direct", in_cluster=False),
+    **dict.fromkeys(("ssl_min_protocol_version", "ssl_max_protocol_version"), _TLS_VERSION),
+}
+"""Besides `sslmode`, the parameters of libpq that can keep a password from a server."""
+_SECURITY = ("sslmode", "sslrootcert", _REVOKED, *CLIENT_CERTIFICATE, *_PROTECTIONS)
+_UNSUPPORTED = {"gssencmode": "require", "sslcrldir": ".+", "hostaddr": ".+"}
+"""Such parameters that our clients cannot follow, each with the values that demand something."""
+_HARMLESS = ("sslcompression", "sslsni", "sslpassword", "sslidentity", "gsslib", "gssdelegation", "requirepeer")
+"""Without these options, a login is as safe or fails."""
+_DEMANDS_TLS = ("require", "verify-ca", "verify-full")
+_USUAL_CA = "~/.postgresql/root.crt"
 LIBPQ_SETTINGS = {
+    **_PROTECTIONS,
     "sslmode": Setting(f"one of {', '.join(SSLMODES)}", "|".join(SSLMODES), in_cluster=False),
     "target_session_attrs": Setting("read-write, primary or any", "read-write|primary|any", in_cluster=False),
     **TIMEOUTS,
@@ -70,8 +95,17 @@ _SCHEMA = r"[\w$.-]{1,63}"
 _USUAL_KEY = "~/.postgresql/postgresql.key"
 """Where libpq looks for the key of a client certificate."""
 OTHER_DRIVERS = {
-    ("ssl", "true"): {"sslmode": "verify-full"},
-    ("ssl", "require"): {"sslmode": "require"},
+    **{("ssl", value): {"sslmode": "verify-full"} for value in ("true", "1", "")},
+    **{("ssl", value): {} for value in ("false", "0")},
+    **{("ssl", mode): {"sslmode": mode} for mode in SSLMODES},
+    ("ssl", "no-verify"): {"sslmode": "require"},
+    ("requiressl", "1"): {"sslmode": "require"},
+    ("requiressl", "0"): {},
+    ("sslaccept", "strict"): {"sslmode": "verify-full"},
+    ("sslaccept", "accept_invalid_certs"): {},
+    **{("sslfactory", f"org.postgresql.ssl.{name}Factory"): {} for name in ("LibPQ", "NonValidating")},
+    **{("channelBinding", mode): {"channel_binding": mode} for mode in ("disable", "prefer", "require")},
+    **{("gssEncMode", mode): {} for mode in ("disable", "allow", "prefer")},
     ("sslmode", "no-verify"): {"sslmode": "require"},
     ("sslrootcert", "system"): {"sslmode": "verify-full"},
     ("targetServerType", "primary"): {"target_session_attrs": "read-write"},
@@ -101,27 +135,47 @@ class PostgresqlEntry(Entry):
     _usual_budget, _counts_connections = 50, True
     needs_account = True
     account = ("username", "password", "dbname")
-    optional_account = (CA, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
+    optional_account = (CA, _REVOKED, *ADMINISTRATOR, *CLIENT_CERTIFICATE, *_FOR_APIS)
     schemes: ClassVar = {"postgresql": 5432, "postgres": 5432}
     endpoint_may_be_a_list = True
 
     @classmethod
     def from_url(cls, url: Url) -> Values:
-        """Take libpq's defaults, and ignore options that do not decide where and how a client connects."""
+        """Take libpq's defaults, and ignore options that do not decide where and how a client connects.
+
+        The caller's variables and service file count where they protect the password.
+        """
         options, said = url.options, super().from_url(url)
-        said |= {"dbname": options.get("dbname") or url.path or url.username, CA: options.get("sslrootcert", "")}
+        said |= {"dbname": options.get("dbname") or url.path or url.username}
         said |= {"target_session_attrs": "any"} if len(url.hosts) > 1 else {}
         if (schema := options.get("currentSchema") or options.get("schema") or "public") != "public":
             as_prisma = "currentSchema" not in options and re.fullmatch(_SCHEMA, schema)
             said |= {"schema": schema} if as_prisma else {"options": f"-c search_path={schema}"}
-        own = {name: value for name, value in options.items() if (name, value) not in OTHER_DRIVERS}
-        for pair in options.items():
-            said |= OTHER_DRIVERS.get(pair, {})
         for name, (closest, factor) in _OTHER_TIMEOUTS.items():
             if re.fullmatch(_SECONDS.pattern, options.get(name, "")):
                 said[closest] = str(int(options[name]) * factor)
-        said |= {name: own[name] for name in (*LIBPQ_SETTINGS, *CLIENT_CERTIFICATE) if name in own}
-        return {name: value for name, value in said.items() if value and (name, value) != (CA, "system")}
+        own = _in_libpqs_words(options)
+        whole = _with_callers(own)
+        if not url._has_port and (port := whole.get("port")) and {port} != {str(each) for _, each in url.hosts}:
+            raise ValueError("PGPORT or the service file names another port than the usual one; write it into the URL")
+        said |= {name: own[name] for name in LIBPQ_SETTINGS if name in own} | _protections(whole)
+        return {name: value for name, value in said.items() if value}
+
+    @classmethod
+    def _from_caller(cls, written: Mapping[str, Any]) -> Values:
+        """Protect a password from PGPASSWORD as psql would."""
+        if written["account"].get("password") != "env:PGPASSWORD" or written.keys() & {TLS, "sslmode"}:
+            return {}
+        return _protections(_with_callers({}))
+
+    @classmethod
+    def _checks_names(cls, service: Service) -> bool:
+        return service.value("sslmode") == "verify-full" or service.has("patroni_password")
+
+    @classmethod
+    def environment(cls, service: Service) -> dict[str, str]:
+        """Pass on the names that the servers' certificates may have."""
+        return {_SERVERS_NAMES: service.value(_NAMES)} if service.has(_NAMES) else {}
 
     @classmethod
     def for_clients(cls, values: Values, host: str) -> tuple[Values, Values]:
@@ -131,6 +185,45 @@ class PostgresqlEntry(Entry):
         mode = {"yes": "verify-full", "no": "disable"}.get(values.get(TLS, "")) or values.get("sslmode", by_ca)
         settings, secrets = super().for_clients(with_system_ca(values, mode.startswith("verify")), host)
         return settings | {"tables": TABLES, "sslmode": mode}, secrets
+
+
+def _in_libpqs_words(options: Mapping[str, str]) -> Values:
+    """Return a URL's options with those of other drivers translated; ValueError for an unknown one about security."""
+    pairs = {name: (name, value.lower() if name == "ssl" else value) for name, value in options.items()}
+    own = {name: options[name] for name, pair in pairs.items() if pair not in OTHER_DRIVERS}
+    _refuse_unknown_security(own, (*_SECURITY, *_UNSUPPORTED, *_HARMLESS))
+    meanings = [OTHER_DRIVERS.get(pair, {}) for pair in pairs.values()]
+    found = {name: value for each in (*meanings, own) for name, value in each.items()}
+    if own.get("sslmode", "prefer") not in SSLMODES:
+        raise ValueError(f"its sslmode takes one of {', '.join(SSLMODES)}")
+    # Drivers disagree about which of two modes counts. Only JDBC's ssl=true yields to an sslmode that demands TLS too.
+    yields = own.get("sslmode") in _DEMANDS_TLS
+    others = (OTHER_DRIVERS.get(pair, {}) for pair in pairs.values() if not (yields and pair == ("ssl", "true")))
+    if modes := [each["sslmode"] for each in (*others, own) if "sslmode" in each]:
+        found["sslmode"] = max(modes, key=SSLMODES.index)
+    return found | ({"sslrootcert": "system"} if options.get("sslrootcert") == "system" else {})
+
+
+def _with_callers(own: Values) -> Values:
+    """Return these parameters of libpq with what it takes from the caller's variables and service file."""
+    if "service" not in own and not any(name.startswith("PG") and name != "PGPASSWORD" for name in CALLERS):
+        return own
+    found = _callers_settings.resolved({name: own[name] for name in ("service", *_SECURITY) if name in own})
+    unused = () if found.get("sslmode") in _DEMANDS_TLS else ("sslrootcert", _REVOKED, *CLIENT_CERTIFICATE)
+    return {name: value for name, value in found.items() if name not in unused} | own
+
+
+def _protections(parameters: Values) -> Values:
+    """Return the settings and files that protect a password; ValueError if our clients cannot follow one."""
+    for name in (name for name, demand in _UNSUPPORTED.items() if re.fullmatch(demand, parameters.get(name, ""))):
+        step = "remove it from the URL, the service file and the PG* variables"
+        raise ValueError(f"libpq's {name} is not supported, so no password was sent; {step}")
+    found = {CA if name == "sslrootcert" else name: parameters[name] for name in _SECURITY if parameters.get(name)}
+    if found.get("sslmode") not in _DEMANDS_TLS:
+        found.pop("sslmode", None)
+    elif CA not in found and os.path.isfile(usual := os.path.expanduser(_USUAL_CA)):  # noqa: PTH111, PTH113 - never raise
+        found[CA] = usual
+    return {name: value for name, value in found.items() if (name, value) != (CA, "system")}
 
 
 def _with_prismas_ca(values: Values) -> Values:
@@ -278,7 +371,7 @@ ADVICE = PostgresqlAdvice(
         "no pg_hba.conf entry": "admit {clients} in pg_hba.conf, and reload PostgreSQL",
         "serializable mode in a hot standby": "use an account whose default_transaction_isolation is 'read committed'",
         "server does not support SSL": "the server speaks no TLS, so leave out ca.crt, tls and sslmode",
-        "does not match host name": "name the host that is in the certificate, or set sslmode to verify-ca",
+        "does not match host name": "name each server as its certificate does, or set sslmode to verify-ca",
     },
     if_silent=(
         "`connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=1 keepalives_interval=1 keepalives_count=3`, "

@@ -1,4 +1,4 @@
-"""Finds the one CA in a large file that a server's certificate needs.
+"""Finds the one CA in a large file that a server's certificate needs, and the name that it was issued for.
 
 libpq reads its file of CAs for each connection. With the system's CAs or a provider's bundle, that would block the
 prober for tens of milliseconds each time.
@@ -10,10 +10,13 @@ import os
 import socket
 import ssl
 import struct
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
 
 from chaosblink.components.questions import PATIENCE_S
+from chaosblink.components.tls import _certified
 from chaosblink.state import write_private
 
 MANY = 10
@@ -27,15 +30,28 @@ def narrowed(ca_file: str, host: str, port: int) -> str:
     try:
         if not ca_file or Path(ca_file).read_bytes().count(b"BEGIN CERTIFICATE") < MANY:
             return ca_file
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname = False  # libpq checks the name
-        context.load_verify_locations(ca_file)
-        with socket.create_connection((host, port), PATIENCE_S) as plain:
-            plain.sendall(SSL_REQUEST)
-            plain.recv(1)
-            with context.wrap_socket(plain, server_hostname=host) as secured:
-                root = secured._sslobj.get_verified_chain()[-1]  # type: ignore[attr-defined]  # public since 3.13
+        with _handshake(ca_file, host, port) as secured:
+            root = secured._sslobj.get_verified_chain()[-1]  # type: ignore[attr-defined]  # public since 3.13
         write_private(only := Path(f"{ca_file}-{os.getpid()}"), root.public_bytes().encode())
     except OSError:
         return ca_file
     return str(only)
+
+
+def _certified_name(ca_file: str, host: str, port: int, names: Sequence[str]) -> str:
+    """Return the first of these names that a server's certificate has; empty if it has none, or is silent."""
+    with suppress(OSError), _handshake(ca_file, host, port) as secured:
+        return _certified(secured.getpeercert(), names)
+    return ""
+
+
+@contextmanager
+def _handshake(ca_file: str, host: str, port: int) -> Iterator[ssl.SSLSocket]:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False  # libpq checks the name
+    context.load_verify_locations(ca_file)
+    with socket.create_connection((host, port), PATIENCE_S) as plain:
+        plain.sendall(SSL_REQUEST)
+        plain.recv(1)
+        with context.wrap_socket(plain, server_hostname=host) as secured:
+            yield secured

@@ -7,7 +7,7 @@ import os
 import re
 import socket
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Self
@@ -20,8 +20,9 @@ from chaosblink.components.questions import Known, Link
 from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA
 from chaosblink.instances import LISTED, Instance, Service, entrances
 from chaosblink.platforms import _rotation
-from chaosblink.products.postgresql._budget import Budgets
-from chaosblink.products.postgresql.description import CLIENT_CERTIFICATE
+from chaosblink.products.postgresql._budget import Budgets, _each_host
+from chaosblink.products.postgresql.description import _PROTECTIONS, _REVOKED, _SERVERS_NAMES, CLIENT_CERTIFICATE
+from chaosblink.products.postgresql.issuer import _certified_name
 
 if TYPE_CHECKING:
     from chaosblink.products.postgresql.server import Sql
@@ -45,6 +46,10 @@ _UNANSWERED = 3
 _turn = threading.Lock()
 _kept: dict[str, str] = {}
 _inside = 0
+_certified: dict[tuple[str, str], str] = {}
+"""By address and port, the name that a server's certificate had last."""
+_OTHER_NAME = "does not match host name"
+_REFUSED = "authentication failed"
 
 
 def for_libpq() -> dict[str, str]:
@@ -87,16 +92,14 @@ def _of_service(service: Service) -> dict[str, str]:
     """Return the further parameters that a service's description has."""
     attributes = service.value("target_session_attrs", "read-write" if service.has(LISTED) else "")
     found = {"options": service.value("options"), "target_session_attrs": attributes}
-    found |= {name: service.files.get(name, "") for name in CLIENT_CERTIFICATE}
+    found |= {name: service.value(name) for name in _PROTECTIONS}
+    found |= {name: service.files.get(name, "") for name in (*CLIENT_CERTIFICATE, _REVOKED)}
     return {name: value for name, value in found.items() if value}
 
 
 def _towards(own: dict[str, str], is_service: bool) -> dict[str, str]:
-    """Return a service's own parameters for the service or one server, which may be a standby and has no name."""
-    if is_service:
-        return own
-    direct = {name: value for name, value in own.items() if name != "target_session_attrs"}
-    return direct | {"sslmode": "verify-ca"} if own.get("sslmode") == "verify-full" else direct
+    """Return a service's own parameters for the service or one server, which may be a standby."""
+    return {name: value for name, value in own.items() if is_service or name != "target_session_attrs"}
 
 
 def for_service(service: Service, address: str, port: int) -> dict[str, str]:
@@ -158,23 +161,77 @@ def _in_any_language(options: dict[str, Any]) -> Iterator[None]:
 def connect(**options: Any) -> psycopg.Connection[Any]:
     """Like `psycopg.connect`, in autocommit mode; psycopg.Error if the connection fails.
 
-    No statement is prepared.
+    No statement is prepared, and a refused password is not tried on the next host.
     """
-    with own_settings(), _in_any_language(options):
-        return psycopg.connect(**{**for_libpq(), **_located(options)}, autocommit=True, prepare_threshold=None)
+    return _connect_first(options, _servers_names())
+
+
+def _connect_first(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
+    *earlier, last = _each_host(located) if "," in str((located := _located(options)).get("host")) else [located]
+    for one in earlier:
+        try:
+            return _connect(one, permitted)
+        except psycopg.OperationalError as error:
+            if _REFUSED in str(error):
+                raise
+    return _connect(last, permitted)
+
+
+def _connect(options: dict[str, Any], permitted: Sequence[str]) -> psycopg.Connection[Any]:
+    """Connect to one host. If that is an address, its certificate may have any of the `permitted` names instead."""
+
+    def attempt() -> psycopg.Connection[Any]:
+        with own_settings(), _in_any_language(options):
+            return psycopg.connect(**_complete(options, permitted), autocommit=True, prepare_threshold=None)
+
+    try:
+        return attempt()
+    except psycopg.OperationalError as error:
+        if _OTHER_NAME not in str(error) or not _learn_name(options, permitted):
+            raise
+    return attempt()
 
 
 async def connect_async(**options: Any) -> Connection:
     """As `connect`, for asyncio."""
-    with own_settings(), _in_any_language(options):
-        return await psycopg.AsyncConnection.connect(
-            **{**for_libpq(), **_located(options)}, autocommit=True, prepare_threshold=None
-        )
+    permitted = _servers_names()
+
+    async def attempt() -> Connection:
+        with own_settings(), _in_any_language(options):
+            complete = _complete(options, permitted)
+            return await psycopg.AsyncConnection.connect(**complete, autocommit=True, prepare_threshold=None)
+
+    try:
+        return await attempt()
+    except psycopg.OperationalError as error:
+        if _OTHER_NAME not in str(error) or not await asyncio.to_thread(_learn_name, options, permitted):
+            raise
+    return await attempt()
+
+
+def _servers_names() -> list[str]:
+    return [name for name in os.environ.get(_SERVERS_NAMES, "").split(",") if name]
+
+
+def _complete(options: dict[str, Any], permitted: Sequence[str]) -> dict[str, Any]:
+    """Return all parameters for libpq, with the name that it shall demand of a server at an address."""
+    name = _certified.get((str(options.get("host")), str(options.get("port"))))
+    named = {"host": name, "hostaddr": options["host"]} if name in permitted else {}
+    return for_libpq() | _located(options) | named
+
+
+def _learn_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
+    """Note which permitted name the server at an address has, and return whether it has one. libpq checks only one."""
+    host, port = str(options.get("host")), str(options.get("port"))
+    if not (permitted and names.is_address(host) and port.isdecimal()):
+        return False
+    _certified[host, port] = _certified_name(options.get("sslrootcert", ""), host, int(port), permitted)
+    return bool(_certified[host, port])
 
 
 def _renew_password(options: dict[str, Any], file: str, refused: str, error: psycopg.Error) -> bool:
     """Put a newer password into the options if this error has refused the old one, and return whether there is one."""
-    if newer := "authentication failed" in str(error) and _rotation.renewed(file, refused):
+    if newer := _REFUSED in str(error) and _rotation.renewed(file, refused):
         options["password"] = newer
     return bool(newer)
 
@@ -269,7 +326,8 @@ class SqlLink(Link):
 
     async def reply(self) -> list[dict[str, Any]]:
         """psycopg.Error when there is no answer."""
-        if self._link and not self._link.closed and _has_moved(self._link.info):
+        is_named = not names.is_address(self._parameters["host"])
+        if is_named and self._link and not self._link.closed and _has_moved(self._link.info):
             await self.close()
         if self._link is None or self._link.closed:
             # A slow login goes on for the next question, because a busy server would have to start another process.

@@ -314,7 +314,6 @@ class PatientPostgresql(PostgresqlPath):
             return await super()._connect()
         servers = self._spec.of("postgresql")
         hosts = {"host": ",".join(one.address for one in servers), "port": ",".join(str(one.port) for one in servers)}
-        by_address = {"sslmode": "verify-ca"} if self._route.sslmode == "verify-full" else {}
         if self._spec.services.get("postgresql", Service()).has(ENDPOINT):
-            hosts, by_address = {}, {}
-        return await self._dial(**hosts | by_address, target_session_attrs="primary")
+            hosts = {}
+        return await self._dial(**hosts, target_session_attrs="primary")

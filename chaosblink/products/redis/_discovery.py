@@ -11,22 +11,33 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from chaosblink.components._discovery import Cluster, Member, first_answer, machines, seen_from_here, variable
-from chaosblink.components.entry import TLS, Url, Values
+from chaosblink.components._discovery import Cluster, Member, first_answer, located, machines, runs_here, variable
+from chaosblink.components.entry import CA, TLS, Url, Values
 from chaosblink.components.server import PATIENCE_S, Server
 from chaosblink.environment import CALLERS
 from chaosblink.instances import Instance, PlatformError
+from chaosblink.products.redis import _certificates
 from chaosblink.products.redis._replies import _asked
 from chaosblink.products.redis.description import URL_FILES, RedisEntry
 
 SCHEMES = dict.fromkeys((*RedisEntry.schemes, "sentinel"), 26379)
 _PASSWORDS = ("REDISCLI_AUTH", "VALKEYCLI_AUTH", "REDIS_PASSWORD")
 _OF_SENTINELS = "REDIS_SENTINEL_PASSWORD"
+_PROGRAM = "(redis|valkey)-(server|sentinel)"
 
 
 def clusters(url: Url) -> list[Cluster]:
     """Return a cluster for each master that the Sentinel watches, or for the one in the URL's path."""
-    return first_answer(url, "Sentinel", partial(_watched, url))
+    try:
+        said = RedisEntry.from_url(url)
+    except ValueError as error:
+        raise PlatformError(str(error)) from None
+    return first_answer(url, "Sentinel", partial(_watched, url, said))
+
+
+def cluster_id(servers: Server, instance: Instance) -> str:  # noqa: ARG001
+    """Return nothing: the id of a replication changes with each failover."""
+    return ""
 
 
 def members(servers: Server, answering: list[Instance]) -> list[Member]:
@@ -48,22 +59,27 @@ def _known(link: redis.Redis, master: dict[str, str]) -> dict[str, list[dict[str
     return {"redis": [master, *replicas], "sentinel": [each for each in others if int(each["port"])]}
 
 
-def _watched(url: Url, host: str, port: int) -> list[Cluster]:
-    said, usual = RedisEntry.from_url(url), variable(*_PASSWORDS) or _PASSWORDS[0]
+def _watched(url: Url, said: Values, host: str, port: int) -> list[Cluster]:
+    usual, asked = variable(*_PASSWORDS) or _PASSWORDS[0], Member("", host, port)
     if url.username and not url.password:  # a name alone is a user here, because a password is no argument
-        said |= {"username": url.username, "password": ""}
+        said = said | {"username": url.username, "password": ""}
     secrets = {usual: url.password or CALLERS.get(usual, ""), _OF_SENTINELS: CALLERS.get(_OF_SENTINELS, "")}
-    found = []
-    link, login = _logged_in(said, host, port, secrets, variable(_OF_SENTINELS) or usual)
+    link, login = _logged_in(said, [asked], secrets, variable(_OF_SENTINELS) or usual)
     with link:
-        for master in _masters(link, url.path.strip("/")):
+        watched = {master["name"]: _known(link, master) for master in _masters(link, url.path.strip("/"))}
+    found, is_here = [], runs_here(_PROGRAM, asked)
+    for name, known in watched.items():
+        try:
             servers, others = (
-                [Member("", seen_from_here(each["ip"], host), int(each["port"])) for each in known]
-                for known in _known(link, master).values()
+                located([Member("", each["ip"], int(each["port"])) for each in kind], asked, is_here)
+                for kind in known.values()
             )
-            sentinels = {**machines([Member("", host, port), *others]), "master": master["name"], **login}
-            content = {"redis": _entry(said, servers, secrets, usual), "sentinel": sentinels}
-            found.append(Cluster(master["name"], content, {name: value for name, value in secrets.items() if value}))
+            entry = _entry(said, servers, [asked, *others], secrets, usual)
+        except PlatformError as error:
+            found.append(Cluster(name, {}, error=str(error)))
+            continue
+        content = {"redis": entry, "sentinel": {**machines([asked, *others]), "master": name, **login}}
+        found.append(Cluster(name, content, {source: value for source, value in secrets.items() if value}))
     return found
 
 
@@ -82,11 +98,13 @@ def _masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
     return [masters[name] for name in sorted(masters)]
 
 
-def _entry(said: Values, servers: list[Member], secrets: Values, source: str) -> dict[str, Any]:
+def _entry(
+    said: Values, servers: list[Member], sentinels: list[Member], secrets: Values, source: str
+) -> dict[str, Any]:
     """Return the entry of Redis, with the account that its master takes. The rules will name a silent master."""
     login = _login(said, source) if secrets[source] else {}
     with suppress(redis.RedisError):
-        link, login = _logged_in(said, servers[0].host, servers[0].port, secrets, source)
+        link, login = _logged_in(said, [*servers, *sentinels], secrets, source)
         link.close()
     if files := {name: f"file:{Path(said[name]).absolute()}" for name in URL_FILES.values() if name in said}:
         login["account"] = login.get("account", {"password": "file:/dev/null"}) | files
@@ -98,14 +116,21 @@ def _login(said: Values, source: str) -> dict[str, Any]:
     return {**user, "account": {"password": f"env:{source}"}}
 
 
-def _logged_in(said: Values, host: str, port: int, secrets: Values, source: str) -> tuple[redis.Redis, dict[str, Any]]:
-    """Return a client, and the entry's keys for its account. Often only Redis has a password, or only it has users."""
+def _logged_in(said: Values, known: list[Member], secrets: Values, source: str) -> tuple[redis.Redis, dict[str, Any]]:
+    """Return a client of the first server, and the entry's keys for its account.
+
+    Its certificate may name any known server. Often only Redis has a password, or only it has users.
+    """
+    _, host, port = known[0]
     options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), PATIENCE_S)
     options |= {"decode_responses": True, "protocol": 2, "retry": Retry(NoBackoff(), 0)}
     if TLS in said:
         options |= {option: said[name] for option, name in URL_FILES.items() if name in said}
-        options |= {"ssl": True, "ssl_check_hostname": False}  # as for every member: Sentinels announce addresses
+        options |= {"ssl": True, "ssl_check_hostname": False}
         options |= {"ssl_cert_reqs": "none" if said[TLS] == "unverified" else "required"}
+        if said[TLS] != "unverified":
+            names = list(dict.fromkeys(each.host for each in known)) if said[TLS] == "yes" else []
+            options["redis_connect_func"] = partial(_certificates.log_in, said.get(CA, ""), names)
     logins = [_login(said, source), _login({}, source)] if secrets[source] else []
     for login in [*logins, {}] if "username" in said else [{}, *logins[:1]]:
         password = secrets[source] if login else None

@@ -10,7 +10,19 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, ClassVar
 
 from chaosblink.components.advice import WRONG_ACCOUNT, Advice, Failure, _Likely
-from chaosblink.components.entry import _BUDGET, _BUDGET_SETTING, CA, TLS, Entry, Setting, Url, Values, with_system_ca
+from chaosblink.components.entry import (
+    _BUDGET,
+    _BUDGET_SETTING,
+    _NAMES,
+    CA,
+    TLS,
+    Entry,
+    Setting,
+    Url,
+    Values,
+    _refuse_unknown_security,
+    with_system_ca,
+)
 from chaosblink.components.server import Library, Server
 from chaosblink.components.signs import COMPONENT, INSTANCE, NAME, Door, Guess, Members, Product, Seen, Signs, Told
 from chaosblink.components.tls import BY_ADDRESS, CLIENT_CERTIFICATE, TRUSTED_CA, UNVERIFIED
@@ -25,6 +37,10 @@ USERNAME = Setting("a name")
 """Not taken from the account unasked: a secret that other servers share may name their user."""
 URL_FILES = {"ssl_ca_certs": CA, "ssl_certfile": "tls.crt", "ssl_keyfile": "tls.key"}
 """redis-py's options that name a file, and the account's value that it holds."""
+_SERVERS_NAMES = "CHAOSBLINK_REDIS_NAMES"
+"""Environment variable: the service's setting `_NAMES`."""
+_NO = ("0", "f", "false", "n", "no")
+"""The values that turn a switch in redis-py's URLs off."""
 _SECONDS = Setting("seconds above 0, as in 0.5", r"(?=.*[1-9])\d{0,5}\.?\d{1,6}")
 TIMEOUTS = ("socket_timeout", "socket_connect_timeout")
 """The options of redis-py that apply only to the stock clients. The probers have their own deadlines."""
@@ -38,7 +54,7 @@ class RedisEntry(Entry):
         "db": Setting("a database's number", r"\d{1,5}", in_cluster=False),
         _BUDGET: _BUDGET_SETTING,
         **dict.fromkeys(TIMEOUTS, _SECONDS),
-        TLS: Setting("true, false or unverified", "yes|no|unverified", in_cluster=False),
+        TLS: Setting("true, false, ca-only or unverified", "yes|no|ca-only|unverified", in_cluster=False),
     }
     _usual_budget = 400
     has_service, may_have_service = False, True
@@ -55,11 +71,11 @@ class RedisEntry(Entry):
             said["password"] = said.pop("username")
         if said.get("username") == "default":  # servers without ACLs refuse any name
             del said["username"]
-        if url.scheme in ("rediss", "valkeys") or url.options.get("ssl", "").lower() == "true":
-            unverified = url.options.get("ssl_cert_reqs", "").lower().removeprefix("cert_") == "none"
-            said |= {TLS: "unverified" if unverified else "yes"}
-            said |= {name: url.options.get(option, "") for option, name in URL_FILES.items()}
-        return {name: value for name, value in said.items() if value}
+        return {name: value for name, value in (said | _tls_of(url)).items() if value}
+
+    @classmethod
+    def _checks_names(cls, service: Service) -> bool:
+        return service.value(TLS) == "yes"
 
     @classmethod
     def contradictions(cls, written: Mapping[str, str]) -> Iterator[str]:
@@ -80,7 +96,22 @@ class RedisEntry(Entry):
         certificate = service.files.get("certificate", "")
         by_address = {} if service.has(ENDPOINT) and service.value(TLS) == "yes" else {BY_ADDRESS: "yes"}
         unverified = {UNVERIFIED: "yes"} if service.value(TLS) == "unverified" else {}
-        return {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: certificate} | by_address | unverified
+        names = {_SERVERS_NAMES: service.value(_NAMES)} if service.has(_NAMES) else {}
+        return {TRUSTED_CA: service.ca_file, CLIENT_CERTIFICATE: certificate} | by_address | unverified | names
+
+
+def _tls_of(url: Url) -> Values:
+    """Return a URL's TLS settings; ValueError for an option about security that our clients would ignore."""
+    options = {name: value.lower() for name, value in url.options.items()}
+    switches, details = ("ssl", "tls"), ("ssl_cert_reqs", "ssl_check_hostname", "ssl_password", *URL_FILES)
+    _refuse_unknown_security(options, (*switches, *details))
+    is_unverified = options.get("ssl_cert_reqs", "").removeprefix("cert_") == "none"
+    if url.scheme not in ("rediss", "valkeys") and all(options.get(name, "no") in _NO for name in switches):
+        if options.keys() & details and not (is_unverified or options.keys() & switches):
+            raise ValueError("it has options for TLS, but does not turn TLS on; write rediss://")
+        return {}
+    mode = "unverified" if is_unverified else "ca-only" if options.get("ssl_check_hostname") in _NO else "yes"
+    return {TLS: mode} | {name: url.options.get(option, "") for option, name in URL_FILES.items()}
 
 
 class SentinelEntry(Entry):
@@ -88,7 +119,7 @@ class SentinelEntry(Entry):
 
     settings: ClassVar = {
         "username": USERNAME,
-        "master": Setting("the Sentinels' name of the master", r"[\w.-]+", default="mymaster"),
+        "master": Setting("the Sentinels' name of the master", r"[\w.:@/+=%-]+", default="mymaster"),
     }
     has_service = has_data = takes_may_lose = False
     account = ("password",)
@@ -220,6 +251,7 @@ ADVICE = RedisAdvice(
         "unknown command .INFO": "only INFO tells which server answers, so allow it",
         "NOPERM|no permissions to": _TO_ALLOW,
         "certificate has expired": "renew the server's certificate",
+        "is issued for none": "name each server as its certificate does, or set tls to ca-only",
         "loading the dataset": "wait until it has loaded its data; a restart would begin that again",
     },
     "Redis closes a connection without a reason if it expects TLS: check ca.crt, tls.crt and tls.key",

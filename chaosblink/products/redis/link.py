@@ -22,6 +22,7 @@ from chaosblink.components import names
 from chaosblink.components.questions import Known, Link
 from chaosblink.instances import ENDPOINT, Instance, Service
 from chaosblink.platforms import _rotation
+from chaosblink.products.redis import _certificates
 from chaosblink.products.redis.server import Commands, for_redis
 
 
@@ -114,7 +115,7 @@ def connection(address: str, port: int, password: str, timeout_s: float, usernam
     options, secured = _options(address, port, password, timeout_s, username), for_redis()
     if not secured.pop("ssl", False):
         return RedisConnection(**options)
-    link = SSLConnection(**options, **secured)
+    link = SSLConnection(**options, **secured, **_certificates.checked(for_asyncio=True))
     link.ssl_context.context = _context("", secured)
     return link
 
@@ -126,7 +127,7 @@ def endpoint_connection(
     options, secured = _options(address, port, password, timeout_s, username), for_redis()
     if not secured.pop("ssl", False):
         return _ToEndpoint(**options, db=db)
-    link = _ToEndpointWithTls(**options, **secured, db=db)
+    link = _ToEndpointWithTls(**options, **secured, **_certificates.checked(for_asyncio=True), db=db)
     link.ssl_context.context = _context(address, secured)
     return link
 

@@ -17,6 +17,7 @@ from chaosblink.components.waits import Wait
 from chaosblink.history import DETECTED, FIRST_WRITE, PROMOTING, REJOINING
 from chaosblink.instances import ENDPOINT, Instance, PlatformError, Service
 from chaosblink.judgement._size import Size
+from chaosblink.products.redis import _certificates
 from chaosblink.products.redis._disk import RedisDisk
 from chaosblink.products.redis._replies import _as_role, _asked, _disagrees, _down_after, _fields
 from chaosblink.products.redis.description import ADVICE, REDIS, SENTINEL, RedisEntry, SentinelEntry
@@ -264,6 +265,7 @@ def connection(address: str, port: int, password: str | None, username: str = ""
         retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
         single_connection_client=True,
         **for_redis(),
+        **_certificates.checked(),
         **options,
     )
 

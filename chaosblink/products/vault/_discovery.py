@@ -15,9 +15,10 @@ from chaosblink.components._discovery import (
     Member,
     first_answer,
     is_a_member,
+    located,
     machines,
+    runs_here,
     seen_from_here,
-    variable,
     web_client,
 )
 from chaosblink.components.entry import CA, TLS, Url
@@ -31,12 +32,20 @@ from chaosblink.products.vault.survey import RAFT
 SCHEMES = VaultEntry.schemes
 _HA_STATUS = "sys/ha-status"
 """It has each live member's address for clients. Raft also knows the dead ones, but only by their cluster port."""
+_PROGRAM = r"(vault|bao|openbao)\S* server"
+_VAULT, _OPENBAO = ("VAULT",), ("BAO", "VAULT")
+"""The prefixes of the variables that each product's own client reads. The first one counts even if it is empty."""
+_TLS = ("CACERT", "CACERT_BYTES", "CAPATH", "TLS_SERVER_NAME")
 
 
 def clusters(url: Url) -> list[Cluster]:
     """Return the cluster of a server, or the one behind a load balancer."""
-    with web_client(url.scheme, _setting("CACERT")) as client:
-        return [first_answer(url, "Vault", partial(_cluster, client, url))]
+    return [first_answer(url, "Vault", partial(_behind, url))]
+
+
+def cluster_id(servers: Vault, instance: Instance) -> str:
+    """Return the id that an unsealed server tells everybody."""
+    return str(servers._request(instance, "sys/seal-status").get("cluster_id", ""))
 
 
 def members(servers: Vault, answering: list[Instance]) -> list[Member]:
@@ -46,29 +55,72 @@ def members(servers: Vault, answering: list[Instance]) -> list[Member]:
     return [Member(each["node_id"], _place(each["address"])[0]) for each in known if each["voter"]]
 
 
-def _cluster(client: httpx.Client, url: Url, host: str, port: int) -> Cluster:
-    def get(path: str, token: str = "") -> Any:
-        headers, name = {"X-Vault-Token": token} if token else {}, _setting("TLS_SERVER_NAME") or host
-        address = f"{url.scheme}://{authority(host, port)}/v1/{path}"
-        return client.get(address, headers=headers, extensions={"sni_hostname": name}).json()
+def _behind(url: Url, host: str, port: int) -> Cluster:
+    asked = Member("", host, port)
+    product = _product(url, asked)
+    with _client(url, product) as client:
+        return _cluster(client, url, asked, product)
 
+
+def _product(url: Url, asked: Member) -> tuple[str, ...]:
+    """Ask which product a server is, if that matters. Since before its version 2, Vault says if it is `enterprise`."""
+    if not any(f"BAO_{name}" in CALLERS for name in ("TOKEN", *_TLS)):
+        return _VAULT
+
+    def told(trusting: tuple[str, ...]) -> tuple[str, ...]:
+        with _client(url, trusting) as client:
+            health = _get(client, url, asked, trusting, "sys/health")
+        return _VAULT if "enterprise" in health or health["version"].startswith(("0.", "1.")) else _OPENBAO
+
+    with suppress(httpx.ConnectError, PlatformError):  # only Vault's CA may fit
+        return told(_OPENBAO)
+    return told(_VAULT)
+
+
+def _client(url: Url, product: tuple[str, ...]) -> httpx.Client:
+    if url.scheme == "https" and not _setting(product, "CACERT"):
+        for name in (_variable(product, each) for each in ("CACERT_BYTES", "CAPATH") if _setting(product, each)):
+            raise PlatformError(f"{name} is not supported; name a file with the CAs in {product[0]}_CACERT")
+    return web_client(url.scheme, _setting(product, "CACERT"))
+
+
+def _get(client: httpx.Client, url: Url, asked: Member, product: tuple[str, ...], path: str, token: str = "") -> Any:
+    headers, name = {"X-Vault-Token": token} if token else {}, _setting(product, "TLS_SERVER_NAME") or asked.host
+    return client.get(f"{url.scheme}://{asked}/v1/{path}", headers=headers, extensions={"sni_hostname": name}).json()
+
+
+def _cluster(client: httpx.Client, url: Url, asked: Member, product: tuple[str, ...]) -> Cluster:
+    get, name = partial(_get, client, url, asked, product), _setting(product, "TLS_SERVER_NAME")
     if (seal := get("sys/seal-status"))["sealed"]:  # no token is sent before this shows that it is Vault
         raise ConnectionError("it is sealed")
-    (source, token), leader = _token(), get("sys/leader")
-    found = [Member("", host, port)]
+    (source, token), leader = _token(product), get("sys/leader")
+    found = [asked]
     if leader.get("ha_enabled"):
-        if not leader.get("leader_address"):
-            raise ConnectionError("it has no leader")
+        status = get(_HA_STATUS, token)
+        leader = leader if leader.get("leader_address") else _unredacted(status)
         if not leader["leader_address"].startswith(f"{url.scheme}:"):
             raise PlatformError(f"its servers do not use {url.scheme}; name one of them: {leader['leader_address']}")
-        raft = get(RAFT, token) if seal.get("storage_type") == "raft" else {}
-        found = _members(leader, raft, get(_HA_STATUS, token))
-        found = [each._replace(host=seen_from_here(each.host, host)) for each in found]
-    entry: dict[str, Any] = {**machines(found), "service": _service(client, url, found), "account": {"token": source}}
+        found = _members(leader, get(RAFT, token) if seal.get("storage_type") == "raft" else {}, status)
+        is_here = runs_here(_PROGRAM, asked)
+        is_alone = len(found) == 1 and not seen_from_here(found[0].host, asked.host, is_here)
+        found = [asked._replace(name=found[0].name)] if is_alone else located(found, asked, is_here)
+    service = _service(client, url, found, bool(name))
+    entry: dict[str, Any] = {**machines(found), "service": service, "account": {"token": source}}
     if url.scheme == "https":
-        entry |= {TLS: True} | ({"host": name} if (name := _setting("TLS_SERVER_NAME")) else {})
-        entry["account"] |= {CA: f"file:{Path(file).absolute()}"} if (file := _setting("CACERT")) else {}
+        entry |= {TLS: True} | ({"host": name} if name else {})
+        entry["account"] |= {CA: f"file:{Path(file).absolute()}"} if (file := _setting(product, "CACERT")) else {}
     return Cluster(seal.get("cluster_name", ""), {"vault": entry})
+
+
+def _unredacted(status: dict[str, Any]) -> dict[str, Any]:
+    """Return the leader's addresses from its list, because `redact_addresses` hides them everywhere else."""
+    for node in status.get("data", status).get("nodes") or ():
+        if node["active_node"]:
+            return {"leader_address": node["api_address"], "leader_cluster_address": node["cluster_address"]}
+    if "permission denied" in str(status.get("errors")):
+        grant = f'`path "{_HA_STATUS}" {{ capabilities = ["read"] }}`'
+        raise PlatformError(f"the token may not list the members; use a valid one with {grant}")
+    raise ConnectionError("it has no leader")
 
 
 def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any]) -> list[Member]:
@@ -87,12 +139,12 @@ def _members(leader: dict[str, Any], raft: dict[str, Any], status: dict[str, Any
     return [Member(name, *live.get((host, port), (host, port + apart))) for name, host, port in places]
 
 
-def _service(client: httpx.Client, url: Url, found: list[Member]) -> list[str]:
+def _service(client: httpx.Client, url: Url, found: list[Member], has_name: bool) -> list[str]:
     """Return a load balancer's address if the servers' certificates have its name; otherwise every server's own."""
     every, (host, port) = [authority(each.host, each.port) for each in found], url.hosts[0]
     if is_a_member(host, port, found):
         return every
-    for server in every if url.scheme == "https" and not _setting("TLS_SERVER_NAME") else ():
+    for server in every if url.scheme == "https" and not has_name else ():
         try:
             client.get(f"https://{server}/v1/sys/seal-status", extensions={"sni_hostname": host})
             break
@@ -102,17 +154,21 @@ def _service(client: httpx.Client, url: Url, found: list[Member]) -> list[str]:
     return [authority(*each) for each in url.hosts]
 
 
-def _token() -> tuple[str, str]:
+def _token(product: tuple[str, ...]) -> tuple[str, str]:
     """Return the token's source, and the token."""
-    source = f"env:{name}" if (name := variable("VAULT_TOKEN", "BAO_TOKEN")) else "file:~/.vault-token"
+    source = f"env:{_variable(product, 'TOKEN')}" if _setting(product, "TOKEN") else "file:~/.vault-token"
     with suppress(ValueError):
         if (token := "".join(value_of(source, "").split())).isascii() and token.isprintable():
             return source, token
-    raise PlatformError("Vault lists its members only for a token; export VAULT_TOKEN, or run `vault login`")
+    raise PlatformError(f"Vault lists its members only for a token; export {product[0]}_TOKEN, or run `vault login`")
 
 
-def _setting(name: str) -> str:
-    return CALLERS.get(variable(f"VAULT_{name}", f"BAO_{name}"), "")
+def _variable(product: tuple[str, ...], name: str) -> str:
+    return next((f"{prefix}_{name}" for prefix in product if f"{prefix}_{name}" in CALLERS), "")
+
+
+def _setting(product: tuple[str, ...], name: str) -> str:
+    return CALLERS.get(_variable(product, name), "")
 
 
 def _place(address: str) -> tuple[str, int]:

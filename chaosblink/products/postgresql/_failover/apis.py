@@ -16,6 +16,7 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.components.tls import system_certificates
 from chaosblink.instances import Instance, PlatformError, Service, one_line
 from chaosblink.platforms.place_keys import CONTAINERS, MACHINES
+from chaosblink.products.postgresql import _patroni_login
 
 if TYPE_CHECKING:
     from chaosblink.products.postgresql._readings import Row
@@ -26,6 +27,8 @@ importlib.import_module("httpcore")  # httpx would load it at the first request,
 CONNECT_S = 0.9
 """Seconds for a connection to an API. Firewalls often drop it, and the server's own host is asked next."""
 _TIMEOUT = httpx.Timeout(2.0, connect=CONNECT_S)
+_UNKEPT = httpx.Limits(max_keepalive_connections=0)
+"""A login gets a new connection, whose certificate is checked first."""
 _PAGES = ("/patroni", "/cluster", "/config")
 _INSIDE = """import http.client as h, json, ssl, sys
 def get(link, path): link.request('GET', path); return json.load(link.getresponse())
@@ -73,7 +76,7 @@ def ask(service: Service, product: str, at: Address, *paths: str, method: str = 
         context = _trust(service, product) if scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         base = httpx.URL(scheme=scheme, host=at.host, port=at.port)
         try:
-            with httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, trust_env=False) as api:
+            with httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_UNKEPT, trust_env=False) as api:
                 return {path: _page(api, method, path, service, product) for path in paths}
         except httpx.TimeoutException:
             raise
@@ -91,7 +94,8 @@ def _page(api: httpx.Client, method: str, path: str, service: Service, product: 
     """Send the login only to a server that asks for it."""
     answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
     if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(login[0]):
-        answer = api.request(method, path, auth=(service.value(login[0]), service.value(login[1])))
+        account = service.value(login[0]), service.value(login[1])
+        answer = api.request(method, path, auth=account, extensions=_patroni_login.guarded(api.base_url, service))
     if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
         needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
         raise NotChecked(f"{api.base_url} refuses the login", f"give the account a valid {needs}")

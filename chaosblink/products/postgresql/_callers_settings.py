@@ -1,0 +1,51 @@
+"""Asks libpq what the caller's variables and service file add to a connection, without connecting."""
+
+from __future__ import annotations
+
+import os
+import pwd
+from collections.abc import Mapping
+from contextlib import suppress
+
+from psycopg import pq
+from psycopg.conninfo import make_conninfo
+
+from chaosblink.environment import CALLERS
+from chaosblink.products.postgresql import libpq
+
+_STOP = "target_session_attrs"
+"""libpq refuses a wrong value for it after it has read and checked its settings, and before it opens a socket."""
+
+
+def resolved(written: Mapping[str, str]) -> dict[str, str]:
+    """Return libpq's parameters that differ from its defaults; ValueError if libpq refuses them.
+
+    `written` comes before the service file, and that before the variables. PQconndefaults would hide a missing service.
+    """
+    callers = {name: value for name, value in CALLERS.items() if name.startswith("PG")}
+    with libpq.own_settings():
+        os.environ.update(callers)
+        try:
+            link = pq.PGconn.connect_start(os.fsencode(make_conninfo("", **written, **{_STOP: "never"})))
+        finally:
+            for name in callers:
+                os.environ.pop(name, None)
+    try:
+        if _STOP not in (error := " ".join(link.error_message.decode(errors="replace").split())):
+            raise ValueError(f"libpq refuses its settings ({error}); correct the URL, the service file or PG*")
+        chosen = (each for each in link.info if each.val and each.val != each.compiled)
+        found = {each.keyword.decode(): os.fsdecode(each.val or b"") for each in chosen}
+    finally:
+        link.finish()
+    # libpq has also filled in the system's user, and the user's name as the database.
+    guessed = {"dbname": found.get("user"), "user": _system_user()}
+    named = {name for name, variable in (("user", "PGUSER"), ("dbname", "PGDATABASE")) if variable in CALLERS}
+    return {
+        name: value for name, value in found.items() if name != _STOP and (name in named or value != guessed.get(name))
+    }
+
+
+def _system_user() -> str:
+    with suppress(KeyError):
+        return pwd.getpwuid(os.geteuid()).pw_name
+    return ""

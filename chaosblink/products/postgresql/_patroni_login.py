@@ -1,0 +1,33 @@
+"""Keeps the login for Patroni's API from a server that is checked less strictly than the user has demanded."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import httpx
+
+from chaosblink.components.entry import _NAMES
+from chaosblink.components.rules import NotChecked
+from chaosblink.components.tls import _certified
+from chaosblink.instances import Service
+from chaosblink.products.postgresql.description import _DEMANDS_TLS
+
+
+def guarded(api: httpx.URL, service: Service) -> dict[str, Any]:
+    """Return httpx's extensions for a request with the login; NotChecked if it must not be sent."""
+    listed = [httpx.URL(each) for each in service.value("patroni_api").replace(",", " ").split() if "//" in each]
+    schemes, mode = {each.scheme for each in listed}, service.value("sslmode")
+    if api.scheme == "http" and "http" not in schemes and (schemes or mode in _DEMANDS_TLS):
+        raise NotChecked(f"{api} asks for the login without TLS", "to allow that, list its URL in patroni_api")
+    if not service.has(_NAMES) or not ("https" in schemes or mode == "verify-full"):
+        return {}
+    names = [*(each.host for each in listed), *service.value(_NAMES).split(",")]
+
+    def trace(event: str, facts: dict[str, Any]) -> None:
+        if event != "connection.start_tls.complete":
+            return
+        if not _certified(facts["return_value"].get_extra_info("ssl_object").getpeercert(), names):
+            facts["return_value"].close()
+            raise NotChecked(f"the certificate of {api} has none of the servers' names", "list it in patroni_api")
+
+    return {"trace": trace}

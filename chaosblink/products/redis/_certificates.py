@@ -1,0 +1,53 @@
+"""Checks the certificate of a Redis or Sentinel that is reached by its address, before the password is sent.
+
+redis-py can only demand the name that it has dialled. It also trusts the system's CAs besides the given one, so without
+a check of the name, any public certificate would do.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+from functools import lru_cache, partial
+from pathlib import Path
+from typing import Any
+
+from chaosblink.components.tls import BY_ADDRESS, TRUSTED_CA, UNVERIFIED, _certified
+from chaosblink.products.redis.description import _SERVERS_NAMES
+
+
+def checked(for_asyncio: bool = False) -> dict[str, Any]:
+    """Return redis-py's argument that adds the check; none if the platform's clients need none."""
+    if not (ca_file := os.environ.get(TRUSTED_CA)) or BY_ADDRESS not in os.environ or UNVERIFIED in os.environ:
+        return {}
+    names = [name for name in os.environ.get(_SERVERS_NAMES, "").split(",") if name]
+    return {"redis_connect_func": partial(_log_in_async if for_asyncio else log_in, ca_file, names)}
+
+
+def log_in(ca_file: str, names: Sequence[str], link: Any) -> None:
+    """Log in if the server has one of the names, or without names, if its CA is in the file."""
+    _check(link._sock, ca_file, names)
+    link.on_connect()
+
+
+async def _log_in_async(ca_file: str, names: Sequence[str], link: Any) -> None:
+    _check(link._writer.get_extra_info("ssl_object"), ca_file, names)
+    await link.on_connect()
+
+
+def _check(secured: Any, ca_file: str, names: Sequence[str]) -> None:
+    from redis.exceptions import ConnectionError as Refusal  # a report needs no client library
+
+    if names and not _certified(secured.getpeercert(), names):
+        raise Refusal(f"certificate verify failed: mismatch, it is issued for none of {', '.join(names)}")
+    if ca_file and not names:
+        trusted = _without_spaces(ca_file, Path(ca_file).stat().st_mtime_ns)
+        chain = secured._sslobj.get_verified_chain()  # public since 3.13
+        if not any("".join(each.public_bytes().splitlines()[1:-1]) in trusted for each in chain):
+            raise Refusal("certificate verify failed: it is from another CA than ca.crt")
+
+
+@lru_cache(maxsize=4)
+def _without_spaces(file: str, _written_at: int) -> str:
+    return re.sub(r"\s", "", Path(file).read_text(encoding="ascii", errors="ignore"))
