@@ -23,6 +23,8 @@ from chaosblink.platforms import urls
 from chaosblink.state import write_private
 
 _CERTIFICATE_OR_KEY = re.compile("-----BEGIN (?!X509 CRL)")
+_USER = ".user"
+"""The ending of the file, beside a password's copy, with the name of its user. Vault leases both together."""
 
 
 def note_source(copy: str, source: str, directory: str, url_of: str = "") -> None:
@@ -38,6 +40,26 @@ def renewed(copy: str, refused: str, cleaned: Callable[[str], str] = str) -> str
     with suppress(OSError):  # the run has ended, and removed its secrets
         _replace(copy, latest)
     return latest
+
+
+def note_user(copy: str, name: str, source: str, directory: str, url_of: str = "") -> None:
+    """Remember where the user of a password came from, if that is a file which still has this name."""
+    note_source(own := copy + _USER, source, directory, url_of)
+    if name and _latest(own) == name:
+        write_private(Path(own), name.encode())
+
+
+def user(copy: str) -> str:
+    """Return the user that goes with a password's copy; empty unless it is renewed from a file."""
+    try:
+        return Path(copy + _USER).read_text(encoding="utf-8") if copy else ""
+    except FileNotFoundError:
+        return ""
+
+
+def renewed_user(copy: str, refused: str) -> str:
+    """Return the user to try in place of a refused one, as `renewed` does."""
+    return renewed(copy + _USER, refused) if user(copy) else ""
 
 
 def is_followed(copy: str) -> bool:
@@ -103,6 +125,8 @@ def _latest(copy: str) -> str:
         source, directory, url_of = json.loads(Path(f"{copy}.source").read_text(encoding="utf-8"))
         if not url_of:
             return urls.value_of(source, directory)
+        if copy.endswith(_USER):
+            return urls._read(components.KNOWN[url_of].entry, source, directory).username
         entry: dict[str, Any] = {urls.FROM_URL: source, "directory": directory}
         return urls.password(components.KNOWN[url_of].entry, entry)["password"]
     except (OSError, ValueError, PlatformError):  # it has no file, or that is being written

@@ -3,6 +3,7 @@
 import asyncio
 import time
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 import redis
@@ -10,11 +11,14 @@ import redis
 from chaosblink.clients import stores
 from chaosblink.clients.connections import Attempt
 from chaosblink.clients.spec import PathSpec, Spec
-from chaosblink.clients.stores.store import _LockedOut
+from chaosblink.clients.stores.store import Demand, Obstacle, _LockedOut
 from chaosblink.components import asking
 from chaosblink.instances import Instance, Service, entrances
-from chaosblink.platforms import _rotation, logs
+from chaosblink.platforms import _rotation, logs, platform_file
+from chaosblink.platforms.hosts import accounts
+from chaosblink.products.postgresql import check
 from tests.clients.conftest import HERE, PASSWORD
+from tests.hosts.support import written
 from tests.hosts.vault_servers import BAO, Vaults
 
 
@@ -58,6 +62,37 @@ def test_postgresqls_clients_take_the_new_password(postgresql, administrator, tm
         survives(store, rotate, store.stock_clients)
     finally:
         administrator.execute("DROP SCHEMA turning CASCADE; DROP ROLE turning")
+
+
+@pytest.mark.parametrize("owner", ["lasting", ""])
+def test_postgresqls_clients_take_the_next_leased_account(postgresql, administrator, tmp_path, owner):
+    def lease(name, password):
+        administrator.execute(f"CREATE ROLE {name} LOGIN PASSWORD '{password}' VALID UNTIL '2200-1-1' IN ROLE lasting")
+        administrator.execute(f"ALTER ROLE {name} SET role {owner or 'none'}")
+        (tmp_path / "url").write_text(f"postgresql://{name}:{password}@{HERE}:{postgresql.port}/chaos")
+
+    def rotate():
+        administrator.execute("SELECT pg_terminate_backend(pid, 9000) FROM pg_stat_activity WHERE usename = 'first'")
+        administrator.execute("DROP ROLE first")
+
+    administrator.execute("CREATE ROLE lasting; CREATE SCHEMA AUTHORIZATION lasting")
+    try:
+        lease("first", PASSWORD)
+        entry = {"processes": {"one": f"{HERE}:{postgresql.port}"}, "service": "file:url"}
+        part = platform_file.read(written(tmp_path, {"postgresql": entry}), only_read=True)["postgresql"]
+        server = SimpleNamespace(entry=part.written | {"directory": str(tmp_path)})
+        services = {"postgresql": accounts.service_of(part, server, tmp_path)}
+        servers = [Instance("one", "postgresql", 0, HERE, postgresql.port, "")]
+        store = stores.of(Spec("run", str(tmp_path), [], servers, services=services), "postgresql")
+        with store._route.connect() as link:
+            [concern] = check._password(link, store._route, Demand(10**10, 30))
+        assert isinstance(concern, Obstacle) is not bool(owner)
+        if owner:
+            lease("second", "the-next-one")
+            survives(store, rotate, store.stock_clients)
+            store.clean(servers[0])
+    finally:
+        administrator.execute("DROP SCHEMA lasting CASCADE; DROP ROLE IF EXISTS first, second, lasting")
 
 
 def test_the_clients_of_redis_take_the_new_password(redis_server, tmp_path):

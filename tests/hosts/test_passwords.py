@@ -14,6 +14,8 @@ import psutil
 import pytest
 import redis
 
+from chaosblink import components
+from chaosblink.cli import _conformance
 from chaosblink.components import _own_machine
 from chaosblink.components._discovery import Member, seen_from_here
 from chaosblink.components.entry import _NAMES, CA
@@ -354,6 +356,21 @@ def test_vault_behind_a_tunnel_names_no_server_of_this_machine(caller):
     caller("VAULT_TOKEN", "token")
     with web(vault({}, f"{HERE}:1", f"{HERE}:2")) as (port, _):
         assert "is a tunnel or a proxy" in refusal(f"http://{HERE}:{port}")
+
+
+@pytest.mark.parametrize(("status", "trouble"), [(403, ""), (307, "is detached"), (503, "is detached")])
+def test_a_standby_that_hides_its_leader_is_in_service_if_that_answers(tmp_path, caller, status, trouble):
+    caller("VAULT_TOKEN", "token")
+    with web(vault({}) | {"/v1/sys/storage/raft/configuration": status}) as (port, sent):
+        entry = {
+            "processes": {"v2": f"{HERE}:{port}"},
+            "service": f"{HERE}:{port}",
+            "account": {"token": "env:VAULT_TOKEN"},
+        }
+        file = written(tmp_path, {"vault": entry})
+        with _conformance._opened("test", file, _conformance._with_rules(file)) as (target, _):
+            [said] = components.of(target, "vault").answers().values()
+    assert (said.trouble, sent) == (trouble, [])
 
 
 def test_cas_that_vault_cannot_be_given_are_refused(caller):

@@ -29,11 +29,15 @@ def service_of(part: Part, server: HostedServer, private: Path) -> Service:
         key = name if name in part.entry.settings else f"{ACCOUNT}: {{{name}: env:VARIABLE}}"
         raise PlatformError(f"{part.kind}: its clients need a {name}; add `{key}` to the entry")
     service, directory = _reached(part, values, private), server.entry.get("directory", "")
+    url = server.entry.get(urls.FROM_URL, "")
     for name, copy in service.files.items():
         if name in sources:
             _rotation.note_source(copy, sources[name], directory)
         elif name == "password":
-            _rotation.note_source(copy, server.entry.get(urls.FROM_URL, ""), directory, url_of=part.kind)
+            _rotation.note_source(copy, url, directory, url_of=part.kind)
+    if (copy := service.files.get("password", "")) and _rotation.is_followed(copy):
+        source = (sources["username"], directory) if "username" in sources else (url, directory, part.kind)
+        _rotation.note_user(copy, service.value("username"), *source)
     return service
 
 

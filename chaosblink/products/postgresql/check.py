@@ -11,6 +11,7 @@ import psycopg
 
 from chaosblink.clients.stores.store import Concern, Demand, Obstacle
 from chaosblink.instances import Instance, one_line
+from chaosblink.platforms import _rotation
 from chaosblink.products.postgresql import libpq
 from chaosblink.products.postgresql.libpq import REFUSALS, PostgresqlRoute
 from chaosblink.products.postgresql.sweeper import WAITING_LIMIT
@@ -95,7 +96,7 @@ def concerns(
         found += _if_allowed("the account's timeouts", _timeouts(link))
         link.execute("SET statement_timeout = 0")
         found += [*_if_allowed("publications", _publications(link, route)), *_transactions(link)]
-        found += _if_allowed("the password's expiry", _password(link, demand))
+        found += _if_allowed("the password's expiry", _password(link, route, demand))
         found += _if_allowed("free connections", _free_sessions(link, budget))
         found += _if_allowed("abandoned writes, which cannot be cancelled", _tried(link, SWEEPING))
         found += _if_allowed("event triggers", _tried(link, EVENT_TRIGGERS))
@@ -174,10 +175,18 @@ def _timeouts(link: Link) -> Iterator[Concern]:
         yield Obstacle(f"{name} is {value}, so writes could fail without a fault; {remedy}")
 
 
-def _password(link: Link, demand: Demand) -> Iterator[Concern]:
-    if link.pgconn.used_password and (end := _names(link, PASSWORD, demand.run_s)):
-        lasts = f"the run may last {demand.run_s:.0f} s"
-        yield Obstacle(f"the account's password expires at {end}, and {lasts}; extend its VALID UNTIL")
+def _password(link: Link, route: PostgresqlRoute, demand: Demand) -> Iterator[Concern]:
+    """Allow a leased account if its file names the next one, and a lasting role owns our tables."""
+    if not link.pgconn.used_password or not (end := _names(link, PASSWORD, demand.run_s)):
+        return
+    expires = f"the account's password expires at {end}, and the run may last {demand.run_s:.0f} s"
+    if not _rotation.user(route.password_file):
+        yield Obstacle(f"{expires}; extend its VALID UNTIL, or keep a leased account's current URL in a `file:`")
+    elif link.execute("SELECT WHERE current_user = session_user").rowcount:
+        owner = "it would own our tables, which keeps it from being dropped"
+        yield Obstacle(f"{expires}; extend its VALID UNTIL. If it is leased, {owner}, so add `ALTER ROLE ... SET role`")
+    else:
+        yield Concern(f"{expires}; its file must name the next account by then")
 
 
 def _free_sessions(link: Link, budget: int) -> Iterator[Concern]:

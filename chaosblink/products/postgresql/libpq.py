@@ -50,6 +50,7 @@ _certified: dict[tuple[str, str], str] = {}
 """By address and port, the name that a server's certificate had last."""
 _OTHER_NAME = "does not match host name"
 _REFUSED = "authentication failed"
+_ENDED = re.compile(f'{_REFUSED}|role ".*" (does not exist|is not permitted to log in)')
 
 
 def for_libpq() -> dict[str, str]:
@@ -229,11 +230,21 @@ def _learn_name(options: dict[str, Any], permitted: Sequence[str]) -> bool:
     return bool(_certified[host, port])
 
 
-def _renew_password(options: dict[str, Any], file: str, refused: str, error: psycopg.Error) -> bool:
-    """Put a newer password into the options if this error has refused the old one, and return whether there is one."""
-    if newer := _REFUSED in str(error) and _rotation.renewed(file, refused):
-        options["password"] = newer
-    return bool(newer)
+def _renew_account(options: dict[str, Any], file: str, refused: dict[str, Any], error: psycopg.Error) -> bool:
+    """Put a newer account into the options if this error has refused the old one. Return whether there is one."""
+    if not _ENDED.search(str(error)):
+        return False
+    newer = {"user": _rotation.renewed_user(file, refused["user"])}
+    newer |= {"password": _rotation.renewed(file, refused["password"])}
+    options |= {name: value for name, value in newer.items() if value}
+    return any(newer.values())
+
+
+def _account_of(service: Service) -> tuple[str, str, str]:
+    """Return the current user, database and password. The user is renewed first, so it is read last."""
+    password = service.value("password")
+    user = _rotation.user(service.files.get("password", "")) or service.value("username")
+    return user, service.value("dbname"), password
 
 
 def cut(connection: psycopg.BaseConnection[Any]) -> None:
@@ -276,8 +287,13 @@ class PostgresqlRoute(Route):
 
     def options(self, address: str, port: int) -> dict[str, Any]:
         """Return the connection parameters for one server; OSError when the password cannot be read."""
-        account = (self.user, self.database, secret(self.password_file))
-        return parameters(address, port, *account) | self.own(address, port)
+        user, password = self._account()
+        return parameters(address, port, user, self.database, password) | self.own(address, port)
+
+    def _account(self) -> tuple[str, str]:
+        """Return the current user and password. The user is renewed first, so it is read last."""
+        password = secret(self.password_file)
+        return _rotation.user(self.password_file) or self.user, password
 
     def own(self, address: str, port: int) -> dict[str, str]:
         """Return the parameters that the description adds for a connection to this address."""
@@ -314,10 +330,10 @@ class SqlLink(Link):
         self._query, self._otherwise = question.query, question.otherwise
         names.prepare(*(host for host, _ in entrances(instance.address)))
         if service := known.services.get(instance.component):
-            account = map(service.value, ("username", "dbname", "password"))
+            account = _account_of(service)
             own = for_service(service, instance.address, instance.port)
         else:
-            account, own = map(str, ("chaos", "chaos", known.secret("chaos-password"))), {}
+            account, own = ("chaos", "chaos", known.secret("chaos-password")), {}
         self._parameters = parameters(instance.address, instance.port, *account) | own
         self._password_file = service.files.get("password", "") if service else ""
         self._budgets = Budgets("questions", _UNANSWERED, counts=False)
@@ -358,7 +374,7 @@ class SqlLink(Link):
         try:
             self._link = await self._budgets.connect(connect_async, _located(self._parameters))
         except psycopg.OperationalError as error:
-            if not _renew_password(self._parameters, self._password_file, self._parameters["password"], error):
+            if not _renew_account(self._parameters, self._password_file, self._parameters, error):
                 raise
             return await self._log_in()
         return self._link

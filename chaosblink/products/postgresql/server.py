@@ -284,7 +284,7 @@ class Postgresql(Server):
                 value("admin_dbname") or value("dbname"),
                 value("admin_password"),
             )
-        return value("username"), value("dbname"), value("password")
+        return libpq._account_of(self.service)
 
     def _connect(self, instance: Instance | None, *account: str) -> psycopg.Connection[Any]:
         address = (instance.address, instance.port) if instance else self._target.endpoint(self.name)

@@ -29,7 +29,7 @@ from chaosblink.products.postgresql.libpq import (
     Connection,
     PostgresqlRoute,
     _located,
-    _renew_password,
+    _renew_account,
     connect_async,
     cut,
     parameters,
@@ -234,7 +234,7 @@ class PostgresqlPath:
         try:
             return await self._budgets.connect(connect_async, _located(options))
         except psycopg.OperationalError as error:
-            if _renew_password(self._options, self._route.password_file, str(options["password"]), error):
+            if _renew_account(self._options, self._route.password_file, options, error):
                 return await self._dial(**place)
             if not every_ca or options["sslrootcert"] == every_ca or "certificate verify failed" not in str(error):
                 raise

@@ -86,7 +86,10 @@ def _client(url: Url, product: tuple[str, ...]) -> httpx.Client:
 
 def _get(client: httpx.Client, url: Url, asked: Member, product: tuple[str, ...], path: str, token: str = "") -> Any:
     headers, name = {"X-Vault-Token": token} if token else {}, _setting(product, "TLS_SERVER_NAME") or asked.host
-    return client.get(f"{url.scheme}://{asked}/v1/{path}", headers=headers, extensions={"sni_hostname": name}).json()
+    page = client.get(f"{url.scheme}://{asked}/v1/{path}", headers=headers, extensions={"sni_hostname": name})
+    if token and page.is_redirect:
+        raise ConnectionError("it cannot pass a request on to its leader")
+    return page.json()
 
 
 def _cluster(client: httpx.Client, url: Url, asked: Member, product: tuple[str, ...]) -> Cluster:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, ClassVar
 from urllib.parse import urlsplit
@@ -18,6 +19,8 @@ from chaosblink.products.vault.description import ADMIN_TOKEN, ADVICE, SIGNS, Va
 
 HOST = "vault.blinkchamber.test"
 """The name in the servers' certificates if nothing describes them, as in the specs of earlier releases."""
+_FOR_THE_LEADER = "/v1/sys/storage/raft/configuration"
+"""Only the leader answers this. Without a token, it refuses."""
 
 
 class Vault(Server):
@@ -76,6 +79,15 @@ class Vault(Server):
         """Return the applied index of Raft. With any other storage there is none, because the servers keep no copy."""
         index = json.loads(ask(cls.asks(known)).body).get("raft_applied_index")
         return None if index is None else Position(int(index))
+
+    def answer(self, instance: Instance) -> Answer:
+        """With `redact_addresses`, a standby names no leader. It has one if a request that it passes on is answered."""
+        answer = super().answer(instance)
+        if answer.role == "standby" and not answer.attached:
+            with suppress(Exception):  # the HTTP client raises its own types
+                if self.ask(instance, replace(self.asks(self.known), path=_FOR_THE_LEADER)).status == 403:
+                    return replace(answer, attached=True, trouble="")
+        return answer
 
     def replication(self, led: dict[Instance, list[Instance]]) -> Findings:
         """With an administrator, every server must be a voter that Raft's autopilot calls healthy."""
