@@ -236,6 +236,8 @@ def _writes(judged: Sequence[Judged], rounds: Measured) -> Answer:
         remarks = [f"{counted(failed, 'write')}{where} failed"] if failed else []
     is_known = worst and (worst.ms or (worst.complete and first.verdict != UNKNOWN))
     figure = _time(worst.ms, worst.complete) if worst and is_known else NOT_MEASURED
+    if worst and worst.outage.served_ms and first.checker != EACH:
+        remarks.append(f"writes worked for {seconds(worst.outage.served_ms)} of that time")
     said = f"up to {figure}" if worst and worst.ms and worst.complete and len(times) > 1 else figure
     answer = Answer(said, promised, min(words, key=ORDER.index), numbers, details, remarks, figure)
     return _with_limit(answer, "writes", first.checker)
@@ -255,6 +257,7 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     about = [pair for pair in judged if pair[1].checker in LOGINS or LOGIN in pair[1].arguments.get("paths", [])]
     answer, checked_by = _failed_logins(rounds), ""
     numbers = answer.figures | _waits(rounds, in_a_row=any(each.checker in (EACH, "storm_logins") for _, each in about))
+    whole = numbers.pop("whole", None)
     if about:
         verdict, promise = min(about, key=_importance)
         answer, checked_by = replace(answer, verdict=word_of(verdict)), promise.checker
@@ -272,10 +275,19 @@ def _logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
             if checked_by == EACH and worst and about_writes(promise):  # its figure may be that of the writes
                 own = (each.longest_downtime_ms for one in rounds for each in one.served.login_outages)
                 worst = min(worst, max(own, default=worst))
-            numbers |= {"worst": worst, "promised": bound, "judged": worst if after else numbers.get("down")}
+            numbers |= {"worst": worst, "promised": bound, "judged": worst if after else whole}
             answer = replace(answer, promised=seconds(bound) + after if bound else _NO_NEW_FAILURE)
     figure = _time(numbers.get("down"), not numbers.get("never_back"))
-    return _with_limit(replace(answer, figures=numbers, figure=figure), "logins", checked_by)
+    return _with_logins_limit(replace(answer, figures=numbers, figure=figure), checked_by)
+
+
+def _with_logins_limit(answer: Answer, checked_by: str) -> Answer:
+    """Add the limit. If it was held against a longer time than the cell shows, a remark names that time."""
+    down, judged, limit = (answer.figures.get(name) or 0 for name in ("down", "judged", "promised"))
+    if limit and 0 < down < judged and (checked_by == AFTER_HEAL or (checked_by not in AFTER and judged > limit)):
+        took = seconds(judged) + AFTER.get(checked_by, "")
+        return _but(answer, [f"logins needed {took} to recover for good (limit {seconds(limit)})"], NOT_RUN)
+    return _with_limit(answer, "logins", checked_by)
 
 
 def _waits(rounds: Measured, in_a_row: bool) -> Numbers:
@@ -284,7 +296,8 @@ def _waits(rounds: Measured, in_a_row: bool) -> Numbers:
     if not outages:
         return {}
     return {
-        "down": max(each.downtime_ms if in_a_row else each.whole_at_least_ms for each in outages),
+        "down": max(each.downtime_ms if in_a_row else each.down_ms for each in outages),
+        "whole": max(each.downtime_ms if in_a_row else each.whole_at_least_ms for each in outages),
         "never_back": sum(any(each.down_at_end for each in one.served.login_outages) for one in rounds),
         "slowest": max(one.served.slowest_login_ms or 0 for one in rounds),
     }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -10,6 +11,8 @@ from chaosblink.history import LOST_WRITES, STATES, WALL_EVENTS, WallClock, kind
 from chaosblink.judgement.checkers._maintenance import facts
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.windows import SHORTEST_NS
+from chaosblink.report._findings.turnover import FailedLogins, failed_logins
 from chaosblink.report.losses import Loss, losses
 from chaosblink.report.recovery import Course, hit_stores, victims_of
 from chaosblink.report.verdict_view import class_of
@@ -31,6 +34,9 @@ class Evidence:
     """What the servers said was in the way of their recovery."""
     remedies: list[str] = field(default_factory=list)
     """Those of the sentences that say what to change."""
+    logins: FailedLogins | None = None
+    calm_ms: float = math.inf
+    """From then on, every client was served and every server was back for good."""
 
 
 def evidence(recorded: Round, course: Course) -> Evidence:
@@ -45,7 +51,28 @@ def evidence(recorded: Round, course: Course) -> Evidence:
     sentences += [*remedies, *_states(recorded), *_files(recorded)]
     obstacles = (line for event in recorded.events if event.kind == STATES for line in event.data.get("obstacles", ()))
     components = sorted({recorded.component, *hit_stores(recorded).values()})
-    return Evidence(sentences, lost, components, errors, list(dict.fromkeys(obstacles))[:3], remedies)
+    in_the_way = list(dict.fromkeys(obstacles))[:3]
+    return Evidence(
+        sentences, lost, components, errors, in_the_way, remedies, failed_logins(recorded), _calm_ms(recorded)
+    )
+
+
+def _calm_ms(recorded: Round) -> float:
+    redundant_ms = recorded.settings.get("redundant_ms")
+    if not (recorded.settings.get("normal_again") and isinstance(redundant_ms, int | float) and recorded.reverted):
+        return math.inf
+    failed = (op.end for each in recorded.clients.values() for op in each.operations if op.outcome != "ok")
+    last = max([recorded.reverted + redundant_ms * 1e6, *failed, *_role_changes(recorded)])
+    return (last + SHORTEST_NS - recorded.hit_at) / 1e6
+
+
+def _role_changes(recorded: Round) -> Iterator[int]:
+    last: dict[object, object] = {}
+    for event in (each for each in recorded.events if each.kind == "role"):
+        server, role = event.data.get("instance"), event.data.get("role")
+        if last.get(server) != role:
+            yield event.at
+        last[server] = role
 
 
 def _times(recorded: Round, course: Course) -> Iterator[str]:

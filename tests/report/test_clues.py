@@ -1,9 +1,11 @@
 """An unexplained outage is shown with the servers' errors, and with the warnings that are new in their logs."""
 
+import json
 from dataclasses import replace
 
 import pytest
 
+from chaosblink.history import Event, write_lines
 from chaosblink.report._findings import clues
 from chaosblink.report.explanation import Spent
 from chaosblink.report.figures import figures
@@ -92,3 +94,21 @@ def test_the_most_severe_line_is_quoted_and_not_the_most_frequent(recorded, caus
 
 def test_a_statement_is_not_quoted_for_naming_an_error(recorded):
     assert not told(recorded, "00:00:01 STATEMENT: SELECT 1", "\t-- out of memory", "00:00:02 DETAIL: out of memory")
+
+
+def test_a_warning_of_another_server_or_round_in_normal_service_is_not_new(recorded, tmp_path):
+    for name in ("round-01", "round-02"):
+        (tmp_path / name / "logs").mkdir(parents=True)
+    (tmp_path / "round-01/round.json").write_text(json.dumps(recorded.settings))
+    write_lines(tmp_path / "round-01/timeline.jsonl", recorded.events)
+    (tmp_path / "round-01/logs/a.log").write_text("23:59:50 ERROR hourly job 1\n00:00:01 WARN stuck")
+    (tmp_path / "round-02/logs/b.log").write_text("23:59:50 ERROR token 1 expired")
+    lines = ("00:00:01 ERROR token 2 expired", "00:00:02 ERROR hourly job 2", "00:00:03 WARN stuck")
+    assert told(replace(recorded, folder=tmp_path / "round-02"), *lines).endswith('a: "stuck".')
+
+
+def test_a_warning_that_goes_on_after_the_recovery_is_not_quoted_unless_it_is_a_crash(recorded):
+    recorded.settings |= {"normal_again": True, "redundant_ms": 1000}
+    recorded.events.append(Event(T0 + 10**10, "fault", {"event": "reverted"}))
+    assert not told(recorded, "00:00:01 ERROR token 1 expired", "00:00:30 ERROR token 2 expired")
+    assert told(recorded, "00:00:01 PANIC gone", "00:00:30 PANIC gone").endswith('a: "gone".')

@@ -50,6 +50,7 @@ class What(Wording):
     BACK = "{clients} was back after {was_ms}{again}{allowed}{errors}"
     BACK_AFTER_END = "{clients} was back {was_ms} after the fault ended{again}{allowed}{errors}"
     UNAVAILABLE = "{clients} was unavailable for {ms}{allowed}{errors}"
+    UNSTEADY = "{clients} was unavailable for {was_ms}, but needed {ms} to recover for good{allowed}{errors}"
     INTERRUPTED = "{clients} was unavailable for {ms} at a time{allowed}"
     INTERRUPTIONS = "service was interrupted {detail}, for {ms} in all{allowed}"
     NOT_BACK = "{detail} (unavailable for at least {ms}){errors}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -14,10 +15,12 @@ from chaosblink.judgement.checkers.facts import ONLY_AFTER_UNDO, Fact, What, err
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind, checks, milliseconds, unknown
 from chaosblink.judgement.checkers.rounds import HISTORY, T0, TIMELINE, Round
 from chaosblink.judgement.checkers.unaided import waited_for_undo
-from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, fills_a_window, joined
+from chaosblink.judgement.checkers.windows import SHORTEST_NS, Span, by_outcome, covered, fills_a_window, joined
 
 RETRY_NS = 1_100_000_000
 """A client that tries again within this time after a failure is still waiting; stock clients pause for up to 1 s."""
+_LUCKY_NS, _LUCKY_OPERATIONS = 1_000_000_000, 2
+"""Successes that last less than this time, or are no more than this many, may be luck and are no service."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +46,13 @@ class Outage:
     down_at_end: bool = False
     spans: tuple[tuple[float, float], ...] = ()
     """Start and end of each interruption, in ms after t0."""
+    served_ms: float = 0.0
+    """The part of `whole_at_least_ms` in which the path worked, but for less than a window. Promises ignore it."""
+
+    @property
+    def down_ms(self) -> float:
+        """The time for which users really had no service. One late failure is not an outage since the fault."""
+        return round(self.whole_at_least_ms - self.served_ms, 1)
 
     @property
     def whole_ms(self) -> float | None:
@@ -93,7 +103,8 @@ def outage(operations: Iterable[Operation], t0: int, path: str = "") -> Outage:
     if down and not why:
         why = f"{path} was back but failed again until the end"
     found = Outage(path, ms, at_least_ms, recovered_at=recovered_at, why=why, down_at_end=down)
-    return _with_counts(found, after, _interruptions(after), t0)
+    interruptions = _interruptions(after)
+    return _with_service(_with_counts(found, after, interruptions, t0), after, interruptions, t0)
 
 
 def _with_counts(found: Outage, after: list[Operation], interruptions: list[Span], t0: int) -> Outage:
@@ -111,6 +122,23 @@ def _with_counts(found: Outage, after: list[Operation], interruptions: list[Span
         availability=1 - failed / len(after),
         spans=tuple((milliseconds(start - t0), milliseconds(end - t0)) for start, end in interruptions),
     )
+
+
+def _with_service(found: Outage, after: list[Operation], away: list[Span], t0: int) -> Outage:
+    """Add the service before and between the interruptions, as far as it was counted as outage.
+
+    Steady successes are service if they last 3 s, or longer than one of the interruptions beside them.
+    """
+    spans = [(0.0, found.at_least_ms), *(found.spans if found.ms is not None else ())]
+    counted = joined((t0 + round(start * 1e6), t0 + round(end * 1e6)) for start, end in spans)
+    good, served = sorted(op.end for op in after if op.outcome == "ok"), 0
+    for (before, start), (end, later) in pairwise([(t0 - SHORTEST_NS, t0), *away]):
+        successes = good[bisect_left(good, start) : bisect_right(good, end)]
+        lasts = end - start >= max(_LUCKY_NS, min(SHORTEST_NS, start - before, later - end))
+        is_steady = all(last - first < SHORTEST_NS for first, last in pairwise([start, *successes, end]))
+        if lasts and is_steady and len(successes) > _LUCKY_OPERATIONS:
+            served += covered(counted, start, end)
+    return replace(found, served_ms=milliseconds(served))
 
 
 def outage_of(client: Client, t0: int) -> Outage:
@@ -137,7 +165,8 @@ def _of_waiting(client: Client, t0: int) -> Outage:
         why = f"the recording ends too soon after {client.title} was back ({watched / 1e9:.1f} s)"
     ms = milliseconds(back - t0) if watched >= SHORTEST_NS else None
     found = Outage(client.path, ms, milliseconds(back - t0), recovered_at=back, why=why, down_at_end=bool(down))
-    return _with_counts(found, after, [(start, end) for start, end in spans if end > start], t0)
+    found = _with_counts(found, after, [(start, end) for start, end in spans if end > start], t0)
+    return _with_service(found, after, joined(away), t0)
 
 
 def _bad_series(operations: list[Operation], arrives: bool) -> list[Span]:
@@ -175,6 +204,8 @@ def judged(recorded: Round, client: Client, bound: float, healed: int | None = N
     if healed is None and (aided := waited_for_undo(recorded, client)):
         return Finding.of("fail", whole, fact(What.DOWN_AT_UNDO, needed_undo=aided == ONLY_AFTER_UNDO))
     back = What.BACK if healed is None else What.BACK_AFTER_END
+    if whole > bound and found.served_ms:
+        return within(client, whole, bound, fact(What.UNSTEADY, was_ms=found.down_ms))
     if whole > bound:
         what = What.UNAVAILABLE if healed is None and whole == found.ms else back
         return within(client, whole, bound, fact(what, was_ms=found.ms))

@@ -1,21 +1,23 @@
 """Quotes what the servers said during an unexplained outage, or while a server stayed out of service.
 
-It knows the usual formats of logs, and quotes the most severe line that a log did not have before the fault.
+It knows the usual formats of logs, and quotes the most severe line that no log has in normal service.
 """
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from pathlib import Path
 from textwrap import shorten
 
 from chaosblink.history import WallClock
 from chaosblink.judgement.checkers.finding import names
-from chaosblink.judgement.checkers.rounds import Round
+from chaosblink.judgement.checkers.rounds import Round, load
+from chaosblink.report._findings.turnover import FailedLogins
 from chaosblink.report.explanation import Spent
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.recovery import victims_of
@@ -24,6 +26,10 @@ _QUOTED = 4
 """The most warnings that are quoted for one span of time."""
 _LONGEST = 160
 """Characters of a quoted warning."""
+_EARLIER = 2
+"""The most earlier rounds that are read to learn what normal service logs."""
+_AROUND_MS = 1000
+"""A line that is this close to failed logins may be about them; some logs count whole seconds."""
 _ZONE_S = 900
 """Time zones differ from UTC by multiples of this many seconds."""
 _DAY_S = 86_400
@@ -73,7 +79,7 @@ def of_outage(one: RoundFigures, stages: Sequence[Spent]) -> list[str]:
     when = f"in the unexplained time of round {one.recorded.number}"
     errors = Counter(said for ms, said in one.evidence.errors if stage.start_ms <= ms <= stage.end_ms)
     answered = [f'The most frequent error {when} ({count:,} x) was "{said}".' for said, count in errors.most_common(1)]
-    return answered + _sentence(_quotes(one.recorded, stage.start_ms, stage.end_ms), when)
+    return answered + _sentence(_quotes(one.recorded, stage.start_ms, stage.end_ms, one.evidence.calm_ms), when)
 
 
 def of_missing_server(recorded: Round) -> list[str]:
@@ -86,10 +92,18 @@ def of_victim(recorded: Round) -> str:
     return next(iter(_while_missing(recorded)), "")
 
 
-def most_severe(recorded: Round, end_ms: float | None = None, only_crashes: bool = False) -> str:
+def most_severe(
+    recorded: Round, end_ms: float | None = None, only_crashes: bool = False, calm_ms: float = math.inf
+) -> str:
     """Quote the most severe new warning of any server, from the fault until `end_ms` or the round's end."""
     end_ms = end_ms or (recorded.events[-1].at - recorded.hit_at) / 1e6
-    return next(iter(_quotes(recorded, 0, end_ms, least=_CRASH if only_crashes else 0)), "")
+    return next(iter(_quotes(recorded, 0, end_ms, calm_ms, least=_CRASH if only_crashes else 0)), "")
+
+
+def of_logins(one: RoundFigures, failed: FailedLogins) -> str:
+    """Quote the most severe new warning from the time of the failed logins, or else an earlier crash."""
+    start_ms, end_ms = failed.start_ms - _AROUND_MS, failed.end_ms + _AROUND_MS
+    return next(iter(_quotes(one.recorded, start_ms, end_ms, one.evidence.calm_ms, only_during=True)), "")
 
 
 def server_logs(recorded: Round) -> list[Path]:
@@ -107,17 +121,25 @@ def _sentence(quotes: list[str], when: str) -> list[str]:
     return [f"New warnings {when}: {'; '.join(quotes)}."] if quotes else []
 
 
-def _quotes(recorded: Round, start_ms: float, end_ms: float, victims_first: bool = False, least: int = 0) -> list[str]:
+def _quotes(
+    recorded: Round,
+    start_ms: float,
+    end_ms: float,
+    calm_ms: float = math.inf,
+    *,
+    victims_first: bool = False,
+    least: int = 0,
+    only_during: bool = False,
+) -> list[str]:
     """Quote one warning of each server: the most severe first, then those of victims, then those that stood longest."""
-    if not (clock := WallClock.of(recorded.settings)):
-        return []
-    fault_s, victims = clock.at(recorded.hit_at).timestamp(), set(victims_of(recorded))
+    victims = set(victims_of(recorded))
     servers, chosen, stood = defaultdict[str, list[str]](list), dict[str, _Warning](), Counter[str]()
-    for log in server_logs(recorded):
-        new = [each for each in _new_warnings(log, fault_s) if each.ms <= end_ms and each.severity >= least]
+    for server, warnings in _new_warnings(recorded, calm_ms).items():
+        new = [each for each in warnings if each.ms <= end_ms and each.severity >= least]
+        new = [each for each in new if not only_during or each.ms >= start_ms or each.severity >= _CRASH]
         if found := _worst(new, start_ms, end_ms):
             warning, ms = found
-            servers[warning.kind].append(log.stem)
+            servers[warning.kind].append(server)
             chosen.setdefault(warning.kind, warning)
             stood[warning.kind] += ms
 
@@ -146,19 +168,40 @@ def _standing(warnings: list[_Warning], end_ms: float) -> Counter[str]:
     return stood
 
 
-def _new_warnings(log: Path, fault_s: float) -> Iterator[_Warning]:
-    """Yield the warnings of the kinds that the log did not have before the fault."""
-    usual = set()
-    for ms, line in _timed_lines(log, fault_s):
+def _new_warnings(recorded: Round, calm_ms: float) -> dict[str, list[_Warning]]:
+    """Return each server's warnings, without the kinds that any server also logs in normal service.
+
+    That is before the fault of this round or an earlier one, and from `calm_ms` on. A crash is usual only in a log that
+    had it before this fault.
+    """
+    logs = {log.stem: [*_warnings(log, recorded)] for log in server_logs(recorded)}
+    usual = {each.kind for own in logs.values() for each in own if not 0 <= each.ms < calm_ms}
+    if any(each.kind not in usual for own in logs.values() for each in own):
+        usual |= {*_before_earlier_faults(recorded)}
+    found = {}
+    for server, own in logs.items():
+        old = {each.kind for each in own if each.ms < 0}
+        found[server] = [each for each in own if each.kind not in (old if each.severity >= _CRASH else usual)]
+    return found
+
+
+def _before_earlier_faults(recorded: Round) -> Iterator[str]:
+    folders = sorted(each for each in recorded.folder.parent.glob("round-*") if each.name < recorded.folder.name)
+    for earlier in map(load, folders[-_EARLIER:]):
+        for log in server_logs(earlier):
+            yield from (each.kind for each in takewhile(lambda each: each.ms < 0, _warnings(log, earlier)))
+
+
+def _warnings(log: Path, recorded: Round) -> Iterator[_Warning]:
+    """Yield the warnings of one of a round's logs; none if their time after the fault is unknown."""
+    if recorded.t0 is None or not (clock := WallClock.of(recorded.settings)):
+        return
+    for ms, line in _timed_lines(log, clock.at(recorded.t0).timestamp()):
         found = _LEVEL.search(line)
         level, text = ("".join(found.groups("")), line[found.end() :].strip()) if found else ("", line.strip())
         is_cause = level in ("", "LOG") and not line[:1].isspace() and _OF_SYSTEM.search(text)
-        if _SERIOUS.match(level) or is_cause:
-            kind = _NUMBERS.sub("", text)
-            if ms < 0:
-                usual.add(kind)
-            elif text and kind not in usual:
-                yield _Warning(ms, text, kind, _severity(level, text))
+        if text and (_SERIOUS.match(level) or is_cause):
+            yield _Warning(ms, text, _NUMBERS.sub("", text), _severity(level, text))
 
 
 def _severity(level: str, text: str) -> int:

@@ -133,12 +133,22 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     obstacles = one.evidence.obstacles
     end_ms = max((end for _, end in downtime.worst.outage.spans), default=None) if stages and downtime.worst else None
     accounted = obstacles or (stages and max(stages, key=lambda each: each.ms).cause)
+    is_about_logins = broken[1].checker == "logins" or LOGIN in broken[1].arguments.get("paths", ())
+    logins = one.evidence.logins if is_about_logins else None
+    changes, next_step = (logins.causes, logins.next_step) if logins and not is_single_point else ([], "")
+    if accounted:
+        logged = ""
+    elif logins and not (stages or changes or in_time):
+        logged = clues.of_logins(one, logins)
+    else:
+        only_crashes = bool(in_time or (changes and not stages))
+        logged = clues.most_severe(one.recorded, end_ms, only_crashes, one.evidence.calm_ms)
     return Diagnosis(
         happened=happened,
-        causes=[*causes, *map(_sentence, obstacles)],
-        logged="" if accounted else clues.most_severe(one.recorded, end_ms, only_crashes=bool(in_time)),
+        causes=[*causes, *map(_sentence, obstacles), *changes],
+        logged=logged,
         fixes=[*one.evidence.remedies, *_shorter_waits(stages)],
-        next_step=_where_to_look(one, stages, is_single_point),
+        next_step=next_step if changes and not stages else _where_to_look(one, stages, is_single_point),
         alternative=_higher_limit(broken),
         evidence=_logs(one),
     )
@@ -158,7 +168,7 @@ def _missing_server(broken: Judged, one: RoundFigures, _downtime: Downtime) -> D
 def _leader_changes(broken: Judged, one: RoundFigures, _downtime: Downtime) -> Diagnosis:
     return Diagnosis(
         happened=_reason(broken, one),
-        logged=clues.most_severe(one.recorded),
+        logged=clues.most_severe(one.recorded, calm_ms=one.evidence.calm_ms),
         next_step="Find each change in the logs: a short timeout, or an old leader that returns, can cause one.",
         evidence=_file(one, WALL_EVENTS),
     )

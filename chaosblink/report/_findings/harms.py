@@ -43,12 +43,15 @@ def harm(broken: Judged, rounds: Sequence[RoundFigures]) -> str:
     ended = worst is not None and None not in row["measured"].get("rounds", ())
     late = [fact for fact in _facts(row) if not is_about(fact, What.UNUSED_LIBRARY)]
     libraries = list(dict.fromkeys(kind_of(client) for fact in late for client in fact.get("clients", ())))
+    worst_facts = [fact for fact in _facts(row) if fact.get("ms") == worst]
+    is_unsteady = worst_facts and all(is_about(fact, What.UNSTEADY) for fact in worst_facts)
+    down = f"did not recover for good within {limit}" if is_unsteady else f"were down for {took}"
     return (DATA | SERVICE | LEADERS | SERVERS)[promise.checker].format(
         loss=_loss(broken, rounds) if promise.checker in DATA else "",
         victims=names(sorted({name for one in rounds for name in victims_of(one.recorded)})),
         clients=_clients(broken, rounds),
         libraries=f" ({names(libraries)})" if libraries else "",
-        down=f"were down for {took}" if ended else f"did not recover (limit {limit})",
+        down=down if ended else f"did not recover (limit {limit})",
         back=f"was missing for {took}" if exceeded(row) else f"was not back in service within {limit}",
     )
 

@@ -61,6 +61,35 @@ def test_a_late_single_failure_does_not_lengthen_the_outage_but_is_counted() -> 
     assert (found.ms, found.failed, found.interruptions) == (1002.0, 101, 2)
 
 
+@pytest.mark.parametrize(
+    ("pattern", "whole_s", "down_s"),
+    [
+        ([("ok", 9.6), ("fail", 0.4)], 10, 0.4),
+        ([("ok", 2), ("fail", 0.4), ("ok", 2), ("fail", 0.4)], 4.8, 0.8),
+        ([("fail", 4), ("ok", 8), ("fail", 0.4)], 12.4, 4.4),
+        ([("ok", 12), ("fail", 0.4)], 0.4, 0.4),
+        ([("fail", 6), ("ok", 0.4), ("fail", 6)], 12.4, 12.4),
+        ([("fail", 6), ("ok", 2.4), ("fail", 6)], 14.4, 14.4),
+        ([("fail", 0.4), ("ok", 0.8)] * 10 + [("fail", 0.4)], 12.4, 12.4),
+    ],
+)
+def test_service_between_failures_is_no_downtime_but_luck_is(pattern: list, whole_s: float, down_s: float) -> None:
+    found = outage(history([*pattern, ("ok", 12)], interval_ms=400), T0)
+    assert (found.whole_ms, found.down_ms) == pytest.approx((1000 * whole_s, 1000 * down_s), abs=10)
+
+
+def test_a_silence_between_failures_is_no_service() -> None:
+    operations = history([("ok", 9.6), ("fail", 0.4), ("ok", 12)], interval_ms=400)
+    assert outage([op for op in operations if not T0 + 2 * SECOND < op.start < T0 + 9 * SECOND], T0).served_ms == 0
+
+
+def test_one_late_failure_still_breaks_the_promise_of_recovery() -> None:
+    operations = around([("ok", 9.6), ("fail", 0.4), ("ok", 12)], interval_ms=400)
+    found = checker.check(a_round(operations, paths={PATH: {"interval_ms": 400}}), 8000, paths=[PATH])
+    assert (found.verdict, found.measured) == ("fail", 10_002)
+    assert "unavailable for 402 ms, but needed 10002 ms to recover for good" in found.why
+
+
 def test_overlapping_outages_count_once() -> None:
     def waited(start_ms: int, outcome: Outcome) -> Operation:
         start = T0 + start_ms * MS
