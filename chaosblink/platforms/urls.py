@@ -89,7 +89,7 @@ def _read(kind: type[Entry], written: str, directory: str | Path) -> Url:
     if not (parts := URL.fullmatch(fitting[0])):
         raise ValueError(MALFORMED)
     if (parts["driver"] or "").lower() in ("ssl", "tls"):
-        raise ValueError("its scheme is not supported; demand TLS with rediss:// or sslmode=verify-full")
+        raise ValueError("its scheme is not supported; demand TLS as in docs/reference/platform-file.md")
     pairs = [each.partition("=") for each in (parts["query"] or "").split("&") if each]
     if any("@" in name + value and name not in ("user", "username", "password") for name, _, value in pairs):
         raise ValueError(MALFORMED)  # the password has a question mark, and its first part would pass for a host

@@ -7,7 +7,7 @@ import socket
 import ssl
 import subprocess
 import threading
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import psutil
@@ -16,6 +16,7 @@ import redis
 
 from chaosblink import components
 from chaosblink.cli import _conformance
+from chaosblink.clients.spec import Spec
 from chaosblink.components import _own_machine
 from chaosblink.components._discovery import Member, seen_from_here
 from chaosblink.components.entry import _NAMES, CA
@@ -25,6 +26,7 @@ from chaosblink.instances import Service
 from chaosblink.platforms import platform_file
 from chaosblink.products.postgresql import _discovery as postgresql
 from chaosblink.products.postgresql._failover import apis
+from chaosblink.products.redis.store import sentinel_client
 from chaosblink.text_files import FileError
 from chaosblink.waiting import until
 from tests.hosts import moving_servers, postgresql_servers
@@ -213,6 +215,14 @@ def test_a_stale_password_is_tried_at_one_host(cluster, caller):
     with cluster.passwords() as sent:
         assert "authentication failed" in refusal(cluster.url(*cluster.ports, query="sslmode=require"))
     assert sent == [1, 0]
+
+
+@pytest.mark.long
+def test_a_service_file_gives_the_account(cluster, tmp_path, caller):
+    (tmp_path / ".pg_service.conf").write_text(f"[shop]\nuser=app\ndbname=postgres\npassword={PASSWORD}\n")
+    caller("PGPASSWORD", "stale")
+    entry = described(f"postgresql://{HERE}:{cluster.ports[1]}?service=shop")["postgresql"]
+    assert (entry["username"], entry["dbname"], len(entry["processes"])) == ("app", "postgres", 2)
 
 
 @pytest.mark.long
@@ -443,6 +453,21 @@ def test_rediss_checks_the_name_of_the_sentinel_and_of_its_members(sets, tmp_pat
     found = answer(tmp_path, "--from", f"rediss://localhost:{sets.start(PASSWORD, 'ours', **masters)}")
     why = [next(x["why"] for x in each["rules"] if x["rule"] == "redis-in-service") for each in found["clusters"]]
     assert (why[0], "is issued for none" in why[1], sets.refused(masters["stranger"])) == ("", True, 0)
+
+
+@needs_redis
+@pytest.mark.parametrize(("certificate", "works"), [("ours", True), ("stranger", False)])
+def test_the_stock_client_of_a_file_checks_the_masters_name(sets, tmp_path, caller, certificate, works):
+    caller("SSL_CERT_FILE", moving_servers.certify(tmp_path, ours=["localhost"], stranger=["stranger.test"]))
+    master, account = sets.start(PASSWORD, certificate), {"account": {"password": "env:REDISCLI_AUTH"}}
+    content = {"redis": {"processes": {"r": f"localhost:{master}"}, "tls": True, **account}}
+    content["sentinel"] = {"processes": {"s": f"{HERE}:{sets.start(PASSWORD, 'ours', mymaster=master)}"}, **account}
+    file = written(tmp_path, content)
+    with _conformance._opened("test", file, _conformance._with_rules(file)) as (target, _):
+        write = sentinel_client(Spec("run", str(tmp_path), [], target.instances(), services=target.services()), 1)
+        with nullcontext() if works else pytest.raises(redis.ConnectionError, match="is issued for none"):
+            write()
+    assert sets.links[master].dbsize() == works
 
 
 @needs_redis

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import os
-import pwd
 from collections.abc import Mapping
-from contextlib import suppress
 
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
@@ -15,6 +13,8 @@ from chaosblink.products.postgresql import libpq
 
 _STOP = "target_session_attrs"
 """libpq refuses a wrong value for it after it has read and checked its settings, and before it opens a socket."""
+_UNSET = "(not set)"
+"""Keeps libpq from guessing a user and a database."""
 
 
 def resolved(written: Mapping[str, str]) -> dict[str, str]:
@@ -22,7 +22,8 @@ def resolved(written: Mapping[str, str]) -> dict[str, str]:
 
     `written` comes before the service file, and that before the variables. PQconndefaults would hide a missing service.
     """
-    callers = {name: value for name, value in CALLERS.items() if name.startswith("PG")}
+    callers = {"PGUSER": _UNSET, "PGDATABASE": _UNSET}
+    callers |= {name: value for name, value in CALLERS.items() if name.startswith("PG") and value}
     with libpq.own_settings():
         os.environ.update(callers)
         try:
@@ -37,15 +38,4 @@ def resolved(written: Mapping[str, str]) -> dict[str, str]:
         found = {each.keyword.decode(): os.fsdecode(each.val or b"") for each in chosen}
     finally:
         link.finish()
-    # libpq has also filled in the system's user, and the user's name as the database.
-    guessed = {"dbname": found.get("user"), "user": _system_user()}
-    named = {name for name, variable in (("user", "PGUSER"), ("dbname", "PGDATABASE")) if variable in CALLERS}
-    return {
-        name: value for name, value in found.items() if name != _STOP and (name in named or value != guessed.get(name))
-    }
-
-
-def _system_user() -> str:
-    with suppress(KeyError):
-        return pwd.getpwuid(os.geteuid()).pw_name
-    return ""
+    return {name: value for name, value in found.items() if name != _STOP and value != _UNSET}

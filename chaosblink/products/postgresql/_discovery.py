@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+import httpx
 import psycopg
 from psycopg.conninfo import conninfo_to_dict
 
@@ -48,7 +49,7 @@ from chaosblink.products.postgresql.survey import STANDBYS
 
 _PORT = int(CALLERS["PGPORT"]) if CALLERS.get("PGPORT", "").isdecimal() else Postgresql.port
 SCHEMES = {**dict.fromkeys(PostgresqlEntry.schemes, _PORT), "http": 80, "https": 443}
-_PATRONI_PORT = 8008
+_PATRONI_PORT, _PATRONI_PROGRAM = 8008, r"patroni(\.py)?"
 _PATRONI_FILES = {
     "patroni_ca.crt": ("PATRONI_CTL_CACERT", "PATRONI_RESTAPI_CAFILE"),
     "patroni_cert": ("PATRONI_CTL_CERTFILE",),
@@ -79,7 +80,9 @@ class _Login:
         """`user` takes the place of the caller's own name."""
         try:
             own = _in_libpqs_words(url.options)
-            usual = _callers_settings.resolved({key: own[key] for key in ("service", *_SECURITY) if key in own})
+            usual = _callers_settings.resolved(
+                {key: own[key] for key in ("service", "passfile", *_SECURITY) if key in own}
+            )
             user = url.username or usual.get("user") or user or getpass.getuser()
             options = {key: usual[key] for key in _SECURITY if key in usual} | own
             path = url.path or usual.get("dbname", "")
@@ -236,11 +239,22 @@ def _of_patroni(url: Url, may_log_in: bool = True) -> tuple[str, list[Member], d
             raise ConnectionError("it needs the right PATRONI_CTL_USERNAME and PATRONI_CTL_PASSWORD")
         known = sorted(page.json()["members"], key=lambda each: each.get("role") != "leader")
         asked = Member("", host, port)
-        found = located(map(_patroni_member, known), asked, runs_here(r"patroni(\.py)?", asked))
+        is_here = runs_here(_PATRONI_PROGRAM, asked) or _is_local_proxy(client, page.request, known)
+        found = located(map(_patroni_member, known), asked, is_here)
         return page.json().get("scope", ""), found, {"patroni_api": api, "account": account}
 
     with web_client(url.scheme, *files.values()) as client:
         return first_answer(url, PATRONI, ask)
+
+
+def _is_local_proxy(client: httpx.Client, request: httpx.Request, known: list[dict[str, Any]]) -> bool:
+    """Return whether a request has reached a member that runs on this machine, which then has the same start time."""
+    apis = [httpx.URL(each["api_url"]) for each in known if each.get("api_url")]
+    if local := [api for api in apis if runs_here(_PATRONI_PROGRAM, Member("", api.host, api.port or 0))]:
+        with suppress(httpx.HTTPError, LookupError, ValueError):
+            started = client.get(request.url.join("/patroni"), headers=request.headers).json()["postmaster_start_time"]
+            return any(client.get(api).json().get("postmaster_start_time") == started for api in local)
+    return False
 
 
 def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
