@@ -16,6 +16,7 @@ from chaosblink.judgement.checkers.outage import outage_of
 from chaosblink.judgement.checkers.rounds import Round
 from chaosblink.judgement.checkers.windows import by_outcome
 from chaosblink.report.recovery import victims_of
+from chaosblink.report.verdict_view import counted
 
 _SOON_NS = 2_000_000_000
 """A login that begins within this time after a server's change may have suffered from it."""
@@ -57,9 +58,9 @@ def failed_logins(recorded: Round) -> FailedLogins | None:
     t0, changes = recorded.hit_at, sorted(_in_service(recorded))
     failed, after = list[Operation](), dict[_Change, list[Operation]]()
     for client in recorded.users_of(PATH):
-        counted = {id(op) for op in logins(recorded, client.path).failed if op.end > t0}
+        unexcused = {id(op) for op in logins(recorded, client.path).failed if op.end > t0}
         for series in by_outcome(client.operations):
-            failed += (own := [op for op in series if id(op) in counted])
+            failed += (own := [op for op in series if id(op) in unexcused])
             if own and (change := next((each for each in reversed(changes) if _follows(series[0], each)), None)):
                 after.setdefault(change, []).extend(op for op in own if _follows(op, change))
     if not failed:
@@ -98,7 +99,7 @@ def _follows(op: Operation, change: _Change) -> bool:
 
 def _sentence(change: _Change, failed: list[Operation], t0: int) -> str:
     kinds = Counter("background request" if op.path == LOCUST else "login" for op in failed)
-    what = " and ".join(f"{count:,} {kind}{'s' * (count > 1)}" for kind, count in kinds.items())
+    what = " and ".join(counted(count, kind) for kind, count in kinds.items())
     within = seconds(max(_UNSURE_NS, *(op.end - change.at for op in failed)) / 1e6)
     when = f", {seconds((change.at - t0) / 1e6)} after the fault" if change.at - t0 > _UNSURE_NS else ""
     return f"{what} failed within {within} after {change.server} {change.verb}{when}."
