@@ -181,3 +181,28 @@ def _check_keys(node: yaml.Node, checked: set[int]) -> None:
                 raise yaml.MarkedYAMLError(problem=f"the key {key.value} occurs twice", problem_mark=key.start_mark)
             seen.add(key.value if isinstance(key, yaml.ScalarNode) else id(key))
             _check_keys(inner, checked)
+
+
+class _Lenient(_Limited):
+    """Read as Helm and Kubernetes do: a key may repeat, and dates and `=` are text."""
+
+
+for _tag in ("timestamp", "value", "binary"):
+    _Lenient.add_constructor(f"tag:yaml.org,2002:{_tag}", _Lenient.construct_scalar)
+
+
+def _documents(text: str, name: str) -> list[tuple[yaml.Node, Any]]:
+    """Return the node and the content of each document for Kubernetes. A FileError quotes nothing of the text."""
+    found, line = [], 1
+    try:
+        loader = _Lenient(text)
+        while loader.check_node():
+            line = (node := loader.get_node()).start_mark.line + 1
+            found.append((node, loader.construct_document(node)))
+    except (_TooLargeError, yaml.scanner.ScannerError, yaml.parser.ParserError) as error:
+        line = error.problem_mark.line + 1 if error.problem_mark else line
+        raise FileError(f"{name}, line {line}: {_cause(text, line, error)}") from None
+    except (yaml.YAMLError, ValueError, KeyError) as error:
+        line = mark.line + 1 if (mark := getattr(error, "problem_mark", None)) else line
+        raise FileError(f"{name}, line {line}: an alias, a tag or a character is not valid; quote the text") from None
+    return found

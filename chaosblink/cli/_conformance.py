@@ -66,6 +66,20 @@ def _withdraw(folder: Path | str | None) -> None:
     metavar="FILE",
     help="YAML file that describes your servers (repeatable).",
 )
+@click.option("--chart", metavar="CHART", help="Read a Helm chart: a folder, an archive, a URL or REPOSITORY/NAME.")
+@click.option("-f", "--values", "files", multiple=True, metavar="FILE", help="A chart's values (repeatable).")
+@click.option("--set", "sets", multiple=True, metavar="KEY=VALUE", help="A value of a chart (repeatable).")
+@click.option("--set-string", "texts", multiple=True, metavar="KEY=TEXT", help="Like --set, but always text.")
+@click.option("--release", metavar="NAME", help="For a chart: the release's name [default: release-name].")
+@click.option("--namespace", metavar="NAME", help="For a chart or manifests: the release's namespace.")
+@click.option("--chart-version", metavar="VERSION", help="For a chart in a repository [default: the newest].")
+@click.option("--manifests", metavar="PATH", help="Read rendered manifests: a file, a folder, or - for standard input.")
+@click.option(
+    "--rules-off",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="For a chart or manifests: a YAML file with the key rules_off.",
+)
 @click.option(
     "--output",
     type=click.Path(file_okay=False, path_type=Path),
@@ -75,15 +89,24 @@ def _withdraw(folder: Path | str | None) -> None:
 @click.option("--strict", is_flag=True, help="For your servers: also fail if a rule could not be checked.")
 @verbose_option
 def conformance(
-    name: str, platforms: tuple[Path, ...], addresses: tuple[str, ...], output: Path | None, strict: bool
+    name: str,
+    platforms: tuple[Path, ...],
+    addresses: tuple[str, ...],
+    output: Path | None,
+    strict: bool,
+    **of_chart: Any,
 ) -> None:
     """Say whether your servers are ready to fail over. It only reads, so it is safe in production.
 
     Each finding says what will happen, how to fix it, and which experiment proves it.
+    With --chart or --manifests, it needs no cluster, and also says whether the release will start.
     Exit code 0 when no rule is broken, 1 when one is or a server does not answer, 2 when a cluster could not be read.
     """
-    if not platforms and not addresses:
-        raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS")
+    reads_files = any(of_chart.values())
+    if not platforms and not addresses and not reads_files:
+        raise PlatformError(f"{NAME_A_FILE}; or name one server with --from ADDRESS, or a chart with --chart")
+    if reads_files and (platforms or addresses):
+        raise PlatformError("ask about running servers and about a chart or manifests in separate commands")
     from chaosblink.report._clusters import METRICS, Clusters
 
     folder = output or RUNS.with_name("conformance") / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
@@ -92,7 +115,8 @@ def conformance(
     if (folder / "run.json").exists():
         raise PlatformError(f"{folder} holds the report of a run; name another folder with --output")
     sources: list[Path | str] = [*dict.fromkeys(platforms), *dict.fromkeys(addresses)]
-    clusters = Clusters([each for source in sources for each in _read(name, source, strict)])
+    read = [each for source in sources for each in _read(name, source, strict)]
+    clusters = Clusters(read or [replace(_read_files(**of_chart), strict=strict)])
     if len(clusters.every) == 1 and clusters.worst.error:
         if (folder / METRICS).exists():  # a job that has worked before must learn of it
             clusters.write(folder)
@@ -100,6 +124,21 @@ def conformance(
     click.echo(clusters.text())
     click.echo(f"report: {clusters.write(folder)}")
     sys.exit(clusters.exit_code)
+
+
+def _read_files(chart: str | None, manifests: str | None, rules_off: Path | None, **given: Any) -> Readiness:
+    from chaosblink.platforms._charts import reading
+
+    if bool(chart) == bool(manifests):
+        raise PlatformError("name either a chart with --chart, or rendered manifests with --manifests")
+    off = reading.rules_off(rules_off) if rules_off else {}
+    if chart:
+        names = {key: given[key] for key in ("release", "namespace", "chart_version") if given[key]}
+        files = tuple(map(str, given["files"]))
+        return reading.read_chart(reading.Chart(chart, files, given["sets"], given["texts"], **names), off)
+    if any(value for key, value in given.items() if key != "namespace"):
+        raise PlatformError("manifests are already rendered; -f, --set, --release and --chart-version need --chart")
+    return reading.read_manifests(str(manifests), given["namespace"] or "", off)
 
 
 def _read(name: str, source: Path | str, strict: bool) -> Iterator[Readiness]:

@@ -101,12 +101,18 @@ def contradictions(parts: Parts, only_read: bool = False) -> Iterator[str]:
             yield f"paths.{name}: give it a name of its own, with up to 20 lower-case letters and digits"
 
 
+def _chart_rules() -> list[str]:
+    from chaosblink.platforms._charts.reading import every_rule  # few files name one of these
+
+    return [rule.name for rule in every_rule()]
+
+
 def _unknown_rules(parts: Parts) -> Iterator[str]:
     if RULES_OFF not in parts.content or DESCRIPTION in os.environ:  # a run's pod may lack the user's plug-ins
         return
     known = [rule.name for kind in components.describable() for rule in rules_of(components.KNOWN[kind])]
     named = (str(key).partition("/")[0] for key in parts.content[RULES_OFF])  # a setting's name may follow
-    for name in (each for each in named if each not in known):
+    for name in (each for each in named if each not in known and each not in _chart_rules()):
         hint = schemas.did_you_mean(name, known) or "; docs/reference/rules.md lists the rules"
         yield f"{RULES_OFF}: there is no rule {name!r}{hint}"
 

@@ -156,18 +156,24 @@ def _both_conformances(
     strict: bool,
     **of_suites: Any,
 ) -> None:
-    """Without --platform or --from, it runs BlinkChamber's suites, which also write: quorum, roles, policies,
-    separation, TLS, secrets, live bounds. They use the running BlinkChamber, or start one and remove it afterwards.
+    """Without --platform, --from, --chart or --manifests, it runs BlinkChamber's suites, which also write: quorum,
+    roles, policies, separation, TLS, secrets, live bounds. They use the running BlinkChamber, or start one and remove
+    it afterwards.
     """
+    own = {each.name for each in suite_commands.conformance.params}
+    of_chart = {key: of_suites.pop(key) for key in [*of_suites] if key not in own}
+    if reads_files := any(of_chart.values()):
+        of_chart |= {key: of_suites.pop(key) for key in ("files", "sets", "texts")}
+    if reads_files and any(of_suites.values()):
+        raise PlatformError("--chart and --manifests run no suites: leave out the options for those")
     if (platforms or addresses) and any(of_suites.values()):
         option = "--platform" if platforms else "--from"
         raise PlatformError(f"{option} runs no suites: it takes only --context, --output, --strict and --verbose")
-    if platforms or addresses:
-        _engine(
-            _conformance.conformance, name=name, platforms=platforms, addresses=addresses, output=output, strict=strict
-        )
+    if platforms or addresses or reads_files:
+        chosen = {"platforms": platforms, "addresses": addresses, "output": output, "strict": strict}
+        _engine(_conformance.conformance, name=name, **chosen, **of_chart)
     elif output or strict:
-        raise PlatformError(f"{'--output' if output else '--strict'} needs --platform or --from")
+        raise PlatformError(f"{'--output' if output else '--strict'} needs --platform, --from, --chart or --manifests")
     else:
         click.get_current_context().invoke(suite_commands.conformance, name=name, **of_suites)
 

@@ -1,0 +1,52 @@
+"""Real Helm, and the command as a user calls it."""
+
+import json
+import os
+import shutil
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from chaosblink.cli._conformance import conformance
+from chaosblink.instances import PlatformError
+
+
+@pytest.fixture
+def has_helm() -> None:
+    """Skip the test instead of fetching Helm; `make helm` does that."""
+    home = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    cache = Path(os.environ.get("CHAOSBLINK_CACHE") or home / "chaosblink/kind")
+    if not (shutil.which("helm") or shutil.which(cache / "bin/helm")):
+        pytest.skip("Helm is not installed: run `make helm`")
+
+
+@dataclass
+class Answer:
+    code: int
+    text: str
+    stored: dict[str, Any]
+    folder: Path
+
+    @property
+    def broken(self) -> dict[str, dict[str, Any]]:
+        return {rule["rule"]: rule for rule in self.stored["rules"] if rule["status"] == "fail"}
+
+
+@pytest.fixture
+def ask(tmp_path: Path) -> Callable[..., Answer]:
+    """Return a function that calls `chaosblink conformance`. Bad input gives the code 2 and its message."""
+
+    def call(*words: object, given: str | None = None) -> Answer:
+        folder = tmp_path / "answer"
+        result = CliRunner().invoke(conformance, [*map(str, words), "--output", str(folder)], input=given)
+        if isinstance(result.exception, PlatformError):
+            return Answer(2, str(result.exception), {}, folder)
+        if not isinstance(result.exception, SystemExit | None):
+            raise result.exception
+        return Answer(result.exit_code, result.output, json.loads((folder / "conformance.json").read_text()), folder)
+
+    return call

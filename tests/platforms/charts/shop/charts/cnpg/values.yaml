@@ -1,0 +1,1 @@
+cluster: {instances: 3, postgresql: {synchronous: {}}}

@@ -1,0 +1,3 @@
+replicaCount: 2
+pdb: {enabled: false}
+initJob: {annotations: {helm.sh/hook: pre-install}}
