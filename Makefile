@@ -53,7 +53,7 @@ test-kind: packages-kind-only $(TOX) ## A kind cluster: conformance, evictions, 
 test-your-platform: packages-kind $(TOX) ## docs/guides/your-platform.md on kind; needs mvn, micromamba, ssh-keygen and CHAOSBLINK_CHARTS
 	$(TOX) run -q -e your-platform
 
-bitnami: packages-kind $(TOX) ## Bitnami's charts with the owner's values on kind (VALUES=safest for ours); needs a registry
+bitnami: packages-kind $(TOX) ## Bitnami's charts with the document's values on kind (VALUES=safest for ours); needs a registry
 	$(TOX) run -q -e bitnami -- $(or $(VALUES),owner) $(OPTIONS)
 
 load: packages $(TOX) ## Login load with Locust's web UI on a platform that is up
