@@ -176,8 +176,8 @@ class Readiness:
 
 
 def printable(text: str) -> str:
-    """Replace control characters and undecodable bytes, which the names of servers and files may hold."""
-    return re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]", "?", text)
+    """Replace undecodable bytes and what XML or a terminal cannot take, as in the names of servers and files."""
+    return re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]", "?", text)
 
 
 def _wrapped(line: str) -> str:

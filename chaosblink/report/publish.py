@@ -174,7 +174,8 @@ def _details(run: Run, verdicts: list[Row], experiments: list[ExperimentFigures]
 def write_page(run: Path, template: str | Path, /, **values: Any) -> Path:
     """Write a self-contained index.html, and the same styles beside it; return the page."""
     page = run / "index.html"
-    text_files.write_text(page, rendered(template, **values))
+    text = rendered(template, **values).encode(errors="replace").decode()  # a file's name need not be UTF-8
+    text_files.write_text(page, text)
     text_files.write_text(run / STYLES, _styles())
     return page
 

@@ -2,6 +2,7 @@
 
 import datetime
 import json
+import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
 
 import pytest
@@ -58,6 +59,13 @@ def test_a_plug_ins_store_needs_no_successor():
     found = readiness(result(PASS, store="", unexamined=("its failover",)))
     assert (found.verdict, found.exit_code) == ("READY", 0)
     assert "Not examined: its failover" in found.text()
+
+
+@pytest.mark.parametrize("name", ["caf\udce9", "caf\uffff"], ids=["Latin-1", "no character"])
+def test_a_files_name_spoils_no_report(name, tmp_path):
+    found = replace(readiness(NAMED), cluster=name, source=f"{name}.yaml", options=f"--platform {name}.yaml")
+    assert "caf" in Clusters([found, found]).write(tmp_path).read_text()
+    assert ElementTree.parse(tmp_path / "junit.xml").find(".//property").get("value") == "caf? (caf?.yaml)"
 
 
 def test_no_proof_names_the_file_that_was_checked(tmp_path):
