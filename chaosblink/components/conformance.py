@@ -202,8 +202,11 @@ def _need_listed_leader(servers: Servers) -> None:
     """Raise NotChecked for a sound set of followers, such as the standby cluster of a second site."""
     all_work = servers.answers and all(answer.role and not answer.trouble for answer in servers.answers.values())
     if all_work and servers.component.leading and not (servers.leaders or servers.is_endpoint):
-        why = "every server follows a leader that is not listed"
-        raise NotChecked(why, "add that leader, or ask about its own cluster")
+        why = "every server follows a leader that is not listed, and the rules do not judge such a standby cluster"
+        how = (
+            "if that leader belongs to this cluster, add it; otherwise, try this one's failover on a test installation"
+        )
+        raise NotChecked(why, how)
 
 
 def _with_status(rule: Rule, wrong: list[Finding], gaps: list[Exception]) -> RuleResult:

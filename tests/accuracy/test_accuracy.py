@@ -6,10 +6,10 @@ from tests.accuracy import harness
 from tests.accuracy.harness import Outcome
 
 LIMITS = {
-    "Patroni 4: restore_command hangs on a stalled archive": harness.FALSE_READY,
+    "Patroni 4: restore_command hangs on a stalled archive": harness.NOT_KNOWN,
     "Vault: only the leader can create the audit log": harness.WRONG_ANSWER,
 }
-"""The misses that docs/limits.md names. The output lists both subjects as not examined."""
+"""The misses that docs/limits.md names. The output names both subjects."""
 
 
 @pytest.mark.long

@@ -11,6 +11,7 @@ from chaosblink.components import conformance
 from chaosblink.components.questions import Answer
 from chaosblink.components.rules import TAKEOVER, NotUnderstood, Rule, Step, Successor, not_understood
 from chaosblink.instances import PlatformError
+from chaosblink.judgement.checkers import _readiness as in_a_round
 from chaosblink.platforms import platform_file
 from chaosblink.report._clusters import Clusters
 from chaosblink.report._readiness import Readiness
@@ -61,6 +62,12 @@ def test_a_finding_does_not_hide_it():
     found = readiness(*HOOK, "it is wrong")
     assert found.verdict == "NOT READY"
     assert "Not understood by db-understood: hook on db1, db2" in found.text()
+
+
+def test_it_does_not_put_a_round_in_doubt_as_a_missing_right_does():
+    [before], [after] = readiness().results, readiness(*HOOK).results
+    for now, doubts in ((after, 0), (replace(after, not_understood=()), 1)):
+        assert len(in_a_round.Readiness(in_a_round.Reading([before]), in_a_round.Reading([now])).in_doubt()) == doubts
 
 
 def test_a_platform_file_names_it_after_a_rule(tmp_path):

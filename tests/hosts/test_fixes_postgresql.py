@@ -80,9 +80,11 @@ def paste(cluster, rule, cause, on="db1", first=lambda: None):
         for command in offered:
             program, _, words = command.partition(" ")
             if program == "patronictl":
+                assert words.split()[1] == "shop"
                 cluster.patronictl(words, input="y\n")
             elif program == "repmgr":
-                cluster.repmgr(on, words)
+                assert words.startswith(f"-f {cluster.folder}/db")
+                cluster.run(command)
             else:
                 cluster.run(f"psql -v ON_ERROR_STOP=1 '{cluster.conninfo(on)}'", input=command)
         Rules(cluster.folder, cluster.content).until(f"postgresql-{rule}", "pass")
@@ -234,7 +236,8 @@ def test_repmgr_with_one_standby_and_with_none():
         cluster.repmgr("db1", "service pause")
         paste(cluster, "manager", "repmgrd is paused on db2")
         cluster.sql("db2", "SELECT pg_wal_replay_pause()")
-        paste(cluster, "candidate", "paused its replay", "db2")
+        assert not commands(cluster, "candidate", "paused its replay")
+        cluster.sql("db2", "SELECT pg_wal_replay_resume()")
         cluster.sql("db1", "UPDATE repmgr.nodes SET priority = 0")
         paste(cluster, "candidate", "priority 0", first=lambda: cluster.repmgr("db2", "standby register --force"))
         cluster.kill("db2")
@@ -243,6 +246,27 @@ def test_repmgr_with_one_standby_and_with_none():
         cluster.set("db1", "synchronous_commit", "local")
         cluster.set("db1", NAMES, "db2")
         assert not commands(cluster, "synchronous", "synchronous_commit")
+
+
+def test_an_inactive_standby_is_registered_before_its_repmgrd_starts():
+    with running(Repmgr("two servers", conf={"repmgrd_exit_on_inactive_node": "true"})) as cluster:
+        cluster.kill("db2-manager")
+        cluster.sql("db1", "UPDATE repmgr.nodes SET active = false WHERE node_id = 2")
+        [command] = commands(cluster, "manager", "marked inactive")
+        with writing(cluster.conninfo("db1")):
+            cluster.run(command)
+            cluster.wait_for("db2", "SELECT bool_and(active) FROM repmgr.nodes")
+            cluster.spawn("db2-manager", "repmgrd -f db2/repmgr.conf --daemonize=false -p db2/repmgrd.pid")
+            Rules(cluster.folder, cluster.content).until("postgresql-candidate", "pass")
+
+
+def test_a_repmgrd_that_does_not_see_the_primary_is_not_unpaused():
+    with running(Repmgr("two servers")) as cluster:
+        cluster.repmgr("db1", "service pause")
+        assert commands(cluster, "manager", "is paused")
+        cluster.signal("db2-manager", signal.SIGSTOP)
+        cluster.wait_for("db2", "SELECT repmgr.get_upstream_last_seen() > 4")
+        assert not commands(cluster, "manager", "is paused")
 
 
 @pytest.mark.parametrize("version", [3, 4])

@@ -43,7 +43,7 @@ def rules(servers, tmp_path):
     return made
 
 
-@pytest.mark.parametrize(("place", "counts"), [("processes", "14 of 15"), ("endpoint", "4 of 9")])
+@pytest.mark.parametrize(("place", "counts"), [("processes", "15 of 16"), ("endpoint", "4 of 9")])
 def test_the_servers_logs_show_only_reads(servers, rules, place, counts):
     if place == "endpoint":
         rules.content = {"postgresql": servers.account | {"endpoint": servers.entry["service"]}}
@@ -82,7 +82,68 @@ def test_a_rule_objects_until_the_setting_is_fixed(servers, rules, name, server,
 def test_a_standby_that_does_not_replay(servers, rules):
     servers.sql("db2", "SELECT pg_wal_replay_pause()")
     with rules.until_fixed("postgresql-candidate", "db2 has paused its replay"):
+        fix = rules.results()["postgresql-candidate"].fix
         servers.sql("db2", "SELECT pg_wal_replay_resume()")
+    assert "`" not in fix  # a standby that has paused itself looks the same
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("setting", "value", "cause", "harm"),
+    [
+        ("recovery_target_name", "before", "it has a recovery_target_name", "promote it"),
+        ("max_worker_processes", "2", "its max_worker_processes is below the primary's", "shut it down"),
+    ],
+)
+def test_a_standby_that_stops_its_replay_by_itself(tmp_path, setting, value, cause, harm):
+    with on_loopback() as own:
+        rules = Rules(tmp_path, {"postgresql": own.entry})
+        if setting == "max_worker_processes":
+            own.set("db1", setting, "16")
+            own.control("db1", "restart")
+        else:
+            own.set("db2", setting, value)
+            own.control("db2", "restart")
+            own.sql("db1", "SELECT pg_create_restore_point('before')", "CREATE TABLE later ()")
+        until(lambda: own.sql("db2", "SELECT pg_is_wal_replay_paused()") == [(True,)], 60, "db2 pauses itself")
+        found = rules.until("postgresql-promotion", "fail")
+        assert (found.why, found.blocks) == (f"db2 has paused its replay, because {cause}", True)
+        assert found.fix.endswith(f"never resume its replay, which would {harm}")
+        assert "pg_wal_replay_resume" not in rules.command(1)[0]
+        own.set("db2", setting, "16" if setting == "max_worker_processes" else "DEFAULT")
+        own.control("db2", "restart")
+        rules.until("postgresql-promotion", None)
+        until(
+            lambda: own.sql("db2", "SELECT pg_is_in_recovery(), pg_is_wal_replay_paused()") == [(True, False)],
+            60,
+            "db2 follows",
+        )
+
+
+def test_a_setting_that_is_not_understood_needs_a_reason(servers, rules):
+    rules.content["rules_off"] = {"postgresql-manager": "An operator fails over."}
+    servers.set("db2", "recovery_end_command", "'notify a-secret'")
+    try:
+        rules.until("postgresql-understood", "not checked")
+        said = rules.command(0)[0]
+        rules.content["rules_off"]["postgresql-understood/recovery_end_command"] = "We have tried it."
+        assert " READY " in rules.command(0)[0]
+    finally:
+        servers.set("db2", "recovery_end_command")
+    assert "INCONCLUSIVE" in said
+    assert "recovery_end_command on db2 (a promotion waits for it)" in said
+    assert "a-secret" not in said
+    del rules.content["rules_off"]
+    rules.until("postgresql-understood", "pass")
+
+
+def test_the_fix_for_asynchronous_commits_offers_may_lose(servers, rules):
+    servers.set("db1", "synchronous_standby_names", "''")
+    try:
+        assert "put may_lose: 5s into a platform file" in rules.until("postgresql-synchronous", "fail").fix
+    finally:
+        servers.set("db1", "synchronous_standby_names", "db2")
+    rules.until("postgresql-synchronous", "pass")
 
 
 def test_an_unlogged_table(servers, rules):
@@ -122,7 +183,7 @@ def test_a_cluster_of_standbys_needs_no_repair(servers, rules):
     rules.content["postgresql"]["processes"] = {"db2": servers.entry["processes"]["db2"]}
     said = rules.command(0)[0]
     assert "INCONCLUSIVE" in said
-    assert "every server follows a leader that is not listed" in said
+    assert "every server follows a leader that is not listed, and the rules do not judge such a standby cluster" in said
 
 
 def test_an_archive_command_that_discards_the_wal(servers, rules):

@@ -9,7 +9,7 @@ import msgspec
 from chaosblink.judgement._size import Size
 from chaosblink.judgement.checkers.finding import Finding, checks, names, unknown
 from chaosblink.judgement.checkers.rounds import READINESS, T0, Round
-from chaosblink.judgement.rule_results import FAIL, PASS, UNKNOWN, RuleResult
+from chaosblink.judgement.rule_results import FAIL, NOT_CHECKED, PASS, UNKNOWN, RuleResult
 
 CHECKER = "rules_still_hold"
 
@@ -38,11 +38,15 @@ class Readiness:
         return [now for was, now in self._pairs() if (was, now.status) == (PASS, FAIL)]
 
     def in_doubt(self) -> list[RuleResult]:
-        """Return the rules that the fault may have broken, because one of the two readings is missing."""
+        """Return the rules that the fault may have broken, because one of the two readings is missing.
+
+        A setting that is not understood is no missing reading. It may be named only now that its server is a standby.
+        """
         return [
             now
             for was, now in self._pairs()
             if (was == PASS and now.status not in (PASS, FAIL)) or (was, now.status) == (UNKNOWN, FAIL)
+            if not (now.status == NOT_CHECKED and now.not_understood)
         ]
 
     def _pairs(self) -> list[tuple[str, RuleResult]]:

@@ -261,6 +261,8 @@ def _with_etcd(keys: dict[str, Any]) -> dict[str, Any]:
     """Add what etcdctl's variables say, because Patroni's API does not tell where etcd is."""
     account = {key: f"file:{Path(CALLERS[name]).absolute()}" for key, name in _ETCD_FILES.items() if variable(name)}
     place = {"etcd": CALLERS[name]} if (name := variable("ETCDCTL_ENDPOINTS")) else {}
+    if place and variable("ETCDCTL_USER") and variable("ETCDCTL_PASSWORD"):
+        account |= {"etcd_username": "env:ETCDCTL_USER", "etcd_password": "env:ETCDCTL_PASSWORD"}
     if "@" in place.get("etcd", ""):
         raise PlatformError("remove the login from ETCDCTL_ENDPOINTS")
     return keys | place | {"account": keys.get("account", {}) | account}

@@ -20,6 +20,7 @@ from chaosblink.products.postgresql.server import ROLE, Postgresql
 Row = dict[str, Any]
 REPMGR = "repmgrd"
 ADMINISTRATOR = "add a superuser to the account as admin_username and admin_password"
+_REVEALS = "not for an application: it also reveals primary_conninfo, which may hold a password"
 BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED, READ ONLY; SET LOCAL statement_timeout = '2s'; SAVEPOINT reading"
 """The server itself then refuses any write, and no setting stays in a pooler's session."""
 STUCK_S = 30
@@ -30,7 +31,8 @@ HBA, HBA_IS_NEWER = "pg_hba_file_rules()", "pg_stat_file(text, boolean)"
 _OF_FAILOVER = ("pg_stat_replication", "pg_stat_wal_receiver", "pg_current_wal_flush_lsn()")
 """A managed service is not asked these, because it may refuse them."""
 QUERIES = {
-    "pg_settings": "SELECT name, current_setting(name) AS value, source FROM pg_settings",
+    "pg_settings": """SELECT name, current_setting(name) AS value, source,
+        CASE WHEN setting <> coalesce(boot_val, '') THEN setting END AS changed FROM pg_settings""",
     "pg_stat_activity": """SELECT application_name, datname, count(*) AS sessions FROM pg_stat_activity
         WHERE datname IS NOT NULL GROUP BY 1, 2""",
     "pg_replication_slots": """SELECT * FROM pg_replication_slots
@@ -93,7 +95,8 @@ class State:
     def setting(self, name: str) -> str:
         """Return a setting that not every account sees; NotChecked with the grant if this one does not."""
         if name not in self.settings:
-            raise NotChecked(f"the account may not read {name}", f"GRANT pg_read_all_settings TO {self.own['name']}")
+            grant = f"GRANT pg_read_all_settings TO {self.own['name']} /* {_REVEALS} */"
+            raise NotChecked(f"the account may not read {name}", grant)
         return self.settings[name]
 
     def on_command_line(self, name: str) -> str:

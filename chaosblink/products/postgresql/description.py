@@ -43,7 +43,7 @@ ADMINISTRATOR = ("admin_username", "admin_password", "admin_dbname")
 CLIENT_CERTIFICATE = ("sslcert", "sslkey")
 _FOR_APIS = (
     *("patroni_username", "patroni_password", "patroni_ca.crt", "patroni_cert", "patroni_key"),
-    *("etcd_ca.crt", "etcd_cert", "etcd_key"),
+    *("etcd_username", "etcd_password", "etcd_ca.crt", "etcd_cert", "etcd_key"),
 )
 _PORT = r"(?:[1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])"
 _HOST = r"(?:[\w.-]+|\[[\da-fA-F:]+\])"

@@ -26,7 +26,7 @@ from chaosblink.components.rules import (
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql._failover import rules as _failover
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
-from chaosblink.products.postgresql._failover.takeover import Manager, is_caught_up, network_of
+from chaosblink.products.postgresql._failover.takeover import LIMITS, Manager, is_caught_up, network_of
 from chaosblink.products.postgresql._readings import (
     HBA,
     HBA_IS_NEWER,
@@ -42,7 +42,7 @@ from chaosblink.products.postgresql.server import Postgresql, _why_asynchronous
 
 manager, _quorum = _failover.manager, _failover.quorum
 _members = members_rule("postgresql", "PostgreSQL", _failover.KILL, _failover.members)
-candidate, _promotion = _failover.candidate, _failover.promotion
+candidate, _promotion, _understood = _failover.candidate, _failover.promotion, _failover.understood
 spare_standby, _writable, _followers = _failover.spare_standby, _failover.writable, _failover.followers
 _service, _rejoin = _failover.service, _failover.rejoin
 
@@ -53,10 +53,7 @@ _DISCARDS = re.compile(r"\s*((/usr)?(/bin/)?true|:|exit 0|cd \.)\s*(#.*)?")
 """The usual placeholders for an archive_command."""
 _ALIKE = (
     "server_version",
-    "max_connections",
-    "max_prepared_transactions",
-    "max_locks_per_transaction",
-    "max_wal_senders",
+    *LIMITS,
     "max_replication_slots",
     "wal_level",
     "fsync",
@@ -68,6 +65,7 @@ _ALIKE = (
     "standard_conforming_strings",
 )
 """Settings that applications or standbys depend on. Those that only tune a server may differ."""
+_OR_ACCEPT = "to accept the loss instead, put may_lose: 5s into a platform file"
 
 
 @rule(
@@ -86,13 +84,13 @@ def synchronous(servers: Servers) -> Found:
         if name == STANDBYS and servers.is_endpoint and not found.name:
             raise NotChecked("commits wait for no standby, but the provider may replicate the storage")
         why = f"commits wait for no standby ({name} is {settings[name] or 'empty'})"
-        yield Finding(why, _to_waiting_commits(found, settings))
+        yield Finding(why, f"{_to_waiting_commits(found, settings) or synchronous.fix}; {_OR_ACCEPT}")
     elif not servers.is_endpoint:
         others = [row for row in _confirming(found, "potential") if not row["is_standby"]]
         if len(others) >= StandbyNames.of(settings[STANDBYS]).needed:
             when = " while the standbys are down" if all(row["sync_state"] == "potential" for row in others) else ""
             why = f"{', '.join(row['application_name'] for row in others)} confirms commits{when}, but is no standby"
-            yield Finding(why, _to_waiting_commits(found, settings))
+            yield Finding(why, f"{_to_waiting_commits(found, settings) or synchronous.fix}; {_OR_ACCEPT}")
 
 
 def _confirming(found: Manager, *also: str) -> list[Row]:
@@ -109,9 +107,11 @@ def _to_waiting_commits(found: Manager, settings: Row) -> str:
         account = f"{settings['role']} IN DATABASE {settings['database']}"
         if settings["source"] == "client" or not _can_be_pasted(account):
             return "remove synchronous_commit from the options of the connection or the role"
-        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;`, which applies to that role's new sessions"
+        fix = f"run `ALTER ROLE {account} SET synchronous_commit = on;` on {found.servers.leader.name}"
+        fix += ", which applies to that role's new sessions"
         if settings["source"] == "configuration file":
-            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD} on every server"
+            every = ", ".join(one.name for one in found.servers.answers)
+            fix = f"run `ALTER SYSTEM SET synchronous_commit = on;` and {RELOAD} on {every}"
         fix = found.state(found.servers.leader).on_command_line("synchronous_commit") or fix
         return found.servers.if_healthy(f"{fix}; commits then hang while those standbys are down")
     return ""
@@ -146,10 +146,12 @@ def _fsync(servers: Servers) -> Found:
     experiment=_KILL,
 )
 def unlogged(servers: Servers) -> Found:
-    if tables := [x for x in servers.read(application, servers.leader)["unlogged"] if not _DISPOSABLE.fullmatch(x)]:
+    its = servers.read(application, servers.leader)
+    if tables := [x for x in its["unlogged"] if not _DISPOSABLE.fullmatch(x)]:
         more = f" and {len(tables) - 5} more" if tables[5:] else ""
         command = f"`BEGIN; SET LOCAL lock_timeout = '1s'; ALTER TABLE {tables[0]} SET LOGGED; COMMIT;`"
-        fix = servers.if_healthy(f"{unlogged.fix}: {command}") if _can_be_pasted(tables[0]) else ""
+        where = f"in the database {its['database']} on {servers.leader.name}"
+        fix = servers.if_healthy(f"{unlogged.fix}: {command} {where}") if _can_be_pasted(tables[0] + where) else ""
         yield Finding(f"{', '.join(tables[:5])}{more} {'are' if tables[1:] else 'is'} unlogged", fix)
 
 

@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import psycopg
@@ -17,6 +18,7 @@ from chaosblink.components.rules import NotChecked
 from chaosblink.components.waits import LEADER, PROXY, WORK_MS, Wait
 from chaosblink.instances import Instance, Service
 from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses, inside
+from chaosblink.products.postgresql._failover.repmgr_conf import Files, parsed
 
 if TYPE_CHECKING:
     from chaosblink.components.server import Deployment
@@ -28,6 +30,7 @@ SELECT pg_is_in_recovery(), has_function_privilege('pg_read_file(text, bigint, b
 """
 """Patroni and repmgrd keep a session on their server, and every account sees the names of sessions."""
 READ = "SELECT pg_read_file(%s, 0, 1000000, true)"
+_NAMES_IN = "SELECT ARRAY(SELECT pg_ls_dir(%s, false, false))"
 
 PATRONI = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "primary_start_timeout": 300}
 """Patroni's defaults, in seconds."""
@@ -61,7 +64,7 @@ def of_standby(target: Deployment, connect: Callable[[Instance], Connection]) ->
                 text = (reads_files and _file(link, "patroni.dynamic.json")) or _from_patroni(target, server)
                 return list(of_patroni(text, _spares_patroni(target)))
             if "repmgr" in sessions:
-                return list(of_repmgr(_repmgr_conf(target, server, link, reads_files)))
+                return list(_of_repmgr(_repmgr_conf(target, server, link, reads_files)[1]))
             break
     return []
 
@@ -81,12 +84,30 @@ def _from_patroni(target: Deployment, server: Instance) -> str:
     return ""
 
 
-def _repmgr_conf(target: Deployment, server: Instance, link: Connection, reads_files: bool, *first: str) -> str:
-    paths = [*filter(None, first), *(path.format(link.info.server_version // 10_000) for path in REPMGR_FILES)]
-    texts = (
-        _file(link, path) if reads_files else path[0] == "/" and inside(target, server, "cat", path) for path in paths
-    )
-    return next((text for text in texts if text and "node_id" in text), "")
+def _repmgr_conf(
+    target: Deployment, server: Instance, link: Connection, reads_files: bool, *first: str
+) -> tuple[str, dict[str, str]]:
+    """Return the path of a server's repmgr.conf, and its settings; both are empty if it is not found."""
+
+    def output(program: str, path: str) -> str | None:
+        script = f'{program} "$0" && echo .'  # the dot tells an empty file from a failure
+        said = inside(target, server, "sh", "-c", script, path).rstrip() if path.startswith("/") else ""
+        return said[:-1] if said else None
+
+    files = Files(partial(output, "cat"), lambda path: None if (x := output("ls", path)) is None else x.splitlines())
+    if reads_files:
+        files = Files(partial(_value, link, READ), partial(_value, link, _NAMES_IN))
+    for path in (*filter(None, first), *(each.format(link.info.server_version // 10_000) for each in REPMGR_FILES)):
+        if "node_id" in (found := replace(files).settings(path) or {}):
+            return path, found
+    return "", {}
+
+
+def _value(link: Connection, query: str, path: str) -> Any:
+    """Return None after an error, which does not spoil the caller's transaction."""
+    with suppress(psycopg.Error), link.transaction():
+        return link.execute(query, [path]).fetchall()[0][0]
+    return None
 
 
 def _spares_patroni(target: Any) -> bool:
@@ -139,9 +160,13 @@ def _of_ttl(ttl: float, loop: float, retry: float) -> Iterator[Wait]:
 
 def of_repmgr(configuration: str) -> Iterator[Wait]:
     """Yield the wait for a primary that refuses connections. repmgrd pauses between its attempts."""
-    if not configuration or not re.search(r"(?m)^\s*failover\s*=\s*'?automatic", configuration):
+    return _of_repmgr(dict(parsed(configuration)))
+
+
+def _of_repmgr(settings: Mapping[str, str]) -> Iterator[Wait]:
+    if settings.get("failover") != "automatic":
         return
-    live = REPMGR | {name: int(n) for name, n in re.findall(r"(?m)^\s*(\w+)\s*=\s*'?(\d+)", configuration)}
+    live = REPMGR | {name: int(value) for name, value in settings.items() if value.isdecimal()}
     attempts, apart = live["reconnect_attempts"], live["reconnect_interval"]
     least = 1000 * apart * max(attempts - 1, 0)
     says = f"repmgr tries to reach the primary {attempts} times, {apart} s apart"

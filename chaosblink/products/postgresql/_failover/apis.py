@@ -56,6 +56,19 @@ class Address:
         return cls(url.port or (443 if url.scheme == "https" else 80), url.host, url.scheme)
 
 
+class EtcdNeedsLogin(NotChecked):
+    """An etcd with users refuses an anonymous request, as its newer releases do for the list of members."""
+
+    def __init__(self, at: Address) -> None:
+        how = (
+            "name it as `etcd` in the entry, with etcd_username and etcd_password in the account; "
+            "for --from, set ETCDCTL_ENDPOINTS, ETCDCTL_USER and ETCDCTL_PASSWORD"
+        )
+        super().__init__(f"etcd on {at.host} lists its members only after a login", how)
+        self.at = at
+        """The address with the scheme that has answered."""
+
+
 def addresses(service: Service, key: str) -> list[Address]:
     """Return the addresses that a key of the entry lists."""
     return [Address.of(each) for each in service.value(key).replace(",", " ").split()]
@@ -73,10 +86,9 @@ def ask(service: Service, product: str, at: Address, *paths: str, method: str = 
     """Return the JSON of each path. NotChecked if the account lacks something, or else httpx.HTTPError."""
     errors: list[httpx.HTTPError] = []
     for scheme in [at.scheme] if at.scheme else _schemes(service, product):
-        context = _trust(service, product) if scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         base = httpx.URL(scheme=scheme, host=at.host, port=at.port)
         try:
-            with httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_UNKEPT, trust_env=False) as api:
+            with _client(service, product, base) as api:
                 return {path: _page(api, method, path, service, product) for path in paths}
         except httpx.TimeoutException:
             raise
@@ -90,12 +102,41 @@ def ask(service: Service, product: str, at: Address, *paths: str, method: str = 
     raise errors[0]
 
 
+def ask_etcd_as_user(service: Service, at: Address, path: str) -> Row:
+    """Log in to etcd once, and return the JSON of a path. Like etcdctl, check the name in its certificate."""
+    if at.scheme == "http" and service.has("etcd_cert"):
+        raise NotChecked(f"etcd on {at.host} has no TLS, so it gets no password", "correct `etcd`, or remove etcd_cert")
+    with _client(service, "etcd", httpx.URL(scheme=at.scheme, host=at.host, port=at.port), checks_name=True) as api:
+        login = {"name": service.value("etcd_username"), "password": service.value("etcd_password")}
+        try:
+            answer = api.post("/v3/auth/authenticate", json=login)
+        except httpx.ConnectError as error:
+            how = "give `etcd` a name that its certificate has"
+            raise NotChecked(f"no login to etcd on {at.host}: {one_line(error)}", how) from None
+        with suppress(ValueError, LookupError, TypeError):
+            answer = api.post(path, headers={"Authorization": answer.json()["token"]})
+            if answer.is_success:
+                return dict(answer.json())
+    if not answer.is_client_error:
+        raise httpx.DecodingError(f"status {answer.status_code}")
+    how = "correct etcd_username and etcd_password; etcd 3.6.9 lists its members only for the role root"
+    raise NotChecked(f"etcd on {at.host} refuses the login", how)
+
+
+def _client(service: Service, product: str, base: httpx.URL, checks_name: bool = False) -> httpx.Client:
+    context = _trust(service, product) if base.scheme == "https" else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname |= checks_name
+    return httpx.Client(base_url=base, verify=context, timeout=_TIMEOUT, limits=_UNKEPT, trust_env=False)
+
+
 def _page(api: httpx.Client, method: str, path: str, service: Service, product: str) -> Row:
     """Send the login only to a server that asks for it."""
     answer, login = api.request(method, path), (f"{product}_username", f"{product}_password")
     if answer.status_code == httpx.codes.UNAUTHORIZED and service.has(login[0]):
         account = service.value(login[0]), service.value(login[1])
         answer = api.request(method, path, auth=account, extensions=_patroni_login.guarded(api.base_url, service))
+    if product == "etcd" and answer.is_client_error and "user name is empty" in answer.text:
+        raise EtcdNeedsLogin(Address.of(str(api.base_url)))
     if answer.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
         needs = " and ".join(login) if product == "patroni" else f"{product}_cert and {product}_key"
         raise NotChecked(f"{api.base_url} refuses the login", f"give the account a valid {needs}")

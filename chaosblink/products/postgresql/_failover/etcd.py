@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -14,7 +15,14 @@ from chaosblink.components._deployment import Abilities
 from chaosblink.components.rules import Found, NotChecked, Risk, Servers, Unexamined
 from chaosblink.instances import Instance, Service
 from chaosblink.platforms.place_keys import CLUSTER, CONTAINERS
-from chaosblink.products.postgresql._failover.apis import Address, addresses, ask, inside
+from chaosblink.products.postgresql._failover.apis import (
+    Address,
+    EtcdNeedsLogin,
+    addresses,
+    ask,
+    ask_etcd_as_user,
+    inside,
+)
 from chaosblink.products.postgresql._failover.takeover import dies_with, is_loopback
 from chaosblink.products.postgresql._readings import Row
 from chaosblink.products.postgresql.server import Postgresql
@@ -87,7 +95,7 @@ def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
         return found
     usual = [Address(_PORT, host) for host in sorted(hosts)] if len(hosts) > 1 else []
     with ThreadPoolExecutor(9) as pool:
-        for at, said in pool.map(partial(_members, service), addresses(service, "etcd") or usual):
+        for at, said in _lists(service, pool, usual):
             if members := [each for each in said.get("members", ()) if not each.get("isLearner")]:
                 return list(pool.map(partial(_voter, service, at, said["header"].get("member_id")), members))
     if service.has("etcd"):
@@ -95,6 +103,17 @@ def _voters(servers: Postgresql, leader: Instance) -> list[_Voter]:
         raise NotChecked("no etcd lists its members at the entry's `etcd`", how)
     how = "name a member, as in `etcd: https://etcd1:2379` in the entry, or in ETCDCTL_ENDPOINTS for --from"
     raise NotChecked("no etcd was found", f"{how}; with another store, turn this rule off")
+
+
+def _lists(service: Service, pool: ThreadPoolExecutor, usual: list[Address]) -> Iterator[tuple[Address, Row]]:
+    """Yield each address with its list of members. The login goes to one etcd, and only if the user has named it."""
+    try:
+        yield from pool.map(partial(_members, service), addresses(service, "etcd") or usual)
+    except EtcdNeedsLogin as refusal:
+        if not all(map(service.has, ("etcd", "etcd_username", "etcd_password"))):
+            raise
+        with suppress(httpx.HTTPError):
+            yield refusal.at, ask_etcd_as_user(service, refusal.at, _MEMBERS)
 
 
 def _seen_inside(servers: Postgresql, leader: Instance) -> list[_Voter]:

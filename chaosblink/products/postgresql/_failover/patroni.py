@@ -10,9 +10,9 @@ from dataclasses import replace
 from datetime import datetime
 from functools import cached_property
 
-from chaosblink.components.rules import Finding, Found, NotChecked, Risk, Unexamined
+from chaosblink.components.rules import Finding, Found, NotChecked, NotUnderstood, Risk, Unexamined
 from chaosblink.instances import Instance
-from chaosblink.products.postgresql._failover import etcd
+from chaosblink.products.postgresql._failover import etcd, known
 from chaosblink.products.postgresql._failover.apis import Address, PatroniPages, addresses
 from chaosblink.products.postgresql._failover.rewind import COPIES, COPIES_AFTER_FAILURE, USES_REWIND, Rewind, rewind
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
@@ -122,8 +122,22 @@ class Patroni(Manager):
         """When it resumes, Patroni demotes a primary that lacks the key."""
         with suppress(NotChecked, LookupError):
             if self._member(self.servers.leader).get("role") == "leader":
-                return "when the maintenance is over, run `patronictl resume`"
+                return f"when the maintenance is over, {self._patronictl('resume')}"
         return "resume it only when Patroni lists the primary as its leader, or it will demote that server"
+
+    def _patronictl(self, verb: str, *options: str) -> str:
+        """Return a step that names this cluster, because patronictl would take its caller's default.
+
+        Patroni sets cluster_name to its scope. No reading shows the group that Citus needs besides.
+        """
+        leader = self.servers.leader
+        settings = self.state(leader).settings
+        if re.fullmatch(r"\w[\w.-]*", settings["cluster_name"]) and not self._has_citus(leader):
+            return f"run `{' '.join(('patronictl', verb, settings['cluster_name'], *options))}` on {leader.name}"
+        return f"use patronictl's {' '.join((verb, *options))} for the scope and any Citus group of {leader.name}"
+
+    def _has_citus(self, server: Instance) -> bool:
+        return any(name.startswith("citus.") for name in self.state(server).settings)
 
     def quorum(self) -> Found:
         for one in self._pages:
@@ -194,7 +208,29 @@ class Patroni(Manager):
         return Finding("is not a synchronous standby")
 
     def promotion(self) -> Found:
-        yield Unexamined("any pre_promote script of Patroni")
+        return ()  # pre_promote is not understood, and the watchdog is a test of the candidates
+
+    def _file(self, server: Instance) -> Rewind | None:
+        return self.servers.read(rewind, server) if self.state(server).patroni_file else None
+
+    def not_understood(self) -> Found:
+        yield from super().not_understood()
+        section = self._config.get("postgresql") or {}
+        yield from known.PATRONI_DYNAMIC.others(self._config)
+        yield from known.of_patroni(section)
+        yield from known.PATRONI_STATUS.others(next(iter(self._pages.values()))["/cluster"])
+        for one, pages in self._pages.items():
+            yield from known.PATRONI_STATUS.others(pages["/patroni"], one.name)
+            if one in self.candidates and _is_on(pages["/patroni"].get("tags", {}).get("nostream")):
+                yield NotUnderstood("nostream", one.name, "it has only the WAL that was archived")
+        if self._has_citus(self.servers.leader):
+            yield NotUnderstood("citus", why="the other groups are not read")
+        files = {one.name: self._file(one) for one in self.candidates}
+        yield from (each for file in files.values() if file for each in file.not_understood)
+        if unread := [name for name, file in files.items() if not file]:
+            yield Unexamined(f"patroni.yml of {', '.join(unread)}, which was not read and may have a pre_promote")
+        if section.get("callbacks") or any(file and file.has_callbacks for file in files.values()):
+            yield Unexamined("what Patroni's callbacks do")
 
     def following(self) -> Found:
         for one in self.standbys:
@@ -203,7 +239,7 @@ class Patroni(Manager):
 
     def rejoining(self) -> Found:
         leader = self.servers.leader
-        if not (own := self.servers.read(rewind, leader) if self.state(leader).patroni_file else None):
+        if not (own := self._file(leader)):
             yield Unexamined("what the primary's patroni.yml says about a rewind")
             own = Rewind()
         section = (self._config.get("postgresql") or {}) | own.settings
@@ -217,7 +253,7 @@ class Patroni(Manager):
                 f"patroni.yml of {leader.name} turns {USES_REWIND} off", "turn it on, and reload Patroni there"
             )
         elif not section.get(USES_REWIND):
-            fix = "run `patronictl edit-config --set postgresql.use_pg_rewind=true`, which needs no restart"
+            fix = f"{self._patronictl('edit-config', '--set postgresql.use_pg_rewind=true')}, which needs no restart"
             price = "a rewind discards the writes that only the old primary has"
             yield Finding(
                 "Patroni's dynamic configuration lacks use_pg_rewind", self.servers.if_healthy(f"{fix}; {price}")
@@ -273,7 +309,7 @@ class Patroni(Manager):
                 "turn on Patroni's synchronous_mode, but not while a standby has stalled; "
                 "for the command, ask again with an account that has pg_monitor"
             )
-        return "run `patronictl edit-config --set synchronous_mode=true`, which needs no restart"
+        return f"{self._patronictl('edit-config', '--set synchronous_mode=true')}, which needs no restart"
 
 
 def _is_on(value: object) -> bool:

@@ -1,18 +1,19 @@
-"""Reads what a server's own patroni.yml says about a rewind. Patroni's API does not show that file."""
+"""Reads what a server's own patroni.yml says about a promotion and a rewind. Patroni's API does not show that file."""
 
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 
 import psycopg
 import yaml
 
 from chaosblink import yaml_files
-from chaosblink.components.rules import NotChecked
+from chaosblink.components.rules import NotChecked, NotUnderstood
 from chaosblink.instances import Instance
 from chaosblink.products.postgresql import _readings, waits
+from chaosblink.products.postgresql._failover import known
 from chaosblink.products.postgresql._readings import Row
 from chaosblink.products.postgresql.server import Postgresql
 
@@ -40,24 +41,29 @@ class Rewind:
     user: str = ""
     lacks: str = ""
     """What that user would need."""
+    not_understood: tuple[NotUnderstood, ...] = ()
+    has_callbacks: bool = False
 
 
 def rewind(servers: Postgresql, server: Instance) -> Rewind | None:
-    """Return None if the file is not found, or has a form or a database of its own."""
+    """Return None if the file is not found, or has a form of its own."""
     account, _, password = _readings._strongest(servers)
     with (
         suppress(psycopg.Error, NotChecked, LookupError, TypeError, AttributeError),
         _readings._reading(servers, server, (account, "postgres", password)) as link,
     ):
-        if not (section := _section(link)) or section.get("database", "postgres") != "postgres":
+        if not (section := _section(link)):
             return None
         settings = {key: section[key] for key in (USES_REWIND, COPIES, COPIES_AFTER_FAILURE) if key in section}
-        if not (user := section.get("authentication", {}).get("rewind", {}).get("username")):
-            return Rewind(settings)
+        strange = tuple(known.of_patroni(section, server.name))
+        found = Rewind(settings, not_understood=strange, has_callbacks=bool(section.get("callbacks")))
+        user = section.get("authentication", {}).get("rewind", {}).get("username")
+        if not user or section.get("database", "postgres") != "postgres":  # the rights there are not read
+            return found
         if not (roles := _readings._rows(link, _ROLE, _FUNCTIONS, user)):
-            return Rewind(settings, user, "a role that may log in")
+            return replace(found, user=user, lacks="a role that may log in")
         denied = ", ".join(roles[0]["denied"])
-        return Rewind(settings, user, denied and f"EXECUTE on {denied}")
+        return replace(found, user=user, lacks=denied and f"EXECUTE on {denied}")
     return None
 
 

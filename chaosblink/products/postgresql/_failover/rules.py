@@ -100,15 +100,15 @@ def candidate(servers: Servers) -> Found:
         yield from found.unfit.values() or [Finding(f"{servers.leader.name} is the only server", "add a standby")]
         return
     if not servers.component.service.entrances:
-        yield Unexamined("whether the clients' address leads to the primary")
+        yield Unexamined("whether the clients' address leads to the primary, since no `service` is named")
     if not found.name:
         yield Unexamined("the tests of PostgreSQL's failover manager")
-    if any(found.state(one).settings.get("restore_command") for one in found.candidates):
-        yield Unexamined("whether restore_command returns, which a promotion waits for")
+    if restoring := [one.name for one in found.candidates if found.state(one).settings.get("restore_command")]:
+        yield Unexamined(f"whether restore_command returns on {', '.join(restoring)}, since a promotion waits for it")
     yield Successor(servers.leader.name, tuple(one.name for one in found.candidates), found.loses_nothing())
-    if len(slow := list(filter(None, map(found.why_slow, found.candidates)))) == len(found.candidates):
+    if all(map(found.why_slow, found.candidates)):
         servers.need_all_listed()
-        yield from (Risk(*why) for why in slow)
+        yield from (Risk(*why) for one in found.candidates if not found.why_stuck(one) and (why := found.why_slow(one)))
 
 
 @rule(
@@ -121,7 +121,22 @@ def candidate(servers: Servers) -> Found:
     step=Step.PROMOTE,
 )
 def promotion(servers: Servers) -> Found:
-    return _with_candidates(servers).promotion()
+    found = _with_candidates(servers)
+    yield from filter(None, map(found.why_stuck, found.candidates))  # it still receives WAL, so it may win
+    yield from found.promotion()
+
+
+@rule(
+    "postgresql-understood",
+    TAKEOVER,
+    "Every setting and state that bears on a failover is understood",
+    effect="a failover may not go as predicted",
+    fix="prove a failover on a test installation",
+    experiment=KILL,
+    step=Step.PROMOTE,
+)
+def understood(servers: Servers) -> Found:
+    return _with_candidates(servers).not_understood()
 
 
 @rule(
@@ -168,6 +183,7 @@ def followers(servers: Servers) -> Found:
     if len((found := _with_candidates(servers)).standbys) < 2:
         raise NotApplicable
     yield from found.following()
+    yield from filter(None, (found.why_stuck(one) for one in found.standbys if one not in found.candidates))
     for successor in found.candidates:
         yield from filter(None, (found.why_refused(one, successor) for one in found.standbys if one != successor))
 
@@ -186,9 +202,8 @@ def service(servers: Servers) -> Found:
     if servers.is_endpoint or not servers.parts or not entrances:
         raise NotApplicable
     yield Present("the service")
-    is_fixed = entrances == [(leader.address, leader.port)]
-    reason = ", since `service` is the address of one server" if is_fixed else ""
-    yield Unexamined(f"how clients find a new primary{reason}")
+    if entrances == [(leader.address, leader.port)]:
+        yield Unexamined(f"how clients find a new primary, since `service` is the address of {leader.name}")
     for reached in servers.read(behind_service, leader):
         if "error" in reached:
             yield f"the service does not answer ({reached['error']})"

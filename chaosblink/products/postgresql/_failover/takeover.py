@@ -10,8 +10,9 @@ from ipaddress import ip_address, ip_network
 from psycopg.conninfo import conninfo_to_dict
 
 from chaosblink.components import names
-from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, Servers, Unexamined
+from chaosblink.components.rules import Finding, Found, NotApplicable, NotChecked, NotUnderstood, Servers, Unexamined
 from chaosblink.instances import Instance
+from chaosblink.products.postgresql._failover import known
 from chaosblink.products.postgresql._failover.standby_names import StandbyNames
 from chaosblink.products.postgresql._readings import HBA, IN_TURN, RELOAD, Row, State, application, state
 from chaosblink.products.postgresql.description import STANDBYS
@@ -21,6 +22,16 @@ CAUGHT_UP = 1 << 20
 """Bytes of WAL that a standby may lack when commits begin to wait for it."""
 _CONFIRMS_S, _REPORTS_S = 2, 15
 """Seconds within which a standby replies: to new WAL, and with the default wal_receiver_status_interval."""
+LIMITS = (
+    "max_connections",
+    "max_prepared_transactions",
+    "max_locks_per_transaction",
+    "max_wal_senders",
+    "max_worker_processes",
+)
+"""A standby pauses by itself when it replays a higher value than its own. Resuming then shuts it down."""
+_TARGETS = tuple(f"recovery_target{kind}" for kind in ("", "_name", "_time", "_xid", "_lsn"))
+"""A standby pauses by itself at its target, and resuming then promotes it. A promotion before it shuts it down."""
 
 
 class Manager:
@@ -80,6 +91,19 @@ class Manager:
     def rejoining(self) -> Found:
         """Yield why an old primary with WAL of its own cannot become a standby."""
         yield Unexamined("whether the old primary is rewound")
+
+    def not_understood(self) -> Found:
+        """Yield the settings and states that no rule judges."""
+        for one in self.standbys:
+            rows = self.state(one).rows("pg_settings")
+            changed = {x["name"]: x["changed"] for x in rows if known.OF_REPLICATION.fullmatch(x["name"])}
+            for each in known.POSTGRESQL.others(changed, one.name):
+                if one in self.candidates or each.name in known.OF_FOLLOWERS:
+                    yield each
+        if not all(map(self.why_slow, self.candidates)):  # or else another rule objects
+            for one in self.candidates:
+                if self.state(one).rows("pg_is_wal_replay_paused()") and not self.why_stuck(one):
+                    yield NotUnderstood("paused_replay", one.name, "if it has paused itself, it cannot be promoted")
 
     def strangers(self) -> list[str]:
         """Return the standbys that the platform file lacks."""
@@ -142,16 +166,38 @@ class Manager:
     def why_slow(self, standby: Instance) -> Finding | None:
         """Return why a standby has much to replay before it can lead."""
         its = self.state(standby)
+        if stuck := self.why_stuck(standby):
+            return stuck
         if (delay := its.settings.get("recovery_min_apply_delay", "0")) != "0":
             return Finding(f"{standby.name} has a recovery_min_apply_delay of {delay}", "add a standby without a delay")
         if its.rows("pg_is_wal_replay_paused()"):
-            fix = f"run `SELECT pg_wal_replay_resume();` on {standby.name}, which may cancel long queries there"
+            # Only its log tells a person's pause from one for a limit that the primary has lowered again since.
+            fix = (
+                f"resume it only if the log of {standby.name} shows that a person paused it; "
+                "after a warning about insufficient parameter settings, raise that setting and restart it instead"
+            )
             return Finding(f"{standby.name} has paused its replay", fix)
         return None
 
+    def why_stuck(self, standby: Instance) -> Finding | None:
+        """Return why a standby stops its replay by itself, so that it can neither lead nor follow."""
+        its, primary = self.state(standby), self.state(self.servers.leader).settings
+        low = [name for name in LIMITS if int(its.settings[name]) < int(primary[name])]
+        targets = [name for name in _TARGETS if its.settings.get(name)]
+        if not (low or targets):
+            return None
+        causes = [f"its {name} is below the primary's" for name in low] + [f"it has a {name}" for name in targets]
+        steps = [f"raise {name} to {primary[name]}" for name in low] + [f"remove {name}" for name in targets]
+        does = "has paused its replay" if its.rows("pg_is_wal_replay_paused()") else "will stop its replay"
+        return Finding(
+            f"{standby.name} {does}, because {' and '.join(causes)}",
+            f"{' and '.join(steps)} on {standby.name}, and restart it, during which commits may wait for it; "
+            f"never resume its replay, which would {'shut it down' if low else 'promote it'}",
+        )
+
     def why_refused(self, follower: Instance, successor: Instance) -> Finding | None:
         """Return why one server could not stream from another."""
-        if (at := self.announced(successor)) and _leads_elsewhere(*at, successor, self.state(successor), follower):
+        if (at := self.announced(successor)) and leads_elsewhere(*at, successor, self.state(successor), follower):
             fix = "correct Patroni's connect_address and reload it, or repmgr's conninfo and register the node again"
             return Finding(f"{self.name} announces {successor.name} at {at[0]} port {at[1]}", fix)
         lines = self.state(successor).rows(HBA)
@@ -210,7 +256,7 @@ def dies_with(servers: Servers, server: Instance, host: str) -> bool:
     return is_on(server, host) and not all(is_on(one, host) for one in servers.answers)
 
 
-def _leads_elsewhere(host: str, port: int, server: Instance, its: State, follower: Instance) -> bool:
+def leads_elsewhere(host: str, port: int, server: Instance, its: State, follower: Instance) -> bool:
     if is_loopback(host) and server.address != follower.address:
         return True
     return host == server.address and port not in (server.port, int(its.settings["port"]))

@@ -53,6 +53,10 @@ class Postgresql(server.Postgresql, Deployed):
     )
     settings: ClassVar = {"username": "chaos", "dbname": "chaos", "admin_dbname": "postgres", "standbys": "synchronous"}
     secrets: ClassVar = {"password": "chaos-password", "admin_password": "postgres-password"}
+    rules_off: ClassVar = {
+        f"postgresql-understood/{name}": "It is the chart's own script, which every failover experiment runs."
+        for name in ("promote_command", "follow_command")
+    }
     stages: ClassVar = server.Postgresql.stages | {
         PROMOTING: (": promoting$",),
         REJOINING: ("{old}: (rewinding to|cloning from)",),

@@ -1,0 +1,173 @@
+"""The settings and states that a rule judges, or that cannot stop a failover. Any other is not understood.
+
+The names come from PostgreSQL 12 to 18, Patroni 3.0 and 4.1, and configdata.c of repmgr 5.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from chaosblink.components.rules import NotUnderstood
+
+_SLOW_S = 120
+"""Seconds up to which one of a manager's waits counts as ordinary."""
+_SLOW = "it can delay a failover for minutes"
+
+
+@dataclass(frozen=True)
+class Known:
+    """What is known about one product's settings. A name that is in none of the fields is not understood."""
+
+    names: str
+    """Those that are judged or harmless with any value, separated by spaces."""
+    within: Mapping[str, tuple[float, float, str]] = field(default_factory=dict)
+    """Numbers that are harmless within a range, and what they can do outside it."""
+    only: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    """The harmless values as a pattern, and what another can do."""
+
+    def others(self, settings: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
+        """Yield the settings that are not understood. One that is empty or false is at its default."""
+        for name, value in settings.items():
+            if name in self.names.split() or not value:
+                continue
+            text = str(value).lower()
+            if name in self.within:
+                least, most, why = self.within[name]
+                if not (re.fullmatch(r"-?\d{1,18}(\.\d+)?", text) and least <= float(text) <= most):
+                    yield NotUnderstood(name, server, why)
+            elif name not in self.only:
+                yield NotUnderstood(str(name), server)
+            elif not re.fullmatch(self.only[name][0], text):
+                yield NotUnderstood(name, server, self.only[name][1])
+
+
+OF_REPLICATION = re.compile(
+    r"(recovery|primary|promote|restore|synchron\w+|wal_(receiver|sender|retrieve))_\w+|\w*(standby|replication|slot)\w*"
+)
+"""PostgreSQL's settings that bear on a failover. Their categories cannot tell, because those are translated."""
+OF_FOLLOWERS = ("recovery_target_timeline", "wal_receiver_status_interval", "wal_retrieve_retry_interval")
+"""Those that also matter on a standby that never leads."""
+_RESTORES = (
+    r"(envdir \S+ )?(timeout \S+ )?(\S*/)?"
+    r"(cp|false|pgbackrest|wal-g|barman-(cloud-)?wal-restore|pg_probackup\S*|restore_command\.sh|manager wal-restore)"
+    r"( [^;&|`$\n]*)?"
+)
+"""One call of a usual program, or of Spilo's script. Like any other, it returns only while the archive answers."""
+_BLOCKS_REPLAY = 0, 1000 * 10 * _SLOW_S, "a long query can hold up the replay, and with it a promotion"
+POSTGRESQL = Known(
+    # judged
+    "synchronous_commit synchronous_standby_names recovery_min_apply_delay recovery_target recovery_target_name "
+    "recovery_target_time recovery_target_xid recovery_target_lsn primary_conninfo primary_slot_name "
+    "max_replication_slots sync_replication_slots "
+    # harmless
+    "recovery_target_action recovery_target_inclusive recovery_prefetch recovery_init_sync_method hot_standby "
+    "in_hot_standby hot_standby_feedback promote_trigger_file wal_sender_timeout wal_receiver_timeout "
+    "wal_receiver_create_temp_slot max_slot_wal_keep_size idle_replication_slot_timeout synchronized_standby_slots "
+    "synchronize_seqscans log_replication_commands session_replication_role max_logical_replication_workers "
+    "max_active_replication_origins debug_logical_replication_streaming",
+    within={
+        "max_standby_streaming_delay": _BLOCKS_REPLAY,
+        "max_standby_archive_delay": _BLOCKS_REPLAY,
+        "wal_retrieve_retry_interval": (0, 1000 * _SLOW_S, _SLOW),
+        "wal_receiver_status_interval": (1, float("inf"), "without its replies, synchronous commits hang"),
+    },
+    only={
+        "recovery_target_timeline": ("latest", "that standby may not follow a new primary"),
+        "restore_command": (_RESTORES, "a promotion waits for it"),
+        "recovery_end_command": ("", "a promotion waits for it"),
+    },
+)
+
+PATRONI_DYNAMIC = Known(
+    # judged
+    "pause maximum_lag_on_failover check_timeline synchronous_mode synchronous_mode_strict synchronous_node_count "
+    "postgresql "
+    # harmless
+    "failsafe_mode maximum_lag_on_syncnode max_timelines_history primary_stop_timeout master_stop_timeout "
+    "slots permanent_slots permanent_replication_slots ignore_slots member_slots_ttl "
+    # often misplaced here, where Patroni ignores them
+    "initdb method users post_init post_bootstrap pg_hba parameters use_pg_rewind use_slots",
+    within=dict.fromkeys(("ttl", "loop_wait", "retry_timeout"), (0, _SLOW_S, _SLOW))
+    | dict.fromkeys(("primary_start_timeout", "master_start_timeout"), (0, 300, _SLOW)),
+    only={"standby_cluster": ("", "Patroni then demotes its leader")},
+)
+PATRONI_POSTGRESQL = Known(
+    # judged, some of them through the running server
+    "use_pg_rewind remove_data_directory_on_diverged_timelines remove_data_directory_on_rewind_failure callbacks "
+    "parameters recovery_conf custom_conf pg_hba listen connect_address "
+    # harmless
+    "name scope authentication superuser replication database data_dir config_dir config_base_name bin_dir bin_name "
+    "pgpass pg_ident pg_hosts krbsrvname proxy_address use_unix_socket use_unix_socket_repl use_slots pg_ctl_timeout "
+    "create_replica_methods create_replica_method basebackup",
+    only={
+        "pre_promote": ("", "that script can refuse a promotion"),
+        "before_stop": ("", "that script can keep an old primary running"),
+    },
+)
+"""The section `postgresql`, of the dynamic configuration or of patroni.yml."""
+PATRONI_STATUS = Known(
+    # judged
+    "role xlog timeline tags pause watchdog_failed dcs_last_seen postmaster_start_time replication replication_state "
+    "sync_standby quorum_standby members "
+    # harmless
+    "patroni scope server_version database_system_identifier latest_end_lsn pending_restart pending_restart_reason "
+    "scheduled_restart logger_queue_size logger_records_lost",
+    only={
+        "state": ("running", "Patroni may leave that server out"),
+        "cluster_unlocked": ("", "Patroni sees no leader"),
+        "failsafe_mode_is_active": ("", "the primary does not reach Patroni's store"),
+        "scheduled_switchover": ("", "it changes the tests of a failover"),
+    },
+)
+"""The pages /patroni and /cluster."""
+
+_REPMGR_WAITS = (
+    "monitor_interval_secs reconnect_interval election_rerun_interval sibling_nodes_disconnect_timeout "
+    "promote_check_interval promote_delay failover_delay"
+)
+REPMGR = Known(
+    # judged, some of them through the node's record
+    "failover promote_command follow_command service_promote_command failover_validation_command node_id node_name "
+    "conninfo priority location use_replication_slots reconnect_attempts event_notification_command data_directory "
+    # harmless
+    "replication_user replication_type config_directory pg_bindir repmgr_bindir passfile use_primary_conninfo_password "
+    "log_level log_facility log_file log_status_interval monitoring_history event_notifications repmgrd_pid_file "
+    "promote_check_timeout primary_follow_timeout standby_follow_timeout standby_follow_restart async_query_timeout "
+    "primary_notification_timeout degraded_monitoring_timeout repmgrd_standby_startup_timeout reconnect_loop_sync "
+    "repmgrd_exit_on_inactive_node standby_disconnect_on_failover primary_visibility_consensus always_promote "
+    "witness_sync_interval child_nodes_check_interval child_nodes_disconnect_min_count child_nodes_disconnect_timeout "
+    "child_nodes_connected_min_count child_nodes_connected_include_witness pg_ctl_options service_start_command "
+    "service_stop_command service_restart_command service_reload_command "
+    # only for commands that a person runs
+    "pg_basebackup_options restore_command archive_cleanup_command recovery_min_apply_delay tablespace_mapping "
+    "barman_host barman_server barman_config pg_backupapi_backup_id pg_backupapi_host pg_backupapi_node_name "
+    "pg_backupapi_remote_ssh_command rsync_options ssh_options shutdown_check_timeout standby_reconnect_timeout "
+    "wal_receive_check_timeout node_rejoin_timeout archive_ready_warning archive_ready_critical "
+    "replication_lag_warning replication_lag_critical repmgrd_service_start_command repmgrd_service_stop_command",
+    within=dict.fromkeys(_REPMGR_WAITS.split(), (0, _SLOW_S, _SLOW)),
+    only={
+        "connection_check_type": ("ping|connection", "a query hangs if the primary freezes"),
+        "connection_check_query": ("select 1", "it decides whether the primary is alive"),
+        "child_nodes_disconnect_command": ("", "that script may stop a new primary that has few standbys"),
+        **dict.fromkeys(("include", "include_dir"), ("", "what it names cannot be read")),
+    },
+)
+
+
+def of_repmgr(conf: Mapping[str, str], server: str) -> Iterator[NotUnderstood]:
+    """Yield what is not understood in a repmgr.conf."""
+    yield from REPMGR.others(conf, server)
+    attempts, apart = conf.get("reconnect_attempts", "6"), conf.get("reconnect_interval", "10")
+    if not attempts.isdecimal() or (apart.isdecimal() and (int(attempts) - 1) * int(apart) > _SLOW_S):
+        yield NotUnderstood("reconnect_attempts", server, _SLOW)
+
+
+def of_patroni(section: Mapping[str, Any], server: str = "") -> Iterator[NotUnderstood]:
+    """Yield what is not understood in a section `postgresql`. Its ways to copy a server have names of the user's."""
+    methods = section.get("create_replica_methods") or section.get("create_replica_method") or ()
+    copies = {name for name, its in section.items() if isinstance(its, dict) and "command" in its}
+    rest = {name: its for name, its in section.items() if name not in copies and name not in methods}
+    return PATRONI_POSTGRESQL.others(rest, server)

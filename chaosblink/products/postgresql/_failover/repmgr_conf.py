@@ -1,0 +1,53 @@
+"""Reads a repmgr.conf with the files that it includes, after configfile-scan.l of repmgr 5."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+
+_LINE = re.compile(r"(?m)^[ \t]*(\w+)[ \t]*=?[ \t]*(?:'((?:[^'\\\n]|''|\\.)*)'|([^\s#]*))")
+_MOST_FILES = 50
+"""Further includes count as unreadable, which also ends a circle."""
+
+
+def parsed(text: str) -> list[tuple[str, str]]:
+    """Return the names and values in the order of their lines. The last one of a name counts."""
+    return [(name, re.sub(r"['\\]'", "'", quoted) or plain) for name, quoted, plain in _LINE.findall(text)]
+
+
+@dataclass
+class Files:
+    """A server's files. Each function returns None for a path that is missing or cannot be read."""
+
+    read: Callable[[str], str | None]
+    names_in: Callable[[str], list[str] | None]
+    _opened: int = 0
+
+    def settings(self, path: str) -> dict[str, str] | None:
+        """Return a file's settings. An include that cannot be read stays among them."""
+        self._opened += 1
+        if self._opened > _MOST_FILES or (text := self.read(path)) is None:
+            return None
+        found: dict[str, str] = {}
+        for name, value in parsed(text):
+            place, kind = posixpath.join(posixpath.dirname(path), value), name.lower()
+            if kind == "include_dir":
+                found |= self._of_folder(place)
+            elif kind not in ("include", "include_if_exists"):
+                found[name] = value
+            elif (included := self.settings(place)) is not None:
+                found |= included
+            elif kind == "include" or self._opened > _MOST_FILES:
+                found["include"] = place
+        return found
+
+    def _of_folder(self, folder: str) -> dict[str, str]:
+        if (names := self.names_in(folder)) is None:
+            return {"include_dir": folder}
+        found: dict[str, str] = {}
+        for name in sorted(each for each in names if each.endswith(".conf") and not each.startswith(".")):
+            included = self.settings(posixpath.join(folder, name))
+            found |= {"include_dir": folder} if included is None else included
+        return found
