@@ -43,12 +43,13 @@ def serves(program: str, addresses: Collection[str], port: int) -> bool:
 
 
 def _listens(process: psutil.Process, places: Collection[Place]) -> bool:
-    """Go by the socket's owner if the process is another user's, whose sockets are hidden."""
+    """Go by the owner if the process is another user's, whose sockets are hidden. Root also runs tunnels."""
     try:
         return any(x.status == psutil.CONN_LISTEN and tuple(x.laddr) in places for x in process.net_connections("tcp"))
     except psutil.AccessDenied:
         owners = {owner for place, owner in _listeners() if place in places}
-        return owners == {process.uids().effective} and Path(f"/proc/{process.pid}/net/tcp").samefile("/proc/net/tcp")
+        is_its = 0 not in owners and owners == {process.uids().effective}
+        return is_its and Path(f"/proc/{process.pid}/net/tcp").samefile("/proc/net/tcp")
 
 
 def _listeners() -> Iterator[tuple[Place, int]]:

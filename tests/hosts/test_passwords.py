@@ -9,6 +9,7 @@ import subprocess
 import threading
 from contextlib import ExitStack, contextmanager, nullcontext
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -128,6 +129,10 @@ def test_another_users_server_is_known_by_the_owner_of_its_port(monkeypatch):
 
     monkeypatch.setattr(psutil.Process, "net_connections", hidden)
     with socket.create_server((HERE, 0)) as server:
+        if not os.geteuid():
+            assert not _own_machine._listens(psutil.Process(), {server.getsockname()})
+            os.fchown(server.fileno(), 65534, -1)
+            monkeypatch.setattr(psutil.Process, "uids", lambda _: SimpleNamespace(effective=65534))
         assert _own_machine._listens(psutil.Process(), {server.getsockname()})
         assert not _own_machine._listens(psutil.Process(), {("127.0.0.2", server.getsockname()[1])})
 
