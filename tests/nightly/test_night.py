@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 import shutil
+import signal
 import subprocess
 from types import SimpleNamespace
 
@@ -13,6 +14,7 @@ from click.testing import CliRunner
 
 from chaosblink import version
 from chaosblink.signoff.files import SIGNATURE
+from chaosblink.waiting import until
 from nightly import nights, steps
 from nightly.__main__ import main
 from nightly.parts import PARTS, Experiments, Part, Step
@@ -81,6 +83,21 @@ def test_an_interrupted_night_goes_on_and_keeps_its_failures(home, scripts):
     assert night(home, "suite").exit_code == 1
     assert ran(home) == ["defects", "track-record", "track-record", "test-long", "test-hosts"]
     assert len(nights.every(home)) == 1
+
+
+def test_a_step_gets_its_ctrl_c_if_the_signal_comes_while_it_is_being_started(home, scripts, monkeypatch):
+    start = subprocess.Popen.__init__
+
+    def slow_start(process, command, *more, **options):
+        start(process, command, *more, **options)
+        if command[0] == "setpriv":
+            until(home.with_name("ready").exists, 60, "the step has set its trap")
+            signal.raise_signal(signal.SIGTERM)
+
+    monkeypatch.setattr(subprocess.Popen, "__init__", slow_start)
+    scripts(INTERRUPT_ONCE.replace("kill -TERM $PPID", "touch ready"))
+    assert night(home, "defects").exit_code == 130
+    assert home.with_name("cleaned").exists()
 
 
 @pytest.mark.parametrize("other", ["--new", "--rounds=2", "--set=rates.pace=2"])
