@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from datetime import datetime
 from pathlib import Path
+from textwrap import shorten
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from chaosblink.cli.options import clear_errors_of
+from chaosblink.cli.options import clear_errors_of, verbose_option
 from chaosblink.instances import PlatformError
 from chaosblink.judgement._releases import rate_in
+from chaosblink.terminal import is_verbose
 
 if TYPE_CHECKING:
     from chaosblink.signoff.signature import Decision, Scope, Statement
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
 FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 clear_errors = clear_errors_of("chaosblink", "nothing was changed")
+_LISTED, _LONGEST = 3, 400
+"""Without `--verbose`: the most lines of a list, and the most characters of a line that sums something up."""
 
 
 def earlier_options(command: Callable[..., Any]) -> Callable[..., Any]:
@@ -82,6 +86,7 @@ def compare(old: Path, new: Path, everything: bool, partial: bool = False) -> No
 )
 @click.option("--note", default="", help="A remark or condition for the decision box.")
 @click.option("--reject", is_flag=True, help="Sign the decision not to release.")
+@verbose_option
 @clear_errors
 def sign(
     run: Path, key: Path | None, by: str | None, waive: tuple[tuple[str, datetime, str], ...], note: str, reject: bool
@@ -102,9 +107,9 @@ def sign(
     decision = (_night.sign if is_night else signing.sign)(run, decision, key)
     if not is_night and (compared := summary.read(run).comparison):
         _print(compared)
-    _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}")
-    _print(*_waivers(decision), *_scope(decision.scope))
+    _print(*_few(_waivers(decision), "waivers"), *_scope(decision.scope))
     _print(f"report: {run / 'index.html'}")
+    _print(f"signed by {decision.by} with key {fingerprint}: {decision.word}")
 
 
 @click.command()
@@ -125,6 +130,7 @@ def sign(
     metavar="N",
     help="Require at least N requests a second in each expected experiment, or else in all.",
 )
+@verbose_option
 @clear_errors
 def verify(
     run: Path,
@@ -164,16 +170,31 @@ def verify(
     found += _unmet(scope or signature.Scope([], {}, {}), subject, expect, rounds)
     found += _too_light(scope or signature.Scope([], {}, {}), expect, load) if load else ()
     unchanged = "BASELINE ONLY: decision and figures are as signed" if absent else "UNCHANGED since it was signed"
-    _print(*found or [unchanged], *_differences(differences))
-    if absent:
-        _print(f"The report and the recordings ({len(absent)} files) are not here and were NOT checked.")
+    _print(*_few(found or [unchanged], "objections"), *_differences(differences, len(absent)))
     _print(f"signed by {decision.by} at {decision.wall} with key {decision.key}: {decision.word}")
-    _print(*_waivers(decision))
+    _print(*_few(_waivers(decision), "waivers", 2 if differences else _LISTED))
     if decision.note:
         _print(f"  note: {decision.note}")
-    _print(*_scope(scope))
+    _print(*_scope(scope, briefly=bool(found or differences or absent)))
     _print(_trust(signers, retired))
+    _print(_answer(found, decision, bool(absent), signers))
     sys.exit(1 if found else 0)
+
+
+def _answer(objections: list[str], decision: Decision, baseline_only: bool, signers: Path | None) -> str:
+    """Return the last line, which agrees with the exit code."""
+    if objections:
+        return f"NOT VERIFIED: {'; '.join(dict.fromkeys(each.partition(':')[0] for each in objections))}"
+    limits = ["only as a baseline"] * baseline_only + ["signer not checked"] * (not signers)
+    return f"VERIFIED{''.join(f', {each}' for each in limits)}: {decision.word}"
+
+
+def _few(lines: Iterable[str], what: str, most: int = _LISTED) -> list[str]:
+    """Return at most so many lines, of which the last may count the others; all of them with `--verbose`."""
+    every = list(lines)
+    if is_verbose() or len(every) <= most:
+        return every
+    return [*every[: most - 1], f"  and {len(every) - most + 1} more {what}: --verbose lists them"]
 
 
 def _verified(run: Path, signers: Path | None) -> tuple[Statement, bool]:
@@ -193,19 +214,19 @@ def _verified(run: Path, signers: Path | None) -> tuple[Statement, bool]:
         sys.exit(1)
 
 
-def _differences(differences: list[tuple[str, str]]) -> Iterator[str]:
-    """Yield a line for each difference, one for all line ends, and the usual cause of lost files."""
-    from chaosblink.signoff.files import IGNORED, LINE_ENDS, REMOVED
+def _differences(differences: list[tuple[str, str]], absent: int) -> Iterator[str]:
+    """Yield a line for each difference, the harmless ones last, and then why files are missing."""
+    from chaosblink.signoff.files import HARMLESS, IGNORED, LINE_ENDS, REMOVED
 
-    for what, name in differences:
-        if what == IGNORED:
-            yield f"  {what}: {name} (left by a tool, not signed)"
-        elif what != LINE_ENDS:
-            yield f"  {what}: {name}"
+    lines = [f"  {what}: {name}" for what, name in differences if what not in HARMLESS]
     if converted := sum(what == LINE_ENDS for what, _ in differences):
-        yield f"  files that differ only in their line ends (CRLF), as after git on Windows: {converted}"
+        lines.append(f"  files that differ only in their line ends (CRLF), as after git on Windows: {converted}")
+    lines += [f"  {what}: {name} (left by a tool, not signed)" for what, name in differences if what == IGNORED]
+    yield from _few(lines, "differences")
     removed = [name for what, name in differences if what == REMOVED]
-    if removed and all(name.endswith(".log") or "/logs/" in name or "/." in f"/{name}" for name in removed):
+    if absent:
+        yield f"The report and the recordings ({absent} files) are not here and were NOT checked."
+    elif removed and all(name.endswith(".log") or "/logs/" in name or "/." in f"/{name}" for name in removed):
         yield "Only logs or hidden files are missing: check .gitignore, or whether an upload skips hidden files."
 
 
@@ -243,21 +264,32 @@ def _waivers(decision: Decision) -> Iterator[str]:
         yield f"  waived until {waiver.until}: {waiver.promise} ({waiver.reason}){ceiling}"
 
 
-def _scope(scope: Scope | None) -> Iterator[str]:
-    """Yield what the decision rests on, and what was not run or not timed."""
+def _scope(scope: Scope | None, briefly: bool = False) -> Iterator[str]:
+    """Yield what the decision rests on, and what was not run or not timed; `briefly` leaves one line."""
     if not scope:
         yield "  not run: this signature of an earlier release has no list; see the report"
         return
-    yield f"  tested: {scope.subject or 'no commit or version was recorded (`run --subject` states one)'}"
-    if scope.tool:
-        yield f"  with: BlinkChaos {scope.tool}"
-    yield f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
-    for name, count in scope.rounds.items():
-        rounds = "1 round" if count == 1 else f"{count} rounds"
-        yield f"    {name}: {rounds}; load: {scope.loads.get(name) or 'see the report'}"
-    for word, reasons in (("not run", scope.not_run), ("not timed", scope.not_timed)):
-        yield from (f"  {word}: {', '.join(promises)} ({why})" for why, promises in reasons.items())
-    yield from scope.warnings
+    tested = f"  tested: {scope.subject or 'no commit or version was recorded (`run --subject` states one)'}"
+    rests_on = f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
+    without = {"not run": scope.not_run, "not timed": scope.not_timed}
+    if is_verbose():
+        yield from (tested, *[f"  with: BlinkChaos {scope.tool}"] * bool(scope.tool), rests_on)
+        for name, count in scope.rounds.items():
+            rounds = "1 round" if count == 1 else f"{count} rounds"
+            yield f"    {name}: {rounds}; load: {scope.loads.get(name) or 'see the report'}"
+        for word, reasons in without.items():
+            yield from (f"  {word}: {', '.join(promises)} ({why})" for why, promises in reasons.items())
+        yield from scope.warnings
+        return
+    counts = {word: sum(map(len, reasons.values())) for word, reasons in without.items()}
+    counts = {"rounds": sum(scope.rounds.values()), **counts, "warnings": len(scope.warnings)}
+    counted = ", ".join(f"{word}: {count}" for word, count in counts.items() if count)
+    rest = f"{counted}{counted and '; '}--verbose has the details"
+    if briefly:
+        yield f"{tested}; {rest}"
+        return
+    yield from (tested, f"  {shorten(rests_on, _LONGEST)}", f"  {rest}")
+    yield from (shorten(each, _LONGEST) for each in _few(scope.warnings, "warnings"))
 
 
 def _trust(signers: Path | None, retired: bool) -> str:

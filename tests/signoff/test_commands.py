@@ -196,7 +196,7 @@ def test_a_signed_decision_lists_what_was_not_run(runs, keys):
     edit(run / "plan.json", lambda plan: plan.update(not_run={"redis-master-kill": "there is no Redis"}))
     (run / "verdicts.json").unlink(missing_ok=True)
     (run / ".DS_Store").touch()
-    for said in (call(0, "sign", run, "--key", keys / "own"), call(0, "verify", run)):
+    for said in (call(0, "sign", run, "--key", keys / "own", "--verbose"), call(0, "verify", run, "--verbose")):
         assert all(text in said for text in (f"rests on: {EXPERIMENT};", "not run: redis-master-kill/", "no Redis"))
     statement = signature.verified(run)
     assert "redis-master-kill/redis-writes-back" in statement.decision.scope.not_run["there is no Redis"]
@@ -301,7 +301,7 @@ def test_a_pipeline_can_demand_the_subject_the_experiments_and_their_rounds(runs
     edit(run / EXPERIMENT / "round-01/round.json", lambda facts: facts.update(load="22 requests a second"))
     call(0, "sign", run, "--key", keys / "own")
     assert f"tested {commit[:10]}" in read(run / "index.html").text
-    said = call(0, "verify", run, "--subject", commit[:7], "--expect", EXPERIMENT, "--rounds", 1)
+    said = call(0, "verify", run, "--subject", commit[:7], "--expect", EXPERIMENT, "--rounds", 1, "--verbose")
     assert f"{EXPERIMENT}: 1 round; load: 22 requests a second" in said
     assert "OTHER SUBJECT" in call(1, "verify", run, "--subject", "0123456789abcdef")
     assert "names none" in call(1, "verify", runs / "signed", "--subject", commit)
@@ -368,3 +368,24 @@ def test_the_offered_entries_cover_their_run_also_in_a_search(runs, keys):
     assert highest_load.step_of(run, 10, "").verdict == "pass"
     said = call(0, "sign", run, "--key", keys / "own")
     assert f"waived until 2999-01-31: {EXPERIMENT}/vault-writes-back (Seen on 2999-01-01), up to 30," in said
+
+
+def test_sign_and_verify_print_at_most_15_lines_and_end_with_the_answer(runs, keys):
+    def printed(*arguments):
+        return CliRunner().invoke(main, [*map(str, arguments)]).output.splitlines()
+
+    run, signers = runs / "later", ("--signers", keys / "allowed")
+    edit(run / "plan.json", lambda plan: plan.update(not_run={"redis-master-kill": "there is no Redis"}))
+    (run / "verdicts.json").unlink(missing_ok=True)
+    waivers = ["--waive", "vault-writes-back", "2999-01-01", "On purpose"] * 9
+    signed = printed("sign", run, "--key", keys / "own", "--note", "A note", *waivers)
+    sound = printed("verify", run, *signers)
+    for log in run.rglob("*.jsonl"):
+        log.unlink()
+    demands = ("--subject=1", "--expect=other", f"--expect={EXPERIMENT}", "--rounds=9", "--load=999")
+    changed = printed("verify", run, *signers, *demands)
+    assert all(len(each) <= 15 and len("".join(each)) < 2000 for each in (signed, sound, changed))
+    assert signed[-1].endswith(": release with the exceptions noted")
+    assert sound[-1] == "VERIFIED: release with the exceptions noted"
+    assert changed[-1].startswith("NOT VERIFIED: CHANGED since it was signed; OTHER SUBJECT; NOT TESTED; TOO FEW")
+    assert f"  removed: {HISTORY}" in printed("verify", run, "--verbose")
