@@ -84,8 +84,8 @@ def _example(changes: list[Change]) -> str:
 
 
 def _by_verdict(change: Change) -> bool:
-    """Return whether the worst round decided a change, by breaking or keeping the promise, and not the rank test."""
-    return change.word == BROKEN or (change.word == BETTER and bool(change.why))
+    """Return whether the worst rounds decided a change, by their verdict or as a slow tail, and not the rank test."""
+    return change.word == BROKEN or (change.word in (BETTER, WORSE) and bool(change.why))
 
 
 def _share(change: Change) -> float:
@@ -114,7 +114,8 @@ def method(compared: Comparison) -> str:
     return (
         f"Mann-Whitney rank test on each figure that varies ({compared.tested} here), with Holm's correction. "
         f"A change counts if p is at most {ALPHA} and the shift is at least {LEAST_SHARE:.0%} and, for a time, "
-        f"{LEAST_MS:g} ms. Cliff's delta is +1 if every new round is above every old one."
+        f"{LEAST_MS:g} ms. Cliff's delta is +1 if every new round is above every old one. "
+        "A time is also worse if several rounds took over twice as long as the worst old one."
     )
 
 

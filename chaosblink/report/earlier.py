@@ -32,6 +32,8 @@ from chaosblink.signoff.comparison import UNCLEAR, WORSE, Comparison, compare
 from chaosblink.signoff.snapshot import BASELINE, FIGURES, Experiment, Figure, Snapshot, started
 
 _ACCEPT = f"If that is deliberate, sign this run with `--waive {NOT_WORSE} YYYY-MM-DD REASON`."
+_FIRST = "first.json"
+"""In the folder of `--gate`: the figures of its first run, or of the last one that needed a signature to pass."""
 
 
 def take(run: Run, verdicts: list[Row], experiments: Sequence[ExperimentFigures], summary: Summary) -> Snapshot:
@@ -143,6 +145,8 @@ class Earlier:
     history: Path | None = None
     gate: Path | None = None
     """The folder of `--gate`, which holds the figures of the last run that passed."""
+    _first: Snapshot | None = None
+    """The figures against which `--gate` looks for a slow drift."""
 
     @classmethod
     def named(cls, baseline: Path | None, history: Path | None) -> Earlier:
@@ -159,14 +163,18 @@ class Earlier:
         signature.check_unsigned(gate)
         if (gate / RUN).exists() or not os.access(gate if gate.exists() else gate.parent, os.W_OK):
             raise PlatformError(f"--gate {gate}: name a folder of its own, inside an existing one of yours")
-        return replace(self, baseline=snapshot_of(gate) if (gate / FIGURES).exists() else None, gate=gate)
+        last = snapshot_of(gate) if (gate / FIGURES).exists() else None
+        first = snapshot.read(gate / _FIRST, Snapshot) if last and (gate / _FIRST).exists() else last
+        return replace(self, baseline=last, gate=gate, _first=first)
 
     def _for(self, folder: Path, own: Snapshot) -> Earlier:
         """Let a run that was signed since replace the baseline of `--gate`."""
         if not self.gate:
             return self
         both = filter(None, (_last_signed(_runs_before(folder, own), own), self.baseline))
-        return replace(self, baseline=max(both, key=lambda each: started(each.wall), default=None))
+        last = max(both, key=lambda each: started(each.wall), default=None)
+        has_passed = last and self.baseline and last.wall == self.baseline.wall  # so its signature accepts no change
+        return replace(self, baseline=last, _first=self._first if has_passed else last)
 
     def attach(self, folder: Path, own: Snapshot) -> None:
         """Store baseline and trend in a run's folder, so that its report needs no other folder from now on."""
@@ -185,6 +193,7 @@ class Earlier:
         trend.write(folder / trend.TREND, trend.until(last, entries))
         if self.gate and decide(folder).code == 0:
             self.gate.mkdir(exist_ok=True)
+            snapshot.write(self.gate / _FIRST, _gate.with_new_figures(self._first or own, own))
             snapshot.write(self.gate / FIGURES, own)
             click.echo(f"This run is the {'new' if self.baseline else 'first'} baseline in {self.gate}.")
 
@@ -193,8 +202,8 @@ class Earlier:
         if not self.baseline:
             return
         compared, promised = compare(self.baseline, own), "Nothing is worse than in the baseline"
-        if compared.of(WORSE):
-            why = comparison_view.sentence(compared) + (f" {_ACCEPT}" if self.gate else "")
+        if worse := comparison_view.sentence(compared) if compared.of(WORSE) else self._drift(own):
+            why = worse + (f" {_ACCEPT}" if self.gate else "")
             circumstances.fail(folder, Failure(NOT_WORSE, promised, why, verdict="fail"))
             return
         is_copy = (self.baseline.wall, self.baseline.figures) == (own.wall, own.figures)
@@ -212,6 +221,12 @@ class Earlier:
             circumstances.fail(folder, Failure(NOT_WORSE, promised, why, 2))
         else:
             circumstances.clear(folder, NOT_WORSE)
+
+    def _drift(self, own: Snapshot) -> str:
+        """Say what has grown worse in small steps; empty if nothing has."""
+        if not (self._first and self.baseline and (found := _gate.drift(self._first, self.baseline, own)).changes):
+            return ""
+        return f"Many small rises have added up. {comparison_view.sentence(found)}"
 
 
 def check_distinct(baseline: Path | None, run: Path) -> None:

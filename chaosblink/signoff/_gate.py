@@ -1,14 +1,19 @@
-"""The rules by which a run is held against the last run that passed. They read no file."""
+"""The rules by which a run is held against the last run that passed, and against the first. They read no file."""
 
 from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import replace
+from statistics import median
 
-from chaosblink.signoff.comparison import TOO_FEW, UNCLEAR, Change, Comparison, compare
+from chaosblink.signoff.comparison import TOO_FEW, UNCLEAR, WORSE, Change, Comparison, compare
 from chaosblink.signoff.snapshot import Snapshot
 
 _WITHOUT_FIGURE = ("unknown", "not timed")
+_DRIFT = 0.25
+"""A figure has drifted once it is this share above that of the first baseline."""
+_DRIFT_ALPHA = 0.005
+"""The most that the search for a drift adds to the chance of a false alarm."""
 
 
 def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: bool, partial: bool = False) -> Comparison:
@@ -31,3 +36,29 @@ def compared(old: Snapshot, new: Snapshot, known: Collection[str], *, timed: boo
         elif each.word != UNCLEAR or not (accepted_gap or known_gap or (each.ranked and not timed)):
             changes.append(each)
     return replace(whole, changes=changes)
+
+
+def drift(first: Snapshot, last: Snapshot, new: Snapshot) -> Comparison:
+    """Return the figures that have grown clearly worse since the `first` baseline, in steps too small to notice.
+
+    The rounds of the `last` baseline count as new ones too, because six rounds cannot reach so small a p.
+    """
+    both = {
+        key: replace(figure, rounds=[*before.rounds, *figure.rounds])
+        for key, figure in new.figures.items()
+        if (before := last.figures.get(key)) and before.unit == figure.unit
+    }
+    whole = compare(first, replace(new, figures=both), partial=True)
+    return replace(whole, changes=[*filter(_has_drifted, whole.of(WORSE))])
+
+
+def _has_drifted(change: Change) -> bool:
+    if not (change.old and change.ranked and change.p is not None):
+        return False
+    return change.p <= _DRIFT_ALPHA and change.ranked.shift >= _DRIFT * median(change.old.known)
+
+
+def with_new_figures(first: Snapshot, new: Snapshot) -> Snapshot:
+    """Return the first baseline with the figures that it lacks, so that those cannot drift either."""
+    measured = {key: figure for key, figure in first.figures.items() if figure.known}
+    return replace(first, figures=new.figures | measured, experiments=new.experiments | first.experiments)

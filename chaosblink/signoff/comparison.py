@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
+from math import comb
 from statistics import median
 
 from chaosblink.judgement._releases import rate_in
@@ -16,6 +17,13 @@ ORDER = (WORSE, BROKEN, UNCLEAR, BETTER, TOO_FEW, NEW, NOT_RUN, SAME)
 
 LEAST_SHARE, LEAST_MS = 0.1, 250.0
 """A change counts from 10 % of the old median and, for times, from 250 ms: the interval of the stock clients."""
+_TAIL_FACTOR, _TAIL_MS, _TAIL_ROUNDS, _TAIL_CHANCE = 2, 1000.0, 3, 0.1
+"""A time has a slow tail if at least three rounds took over twice as long as the worst old one, and 1 s more.
+
+The chance that so many of the slowest rounds are all new must also be at most 10 %, so long runs need more of them.
+"""
+_REJOINS = "redundant"
+"""Marks the promises about a server's return. A sound one may wait for a periodic check, which looks like a tail."""
 COLLAPSED = 0.5
 """A capacity is worse at this share of the old one. A run measures it once, so a smaller change may be chance."""
 _LIGHTER = 0.75
@@ -151,20 +159,41 @@ def compare(old: Snapshot, new: Snapshot, partial: bool = False) -> Comparison:
         change = lost.get(key) or _by_verdicts(key, was, now)
         if was and now and (test := tests.get(key)):
             p = (greater if test.shift > 0 else less)[key]
-            word, why = _by_ranks(was, now, test, p, len(tests)), ""
-            if now.unit.startswith("ms"):
-                conditions = [run.experiments.get(now.experiment, Experiment("", {})) for run in (old, new)]
-                why = _machine(word, 1 + test.shift / max(median(was.known), 1), *conditions)
-                if word in (WORSE, BETTER) and (rates := _rates(old, new)):
-                    why = f"{rates}: set `rates` in the values or the platform file"
-                if "login" in key.partition("/")[2] and _other_logins(old, new):
-                    why = f"logins went through {old.logins_through}, now through {new.logins_through}"
+            word, factor = _by_ranks(was, now, test, p, len(tests)), 1 + test.shift / max(median(was.known), 1)
+            found = ""
+            if word == SAME and _REJOINS not in key and (tail := _slow_tail(was, now)):
+                word, factor = WORSE, min(tail) / max(*was.known, 1)
+                found = f"{len(tail)} of {len(now.known)} rounds took over twice as long as the worst old one"
+            why = _spoilt(old, new, key, word, factor) if now.unit.startswith("ms") else ""
             word = UNCLEAR if why else word
             if ORDER.index(word) < ORDER.index(change.word):
-                change = replace(change, word=word, why=why or change.why)
+                change = replace(change, word=word, why=why or found or change.why)
             change = replace(change, ranked=test, p=p)
         changes.append(change)
     return Comparison(old, new, sorted(changes, key=lambda change: ORDER.index(change.word)))
+
+
+def _slow_tail(old: Figure, new: Figure) -> list[float]:
+    """Return the new rounds that are far slower than every old one, if they are too many for chance.
+
+    The rank test misses them, because it ignores by how much a round is slower.
+    """
+    worst = max(old.known)
+    slow = [ms for ms in new.known if ms > max(_TAIL_FACTOR * worst, worst + _TAIL_MS)]
+    others = [ms for ms in new.known if ms not in slow]
+    slow = [ms for ms in slow if ms > _TAIL_FACTOR * median(others or [0])]  # else the old run may just have been lucky
+    chance = comb(len(new.known), len(slow)) / comb(len(old.known) + len(new.known), len(slow))
+    return slow if new.unit.startswith("ms") and len(slow) >= _TAIL_ROUNDS and chance <= _TAIL_CHANCE else []
+
+
+def _spoilt(old: Snapshot, new: Snapshot, key: str, word: str, factor: float) -> str:
+    """Return why a time that changed by `factor` cannot be compared; empty if it can."""
+    if "login" in key.partition("/")[2] and _other_logins(old, new):
+        return f"logins went through {old.logins_through}, now through {new.logins_through}"
+    if word in (WORSE, BETTER) and (rates := _rates(old, new)):
+        return f"{rates}: set `rates` in the values or the platform file"
+    conditions = [run.experiments.get(new.figures[key].experiment, Experiment("", {})) for run in (old, new)]
+    return _machine(word, factor, *conditions)
 
 
 def _lost_tests(old: Snapshot, new: Snapshot, partial: bool) -> dict[str, Change]:

@@ -247,3 +247,28 @@ def test_a_clearly_lower_load_fails_the_comparison(stored, now, easier):
     compared = compare(replace(run(SOUND), **stored), replace(run(SOUND), offered=now))
     assert bool(compared.obstacle) == easier
     assert (f"{now} instead of 22 requests a second" in "".join(lines(compared))) == easier
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "word"),
+    [
+        (SOUND, [4400, 4450, 4480, 13500, 13400, 13600], "worse"),
+        (SOUND, [4400, 4450, 4480, 4500, 13400, 13600], "no change found"),
+        (SOUND, [4400, 4450, 4480, 8000, 8100, 8200], "no change found"),
+        ([*SOUND[:5], 9000], [4400, 4450, 4480, 13500, 13400, 13600], "no change found"),
+        ([100, 110, 120] * 2, [90, 95, 99, 900, 900, 900], "no change found"),
+        ([4500] * 20, [4400] * 17 + [13500] * 3, "no change found"),
+        ([4500] * 20, [4400] * 16 + [13500] * 4, "worse"),
+    ],
+)
+def test_a_slow_tail_is_worse_unless_it_is_small_or_may_be_chance(old, new, word):
+    assert compare(run(old), run(new)).changes[0].word == word
+
+
+def test_a_slow_tail_is_named_and_a_slower_machine_may_explain_it():
+    old, tail = run(SOUND), [4400, 4450, 4480, 13500, 13400, 13600]
+    assert "worst round 4,650\u00a0ms, now 13,600\u00a0ms" in sentence(compare(old, run(tail))).replace(
+        " ms", "\u00a0ms"
+    )
+    assert "    3 of 6 rounds took over twice as long as the worst old one" in lines(compare(old, run(tail)))
+    assert compare(old, run(tail, pace=2)).changes[0].word == "not comparable"

@@ -1,14 +1,17 @@
 """`run --gate` keeps the last run that passed or was signed, and a run names the package that it needs."""
 
 import shutil
+from types import SimpleNamespace
 
 import pytest
 
-from chaosblink.report import signing
+from chaosblink.report import circumstances, earlier, signing
 from chaosblink.report.earlier import Earlier, snapshot_of
 from chaosblink.report.outcome import decide
 from chaosblink.report.publish import publish
 from tests.signoff.test_commands import EXPERIMENT, _quick_reports, call, edit, keys  # noqa: F401
+from tests.signoff.test_comparison import SOUND
+from tests.signoff.test_comparison import run as figures
 from tests.support.synthetic_run import build
 
 
@@ -34,6 +37,30 @@ def test_only_a_pass_or_a_signature_replaces_the_baseline(sound, tmp_path, keys)
     assert night("13") == (0, "13")
     edit(gate / "figures.json", lambda each: each["figures"][f"{EXPERIMENT}/vault-writes-back"].update(rounds=[1]))
     assert night("14") == (2, "13")
+
+
+def test_a_rise_of_five_percent_a_night_fails_until_it_is_signed(tmp_path, monkeypatch):
+    signed = []
+    monkeypatch.setattr(earlier, "_last_signed", lambda *_: signed[-1] if signed else None)
+    monkeypatch.setattr(
+        earlier, "decide", lambda at: SimpleNamespace(code=len(circumstances.read(at).failures), known={})
+    )
+
+    def night(number):
+        folder, own = tmp_path / str(number), figures([1.05**number * ms for ms in SOUND], minute=number)
+        folder.mkdir()
+        gate = Earlier()._gated(tmp_path / "gate")._for(folder, own)
+        gate.judge(folder, own)
+        gate.attach(folder, own)
+        return own, " ".join(each.why for each in circumstances.read(folder).failures)
+
+    passed = [night(number) for number in range(4)]
+    signed.append(passed[-1][0])  # it had passed, so this accepts no change
+    assert not any(why for _, why in [*passed, night(4), night(5)])
+    own, why = night(6)
+    assert why.startswith("Many small rises have added up.")
+    signed.append(own)
+    assert [bool(night(number)[1]) for number in range(7, 13)] == [False] * 5 + [True]
 
 
 @pytest.mark.parametrize(("options", "says"), [("--gate new --confirm", "do not go"), ("--gate no/such", "of its own")])
