@@ -73,7 +73,7 @@ def write_text(path: Path, text: str) -> None:
     """Write a whole file, or leave the old one as it is; FileError with the cause and the next step."""
     part = path.with_name(f".{os.getpid()}.part")
     try:
-        part.write_text(text, encoding="utf-8")
+        part.write_text(text, encoding="utf-8", errors="replace")  # a file's name may not be UTF-8
         part.replace(path)
     except OSError as error:
         with contextlib.suppress(OSError):

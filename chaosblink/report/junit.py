@@ -53,7 +53,8 @@ def _write(suites: ElementTree.Element, run: Path) -> Path:
         part.set("time", f"{sum(float(each.get('time', 0)) for each in part):.3f}")
     del suites.attrib["skipped"]  # released files count these only for a suite
     ElementTree.indent(suites)
-    text_files.write_text(run / FILE, ElementTree.tostring(suites, encoding="unicode", xml_declaration=True) + "\n")
+    text = ElementTree.tostring(suites, encoding="unicode", xml_declaration=True)
+    text_files.write_text(run / FILE, _plain(text) + "\n")
     return run / FILE
 
 
@@ -109,5 +110,5 @@ def _details(verdict: dict[str, Any]) -> str:
 
 
 def _plain(text: str) -> str:
-    """Replace the control characters that XML cannot hold."""
+    """Replace the characters that XML cannot hold."""
     return _NOT_XML.sub("\ufffd", text)
