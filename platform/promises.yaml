@@ -1588,6 +1588,19 @@ promises:
   - id: sessions-last
     source: "ZITADEL: identity platform, sessions"
 
+  - id: people-get-in
+    source: "ZITADEL: >= 2 nodes behind a load balancer, PDB minAvailable 1, database PostgreSQL-HA"
+
+  - id: everybody-gets-in
+    like: people-get-in
+    sentence: Every arriving person gets in
+    applies_to:
+      tags: [empty-disk, empty-disk-alone, down-until-alert, with-mail, with-uploads]
+      methods: [blip]
+      except: [postgresql-standby-disk-loss-primary-first, postgresql-standby-disk-loss-without-primary, videoapp-without-primary]
+    arguments: {in_outage: true}
+    reason: These faults leave PostgreSQL in service, and no other promise limits an outage of logins in all of them.
+
   - id: recording-counts
   - id: normal-service
   - id: rules-still-hold

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from chaosblink.runs.run import Session
 
 _ONLY_ON_ZITADEL = (cache_watch.PROMISE, _forms_watch.PROMISE)
+_ABOUT_PEOPLE = [promise.id for promise in promises.load() if promise.checker == "people"]
 PAIRS = sorted(((name, promise.id) for promise in promises.load() for name in promise.experiments), key=itemgetter(0))
 
 
@@ -22,4 +23,6 @@ def test_a_promise_is_kept(session: Session, experiment: str, promise: str) -> N
     recording = session.recording(experiment)
     if promise in _ONLY_ON_ZITADEL and all(each.promise != promise for each in recording.verdicts):
         pytest.skip("only judged on ZITADEL itself (docs/guides/zitadel.md)")
+    if promise in _ABOUT_PEOPLE and all(each.promise != promise for each in recording.verdicts):
+        pytest.skip("only judged if people arrive at a rate (docs/guides/load.md)")
     recording.keeps(promise)

@@ -258,6 +258,18 @@ promises:
       A lost session or token logs users out in the middle of their work. One that is valid again after it was revoked
       gives access to someone who must not have it.
 
+  - id: people-get-in
+    sentence: Every arriving person gets in, except during an outage of logins
+    component: identity
+    applies_to: every
+    needs: {logins: true}
+    checker: people
+    bound: 0
+    unit: people
+    reason: >-
+      A person who finds too many others waiting sends no request, so no other promise sees that. A person gives up
+      after three tries, which is sooner than most outages may last; the promises about logins limit those.
+
   - id: recording-counts
     sentence: The clients recorded enough operations for a valid verdict
     case_name: The clients watched closely enough for the round to count

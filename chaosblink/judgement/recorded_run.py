@@ -113,7 +113,7 @@ def read_run(folder: Path, only: str | None = None) -> Run:
 
 
 def _rounds(folder: Path, plan: dict[str, Any]) -> list[tuple[Path, str, int]]:
-    """Return the folder, experiment and number of every planned round, followed by the retries.
+    """Return the folder, experiment and number of every planned round, followed by the retries without copies.
 
     A retry has the number 0, which tells `rounds.load` to take the number from the folder's name.
     """
@@ -123,6 +123,7 @@ def _rounds(folder: Path, plan: dict[str, Any]) -> list[tuple[Path, str, int]]:
     ]
     known = {place for place, _, _ in planned}
     there = [place for place in sorted(folder.glob("*/round-*")) if place.is_dir() and place not in known]
+    there = [place for place in there if not rounds._original_of(place, read_object(place / "round.json", {}))]
     return [*planned, *((place, place.parent.name, 0) for place in there)]
 
 

@@ -10,12 +10,14 @@ from statistics import median
 from typing import Any
 
 from chaosblink import text_files
+from chaosblink.history import ARRIVALS
 from chaosblink.judgement import _harm, not_timed, own_tests, unbegun
 from chaosblink.judgement import promises as promise_file
 from chaosblink.judgement._one_round import Allowed as Allowed
 from chaosblink.judgement._one_round import Checked, check_round, missing_load
 from chaosblink.judgement._releases import STRICTER_EVIDENCE, applies
 from chaosblink.judgement.checkers import checker
+from chaosblink.judgement.checkers._sent_load import LOCUST_RATE
 from chaosblink.judgement.checkers.coverage import disturbance
 from chaosblink.judgement.checkers.finding import WORST_FIRST, Finding, Judgement, Kind
 from chaosblink.judgement.checkers.outage import configured_ms
@@ -113,7 +115,8 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
     """Return the verdicts on one experiment that `read_run` has loaded, in the order of the promises.
 
     An experiment that no promise names is a user's own. It must keep the promises for every experiment, and those for
-    users' experiments. A promise is skipped if it needs a file that the run's release did not record.
+    users' experiments. A promise is skipped if it needs a file that the run's release did not record,
+    or arriving people that the run did not have.
     """
     mine, allowed = _about(run, experiment, promises), _allowed(run, promises)
     if not mine:
@@ -121,6 +124,8 @@ def judge_experiment(run: Run, experiment: RunExperiment, promises: Sequence[Pro
     checked = [check_round(each, mine, allowed) for each in experiment.rounds]
     left_out = unbegun.why_not_begun([each.outline for each in checked])
     begun = [each for each in checked if str(each.outline.number) not in left_out]
+    if not any(each.outline.settings.get(LOCUST_RATE) for each in checked):  # its users waited for each answer
+        mine = [promise for promise in mine if ARRIVALS not in checker(promise.checker).NEEDS]
     judged = [_verdict(run, experiment, promise, begun) for promise in mine]
     if left_out:
         why = f"only {len(begun)} of {len(checked)} rounds were run: {next(iter(left_out.values()))}"

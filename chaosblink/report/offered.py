@@ -36,6 +36,8 @@ def stated(loads: Iterable[str], rounds: Iterable[Counter[str]]) -> str:
         out = counts["gave up"] + counts["crowded"]
         waited = f", and {counts[DELAYED]:,} got in only by retrying or after more than {REQUEST_LIMIT_MS / 1000:g} s"
         said.append(f"Of {arrived:,} arriving people, {out:,} never got in{waited if counts[DELAYED] else ''}.")
+        if out or counts[DELAYED]:
+            said.append("People retry, while the failed logins and requests below are single tries.")
     if counts["crowded"]:
         said.append(f"That includes {counts['crowded']:,} who were not sent, because too many were waiting.")
     if counts["behind"]:

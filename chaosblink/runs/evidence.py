@@ -10,10 +10,11 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from chaosblink import components
+from chaosblink import components, text_files
 from chaosblink.components.questions import Answer
 from chaosblink.history import LOST_WRITES, WALL_EVENTS, Event, Operation, WallClock, read_events
 from chaosblink.instances import Instance
+from chaosblink.judgement.checkers.coverage import _lines_in
 from chaosblink.platforms import Target
 
 
@@ -67,6 +68,15 @@ def write_events(folders: Collection[Path]) -> None:
                 changes = _changes(read_events(folder / "timeline.jsonl"))
                 lines = "".join(f"{clock.exactly(at)} {what}\n" for at, what in changes)
                 (folder / WALL_EVENTS).write_text(lines, encoding="utf-8")
+
+
+def _note_lengths(folders: Collection[Path]) -> None:
+    """Add the length of each recording to round.json, so that a file that loses its end is noticed."""
+    for folder in folders:
+        with suppress(OSError, ValueError):
+            lines = {file.name: _lines_in(file) for file in sorted(folder.glob("*.jsonl"))}
+            facts = text_files.read_json(folder / "round.json") | {"lines": lines}
+            text_files.write_text(folder / "round.json", json.dumps(facts, indent=1))
 
 
 def _changes(events: Iterable[Event]) -> Iterator[tuple[int, str]]:

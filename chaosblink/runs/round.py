@@ -89,6 +89,7 @@ def run_rounds(
         interlude.end()  # the preparation may interrupt logins on purpose
     streams = Streams(target, run, experiment, interlude, rates)
     with scratch.removed(target, streams, progress) as written, ExitStack() as running:
+        running.callback(evidence._note_lengths, [run / each.folder for each in planned])
         running.callback(evidence.write_events, [run / each.folder for each in planned])  # the streams add the roles
         with false_start.noticed(run / planned[0].folder / GO_FILE):
             running.enter_context(streams)

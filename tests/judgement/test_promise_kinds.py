@@ -12,7 +12,7 @@ from chaosblink.judgement import promises
 from chaosblink.judgement.promises import PromiseError, keep, load, of_run
 
 RELEASED = yaml.safe_load((Path(__file__).parents[1] / "data/released_promises.yaml").read_text())
-EVERY = {*RELEASED["every"], "normal-service", "rules-still-hold"}
+EVERY = {*RELEASED["every"], "normal-service", "rules-still-hold", "people-get-in"}
 
 
 @pytest.fixture

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import groupby, pairwise
 from math import inf
+from pathlib import Path
 from statistics import fmean
 
 from chaosblink.history import LOCUST, OTHERS, OWN_LOAD, STOLEN, Event
@@ -109,6 +111,19 @@ def without_load(recorded: Round) -> str:
     if not served or not min(served) < recorded.hit_at < max(served):
         return "the load generator had no successful request before the fault, or none after it"
     return silent(recorded, recorded.clients[LOCUST]) or shortfall(recorded)
+
+
+def _lines_in(file: Path) -> int:
+    with suppress(OSError), file.open("rb") as lines:
+        return sum(1 for _ in lines)
+    return 0
+
+
+def _cut_short(recorded: Round) -> list[str]:
+    """Return a sentence for each recording that has lost lines since the round, as in a copy that broke off."""
+    stated = recorded.settings.get("lines", {})
+    found = ((name, _lines_in(recorded.folder / name), had) for name, had in stated.items())
+    return [f"{name} ends early, with {has} of {had} lines" for name, has, had in found if has < had]
 
 
 LATE_TICK_MS = 250.0

@@ -58,6 +58,7 @@ class What(Wording):
     NO_FAILOVER = "service for {clients} {returned}, which had lasted {ms}"
     UNUSED_LIBRARY = "not judged: {clients} was unavailable for {ms}"
     LOGINS_FAILED = "{count} of {of} {detail} failed, not counting those in flight{errors}"
+    LOCKED_OUT = "{count} of {of} arriving people never got in{detail}"
     OPERATIONS_FAILED = "operations failed: {detail}{errors}"
     DOWN_BEFORE = "{clients} was unavailable for {ms} before the fault{errors}"
     FAILING = "{count} of the last {of} operations of {clients} were bad{errors}"

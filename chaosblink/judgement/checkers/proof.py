@@ -6,7 +6,7 @@ from typing import Any, Literal
 
 from chaosblink.history import Event
 from chaosblink.judgement.checkers._sent_load import shortfall
-from chaosblink.judgement.checkers.coverage import coverage, too_thin, without_load
+from chaosblink.judgement.checkers.coverage import _cut_short, coverage, too_thin, without_load
 from chaosblink.judgement.checkers.durability import LEADERS
 from chaosblink.judgement.checkers.facts import Fact, What, seconds
 from chaosblink.judgement.checkers.finding import Finding, Kind, checks, milliseconds, names, unknown
@@ -155,7 +155,7 @@ def _regained_ms(answers: list[Event], t0: int) -> float:
 def recording(recorded: Round, bound: float) -> Finding:
     """Check that each path in focus skipped at most `bound` % of its due operations. Otherwise the finding is unknown.
 
-    It is also unknown if too few operations succeeded, or if the load is missing or stops early.
+    It is also unknown if too few operations succeeded, if the load is missing or stops early, or if a file does.
     """
     paths = recorded.paths(focus=True)
     if not paths:
@@ -164,6 +164,7 @@ def recording(recorded: Round, bound: float) -> Finding:
     thin: list[Fact | str] = [reason for path in paths if (reason := too_thin(recorded, path, recovered[path]))]
     if unloaded := without_load(recorded):
         thin.append(Fact(What.TOO_LITTLE_LOAD, detail=unloaded) if unloaded == shortfall(recorded) else unloaded)
+    thin += _cut_short(recorded)
     shares = [coverage(recorded, path, recovered[path]).issued_share for path in paths]
     missing = round(100 * (1 - min(shares)), 1)
     if thin or missing > bound:

@@ -73,6 +73,7 @@ class RoundFacts(TypedDict, total=False):
     residue: list[str]
     ended_early: str
     not_begun: bool
+    lines: dict[str, int]  # how many each recording had when it was complete
 
     # Only earlier releases wrote these.
     control: dict[str, Any]  # `at` (ns) when the round dropped its load, and the `outcome`

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -248,6 +249,9 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
     """Read a round's folder. A missing or unreadable file is noted in `problems` and raises no error."""
     recorded = Round(experiment or folder.parent.name, number or _number(folder), folder)
     recorded.settings = _read(recorded, "round.json", _object, {})
+    if original := _original_of(folder, recorded.settings):
+        why = f"{folder.name} is a copy of {original}, so this round is missing"
+        return replace(recorded, settings={}, problems={"round.json": why})
     recorded.settings = implied(recorded.settings) | recorded.settings
     if (folder / HOLD).exists():
         recorded.settings["held_until"] = _read(recorded, HOLD, _object, {}).get("until")
@@ -273,6 +277,18 @@ def load(folder: Path, experiment: str = "", number: int = 0) -> Round:
         recorded.excused = locked_out([*recorded.operations, *recorded.applications], unseen)
         recorded.patient = without_bypasses(recorded.patient, unseen, recorded.t0 or 0)
     return recorded
+
+
+def _original_of(folder: Path, settings: Mapping[str, Any]) -> str:
+    """Return the folder of the run whose round this one is a copy of; empty if it is no copy."""
+    named, began = Path(str(settings.get("folder", ""))), settings.get("monotonic_ns")
+    if began is None or named.parts in ((), folder.parts[-2:]):
+        return ""
+    with suppress(HistoryError, OSError, ValueError):
+        original = folder.parent.parent / named
+        if _object(original / "round.json").get("monotonic_ns") == began:
+            return str(named)
+    return ""
 
 
 def _number(folder: Path) -> int:
