@@ -12,12 +12,14 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from chaosblink.judgement.checkers.round_facts import RoundFacts
 
-RULES = (0, 6)
+RULES = (0, 7)
 """The release whose rules a new round states as `rules`. Raise it when a new rule would change a stored verdict."""
 SLOW_STRETCHES = (0, 2)
 """Late times are judged by when the machine was slow, and no longer by its speed before the fault."""
 STRICTER_EVIDENCE = (0, 5)
 """A total loss, service that stays down, trouble before the fault, and a fault in another set affect the verdict."""
+APPLICATION_DOWN = (0, 7)
+"""An application that refuses every request from the fault on is down, and our credentials are not blamed."""
 
 LOST = re.compile(r"(?<!of )\b[1-9]\d* (of \d+ acknowledged writes )?lost")
 _FIRST_STORED_BY = {"locust_rate": (0, 5), "machine_watched": (0, 2)}

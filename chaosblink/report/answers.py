@@ -17,7 +17,7 @@ from chaosblink.judgement.checkers.facts import seconds as seconds
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.report._overview import stated_load
 from chaosblink.report.canvas import is_number
-from chaosblink.report.downtime import AFTER_HEAL, EACH, Judged, _about_rounds, about_writes, downtimes
+from chaosblink.report.downtime import AFTER_HEAL, EACH, Judged, _about_rounds, _of_servers, about_writes, downtimes
 from chaosblink.report.downtime import STALL_MS as STALL_MS
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.served import SLOW
@@ -144,7 +144,7 @@ def _with_loss(answer: Answer, verdict: dict[str, Any], with_wait: bool = False)
 
 def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
     """Return the whole time without writes in the worst round, and what else went wrong with writes."""
-    answer = _writes(judged, rounds)
+    answer = _writes(_of_servers(judged) if _has_a_store(rounds) else judged, rounds)
     worse = {how for path, how in _worse(judged, rounds) if _is_writer(path)}
     answer = _but(answer, [f"writes {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     if aided := [path for one in rounds for path in one.served.aided if _is_writer(path)]:
@@ -182,7 +182,12 @@ def _worse(judged: Sequence[Judged], rounds: Measured) -> list[tuple[str, str]]:
 
 
 def _is_writer(path: str) -> bool:
-    return path not in (LOGIN, LOCUST) and not path.endswith("/read")
+    return path not in (LOGIN, LOCUST) and not path.endswith("/read") and not path.startswith(OWN_PATH)
+
+
+def _has_a_store(rounds: Measured) -> bool:
+    """Return whether we wrote to a store ourselves. Its figures then stand apart from those of the application."""
+    return any(not each.store.startswith(OWN_PATH) for one in rounds for each in one.stores)
 
 
 def _but(answer: Answer, wrong: list[str], verdict: str) -> Answer:
@@ -250,6 +255,11 @@ def logins(judged: Sequence[Judged], rounds: Measured) -> Answer:
     answer = _but(answer, [f"logins {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     if any(path in (LOGIN, LOCUST) for one in rounds for path in one.served.aided):
         answer = _but(answer, [f"logins {ONLY_AFTER_UNDO}"], FAIL)
+    if out := sum(one.people["gave up"] + one.people["crowded"] for one in rounds):
+        word = _verdict_of(judged, "people")
+        when = " while logins were down" if word == PASS else ""
+        who = "1 person" if out == 1 else f"{out:,} people"
+        answer = _but(answer, [f"{who} never got in{when}"], FAIL if word == FAIL else NOT_RUN)
     return answer
 
 
@@ -323,6 +333,9 @@ def _failed_logins(rounds: Measured) -> Answer:
 
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     """Return how many acknowledged writes (or events) are gone over all rounds, also those that no promise covers."""
+    if _has_a_store(rounds):
+        judged = _of_servers(judged)
+        rounds = [replace(one, stores=[s for s in one.stores if not s.store.startswith(OWN_PATH)]) for one in rounds]
     broken = sorted((pair for pair in judged if word_of(pair[0]) == FAIL), key=_importance)
     wrong = dict.fromkeys(checker(promise.checker).wrong_data for _, promise in broken)
     return _but(_data(judged, rounds), list(filter(None, wrong)), FAIL)

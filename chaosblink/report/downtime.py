@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from statistics import median
 from typing import Any
 
+from chaosblink.history import OWN_PATH
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import seconds
 from chaosblink.judgement.checkers.outage import Outage
@@ -73,8 +74,25 @@ def downtimes(judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[
     found.sort(key=lambda each: (ORDER.index(each.verdict), -(each.worst.ms if each.worst else each.judged_ms or 0)))
     if found:
         return found
-    every = [away for one in rounds if (away := _away(one, [path.path for path in one.paths], ""))]
+    every = [away for one in rounds if (away := _away(one, _writers(one), ""))]
     return [Downtime("", None, NOT_RUN, every, [], None)]
+
+
+def _writers(one: RoundFigures) -> list[str]:
+    """Return the paths that wrote to a store or, if none did, those of the user's application."""
+    writers = [path.path for path in one.paths if path.writes]
+    return [path for path in writers if not path.startswith(OWN_PATH)] or writers
+
+
+def _about_application(promise: Promise) -> bool:
+    """Return whether a promise is about one of the user's own paths."""
+    named = [*promise.arguments.get("paths", ()), str(promise.arguments.get("stores", ""))]
+    return any(each.startswith(OWN_PATH) for each in named)
+
+
+def _of_servers(judged: Sequence[Judged]) -> list[Judged]:
+    """Leave out the promises about the user's application, which has its own row."""
+    return [pair for pair in judged if not _about_application(pair[1])]
 
 
 def about_writes(promise: Promise) -> bool:

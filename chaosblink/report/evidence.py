@@ -37,6 +37,8 @@ class Evidence:
     logins: FailedLogins | None = None
     calm_ms: float = math.inf
     """From then on, every client was served and every server was back for good."""
+    dead: list[str] = field(default_factory=list)
+    """The servers that no longer ran at the last look, although the fault had not hit them."""
 
 
 def evidence(recorded: Round, course: Course) -> Evidence:
@@ -52,9 +54,8 @@ def evidence(recorded: Round, course: Course) -> Evidence:
     obstacles = (line for event in recorded.events if event.kind == STATES for line in event.data.get("obstacles", ()))
     components = sorted({recorded.component, *hit_stores(recorded).values()})
     in_the_way = list(dict.fromkeys(obstacles))[:3]
-    return Evidence(
-        sentences, lost, components, errors, in_the_way, remedies, failed_logins(recorded), _calm_ms(recorded)
-    )
+    logins, calm_ms = failed_logins(recorded), _calm_ms(recorded)
+    return Evidence(sentences, lost, components, errors, in_the_way, remedies, logins, calm_ms, _dead(recorded))
 
 
 def _calm_ms(recorded: Round) -> float:
@@ -73,6 +74,11 @@ def _role_changes(recorded: Round) -> Iterator[int]:
         if last.get(server) != role:
             yield event.at
         last[server] = role
+
+
+def _dead(recorded: Round) -> list[str]:
+    looks = [event.data["servers"] for event in recorded.events if event.kind == STATES and event.data["servers"]]
+    return [name for last in looks[-1:] for name in last if last[name] == "down" and name not in victims_of(recorded)]
 
 
 def _times(recorded: Round, course: Course) -> Iterator[str]:

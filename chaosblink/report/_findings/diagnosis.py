@@ -16,7 +16,7 @@ from chaosblink.history import LOCUST, LOST_WRITES, WALL_EVENTS
 from chaosblink.judgement._releases import cause_and_fix
 from chaosblink.judgement.checkers.coverage import LOGIN
 from chaosblink.judgement.checkers.facts import NAMED, Errors, What, is_about, names
-from chaosblink.report._findings import clues, harms
+from chaosblink.report._findings import application, clues, harms
 from chaosblink.report.downtime import Downtime, Judged, downtimes
 from chaosblink.report.explanation import PRICE, Spent, _divided, explained
 from chaosblink.report.figures import RoundFigures
@@ -30,6 +30,7 @@ _IN_HEADLINE = (
     *(What.BACK, What.UNUSED_LIBRARY, What.NO_EXCUSE, What.REDUNDANT_LATE, What.LOST),
 )
 """The facts that add nothing to the headline."""
+_IN_TIME = "Writes were back within their limit."
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +78,8 @@ def diagnose(settings: Any, judged: Sequence[Judged], rounds: Sequence[RoundFigu
             covered += [pair for pair in left if pair[1].checker in harms.LEADERS]
         left = [pair for pair in left if pair not in covered]
         told = explain(broken[0], one, downtimes(judged, [one])[0])
+        if checkers is harms.SERVICE:
+            told = _with_dead_servers(_of_application(told, broken[0], judged, one), one)
         headline, *also = dict.fromkeys(harms.harm(each, rounds) for each in broken)
         likely = advice_for(settings, broken, rounds)
         advice = [each.parts if isinstance(each, _Likely) else cause_and_fix(each) for each in likely]
@@ -123,7 +126,7 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
     is_single_point = broken[1].checker == CHECKER
     in_time = []
     if downtime.verdict == PASS and not is_single_point:
-        explanation, stages, in_time = "", [], ["Writes were back within their limit."]
+        explanation, stages, in_time = "", [], [_IN_TIME]
     happened = [*_reason(broken, one), *_failed_requests(broken, one, stages), *in_time]
     if _needed_undo(broken[0]):
         happened.insert(0, "Service returned only when the test ended the fault.")
@@ -151,6 +154,27 @@ def _service(broken: Judged, one: RoundFigures, downtime: Downtime) -> Diagnosis
         next_step=next_step if changes and not stages else _where_to_look(one, stages, is_single_point),
         alternative=_higher_limit(broken),
         evidence=_logs(one),
+    )
+
+
+def _of_application(told: Diagnosis, broken: Judged, judged: Sequence[Judged], one: RoundFigures) -> Diagnosis:
+    """Begin with both times if only the application was late. If it never returned, the servers explain nothing."""
+    if not (outage := application.left_behind(broken, judged, one)):
+        return told
+    times = application.both_times(outage, judged, one)
+    if outage.whole_ms is not None:
+        return replace(told, happened=[times, *(each for each in told.happened if each != _IN_TIME)])
+    happened = [times, *_failed_requests(broken, one, ())]
+    return Diagnosis(happened=happened, next_step=application.ADDRESS, evidence=told.evidence)
+
+
+def _with_dead_servers(told: Diagnosis, one: RoundFigures) -> Diagnosis:
+    if not (dead := names(one.evidence.dead)):
+        return told
+    return replace(
+        told,
+        causes=[f"{dead} stopped running, although the fault hit another server.", *told.causes],
+        next_step=f"Read the last log lines of {dead}. A process must survive a lost connection, or be restarted.",
     )
 
 

@@ -18,7 +18,7 @@ from chaosblink.report._findings.broken import Broken, _broken, _with_one_cause
 from chaosblink.report._findings.diagnosis import Diagnosis, diagnose
 from chaosblink.report._overview import stated_load
 from chaosblink.report.answers import Answer, Application, applications, data, logins, seconds, writes
-from chaosblink.report.downtime import Downtime, Judged, downtimes
+from chaosblink.report.downtime import Downtime, Judged, _of_servers, downtimes
 from chaosblink.report.explanation import Spent, explained
 from chaosblink.report.figures import ExperimentFigures, RoundFigures
 from chaosblink.report.likely_settings import _named, advice_for, evidence_of
@@ -72,6 +72,8 @@ def _fault(run: Run, experiment: ExperimentFigures, verdicts: list[Row], promise
     words = [word_of(verdict) for verdict in mine if verdict.get("component") != TESTS]
     hit = [one for one in experiment.rounds if one.recorded.t0 is not None]
     downtime = downtimes(promised, experiment.rounds)[0]
+    if downtime.worst and not downtime.worst.complete:  # an application that stays down says nothing about its store
+        downtime = downtimes(_of_servers(promised), experiment.rounds)[0]
     explanation, spent = explained(downtime)
     about_data = [promise.id for _, promise in promised if checker(promise.checker).is_about_loss]
     quoted = clues.of_outage(downtime.worst.round, spent) if downtime.worst else []

@@ -70,3 +70,14 @@ def test_an_expired_token_is_not_blamed_on_the_fault(reason, start, end, advice)
     recorded = a_round(history(ORDERS, [half / 2 for half in range(2 * start, 2 * end)], reason))
     found = own_making.refusal(recorded, check(recorded), check) or check(recorded)
     assert (found.verdict, advice in found.why) == ("unknown" if advice else "fail", True)
+
+
+@pytest.mark.parametrize(("rules", "start", "blamed"), [([0, 7], 0, False), ([0, 7], 30, True), ([0, 6], 0, True)])
+def test_the_token_is_not_blamed_if_nothing_was_served_since_a_store_was_hit(rules, start, blamed):
+    def check(recorded):
+        return outage.check(recorded, 10_000, paths=[ORDERS])
+
+    recorded = a_round(history(ORDERS, [half / 2 for half in range(2 * start, 200)], "status:401"))
+    recorded.settings |= {"rules": rules, "component": "postgresql"}
+    recorded.settings["paths"]["postgresql/fresh"] = {}
+    assert bool(own_making.refusal(recorded, check(recorded), check)) == blamed
