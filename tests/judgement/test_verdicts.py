@@ -119,6 +119,7 @@ def test_a_good_round_keeps_every_promise(scenario: Scenario) -> None:
     recording = _lean(synthetic_run.record(scenario, 1, 7, 1_000 * SECOND))
     promised = [promise for promise in PROMISES.values() if scenario.name in promise.experiments]
     promised = [each for each in promised if each.checker not in ("cache_in_use", "form_logins")]  # only on ZITADEL
+    promised = [each for each in promised if each.checker != "people"]  # these users wait for each answer
     if scenario is not IDENTITY:
         recording.round["held_until"] = recording.t0 + round(recording.round["redundant_ms"] * MS) - MS
     recording.round["readiness"] = a_round(reading("pass"), reading("pass")).settings["readiness"]
