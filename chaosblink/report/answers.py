@@ -17,7 +17,16 @@ from chaosblink.judgement.checkers.facts import seconds as seconds
 from chaosblink.judgement.checkers.unaided import ONLY_AFTER_UNDO
 from chaosblink.report._overview import stated_load
 from chaosblink.report.canvas import is_number
-from chaosblink.report.downtime import AFTER_HEAL, EACH, Judged, _about_rounds, _of_servers, about_writes, downtimes
+from chaosblink.report.downtime import (
+    AFTER_HEAL,
+    EACH,
+    Judged,
+    _about_application,
+    _about_rounds,
+    _of_servers,
+    about_writes,
+    downtimes,
+)
 from chaosblink.report.downtime import STALL_MS as STALL_MS
 from chaosblink.report.figures import RoundFigures
 from chaosblink.report.served import SLOW
@@ -144,7 +153,8 @@ def _with_loss(answer: Answer, verdict: dict[str, Any], with_wait: bool = False)
 
 def writes(judged: Sequence[Judged], rounds: Measured = ()) -> Answer:
     """Return the whole time without writes in the worst round, and what else went wrong with writes."""
-    answer = _writes(_of_servers(judged) if _has_a_store(rounds) else judged, rounds)
+    own = [replace(one, paths=[each for each in one.paths if not each.path.startswith(OWN_PATH)]) for one in rounds]
+    answer = _writes(_of_servers(judged), own) if _has_a_store(rounds) else _writes(judged, rounds)
     worse = {how for path, how in _worse(judged, rounds) if _is_writer(path)}
     answer = _but(answer, [f"writes {how}" for how in sorted(worse)], _verdict_of(judged, NORMAL))
     if aided := [path for one in rounds for path in one.served.aided if _is_writer(path)]:
@@ -333,9 +343,8 @@ def _failed_logins(rounds: Measured) -> Answer:
 
 def data(judged: Sequence[Judged], rounds: Measured) -> Answer:
     """Return how many acknowledged writes (or events) are gone over all rounds, also those that no promise covers."""
-    if _has_a_store(rounds):
-        judged = _of_servers(judged)
-        rounds = [replace(one, stores=[s for s in one.stores if not s.store.startswith(OWN_PATH)]) for one in rounds]
+    if _has_a_store(rounds):  # an application that cannot be read casts no doubt on the store, but its losses count
+        judged = [pair for pair in judged if word_of(pair[0]) != UNKNOWN or not _about_application(pair[1])]
     broken = sorted((pair for pair in judged if word_of(pair[0]) == FAIL), key=_importance)
     wrong = dict.fromkeys(checker(promise.checker).wrong_data for _, promise in broken)
     return _but(_data(judged, rounds), list(filter(None, wrong)), FAIL)

@@ -74,14 +74,8 @@ def downtimes(judged: Sequence[Judged], rounds: Sequence[RoundFigures]) -> list[
     found.sort(key=lambda each: (ORDER.index(each.verdict), -(each.worst.ms if each.worst else each.judged_ms or 0)))
     if found:
         return found
-    every = [away for one in rounds if (away := _away(one, _writers(one), ""))]
+    every = [away for one in rounds if (away := _away(one, [path.path for path in one.paths], ""))]
     return [Downtime("", None, NOT_RUN, every, [], None)]
-
-
-def _writers(one: RoundFigures) -> list[str]:
-    """Return the paths that wrote to a store or, if none did, those of the user's application."""
-    writers = [path.path for path in one.paths if path.writes]
-    return [path for path in writers if not path.startswith(OWN_PATH)] or writers
 
 
 def _about_application(promise: Promise) -> bool:
