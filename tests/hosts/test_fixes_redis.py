@@ -24,14 +24,16 @@ HARDENED = {
         "sentinel": ["sentinel auth-user mymaster watcher", "sentinel auth-pass mymaster watches", PATIENT],
     },
 }
+SLOW_REWRITE, APPEND = "CONFIG SET rdb-key-save-delay 15000000", "CONFIG SET appendonly yes"
 GHOSTS = [f"sentinel known-sentinel mymaster 127.0.0.{n} $closed {str(n) * 40}" for n in (1, 2, 3)]
 
 
 def commands(fix):
     """Yield each command of a fix with a server that it is for."""
     for clause in fix.split("; "):
-        where = re.search(r"on ((r\d(, )?)+|every Sentinel)", clause)
-        for name in re.findall(r"r\d", where[1]) or ["s1", "s2", "s3"] if where else ():
+        where = re.search(r"on (([rs]\d(, )?)+)", clause)
+        assert where or "`" not in clause, f"it names no server: {clause}"
+        for name in re.findall(r"[rs]\d", where[1]) if where else ():
             yield from ((name, each) for each in re.findall("`(.+?)`", clause))
 
 
@@ -66,6 +68,7 @@ def hardened(tmp_path_factory):
         ("redis-spare-replica", "redis: CONFIG SET min-replicas-to-write 2"),
         ("redis-same-settings", "r3: CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru notify-keyspace-events KEA"),
         ("redis-same-settings", "r1: CONFIG SET maxclients 200"),
+        ("redis-same-settings", "r1: CONFIG SET proto-max-bulk-len 1gb client-query-buffer-limit 2gb"),
         ("redis-users", "r1: ACL SETUSER shop on >x +get"),
         ("sentinel-quorum", "sentinel: SENTINEL SET mymaster quorum 4"),
         ("sentinel-timeout", "sentinel: SENTINEL SET mymaster down-after-milliseconds 60000"),
@@ -108,7 +111,7 @@ def test_the_advice_of_check_makes_room_for_the_clients(hardened):
     usual = hardened.answers("r1")["maxclients"]
     hardened.do("r1: CONFIG SET maxclients 20")
     [obstacle] = check.of_server("r1", hardened.answers("r1"))
-    paste(hardened, str(obstacle).replace("so run", "on r1, run"))
+    paste(hardened, str(obstacle))
     assert not list(check.of_server("r1", hardened.answers("r1")))
     hardened.do(f"r1: CONFIG SET maxclients {usual}")
 
@@ -119,7 +122,7 @@ def test_a_renewed_certificate_is_loaded_without_a_restart(tmp_path):
         rules = Rules(tmp_path, servers.content())
         fix = rules.until("redis-certificate", "fail").fix
         servers.do("r1: certify 365")
-        paste(servers, "on r1, " + fix.replace("FILE", "$folder/r1.crt"))
+        paste(servers, fix.replace("that server", "r1").replace("FILE", "$folder/r1.crt"))
         rules.until("redis-certificate", "pass")
 
 
@@ -145,6 +148,12 @@ def test_sentinels_are_reset_only_while_the_master_is_up(tmp_path):
         ("redis-lone-master", {"then": ["r2 r3: kill"]}),
         ("redis-persistence", {"servers": 1, "then": ["r1: sh 'mkdir dump.rdb'", "r1: BGSAVE"]}),
         ("redis-users", {"then": ["r1: ACL SETUSER guest on nopass"]}),
+        ("redis-users", {"then": ["r1: ACL SETUSER shop on >new +get", "r2 r3: ACL SETUSER shop off >leaked +@all"]}),
+        (
+            "redis-same-settings",
+            {"then": ["r1: CONFIG SET maxmemory 1gb", "r2: CONFIG SET replica-ignore-maxmemory no"]},
+        ),
+        ("redis-lone-master", {"then": [f"r2: {SLOW_REWRITE}", "r1: SET order 1", "r1: WAIT 2 0", f"r2: {APPEND}"]}),
         ("sentinel-timeout", {"sentinels": 1, "entries": {"redis": {"back_within": "2s"}}}),
     ],
 )
@@ -153,6 +162,41 @@ def test_no_command_is_offered_that_would_harm(tmp_path, rule, declared):
     with SentinelSet(tmp_path, **usual | declared).running() as servers:
         until(lambda: not servers.answers("r1")["rdb_bgsave_in_progress"], 30, "no snapshot is under way")
         assert "`" not in Rules(tmp_path, servers.content()).until(rule, "fail").fix
+
+
+def test_no_obstacle_is_removed_while_the_sentinels_take_a_working_master_for_dead(tmp_path):
+    settings = {"redis": ["replica-priority 0", "min-replicas-to-write 2"]}
+    with SentinelSet(tmp_path, settings=settings).running() as servers:
+        rules = Rules(tmp_path, servers.content())
+        fix = rules.until("redis-candidate", "fail").fix
+        servers.do("r1: ACL SETUSER default -ping")
+        until(lambda: servers.answers("s1")["master0"]["status"] == "odown", 60, "the Sentinels miss the master")
+        for rule in ("redis-candidate", "redis-spare-replica"):
+            assert "first let every Sentinel report r1 as a working master" in rules.results()[rule].fix
+            assert "`" not in rules.results()[rule].fix
+        servers.do(*(f"{name}: {command}" for name, command in commands(fix)))
+        until(lambda: "master" in {servers.answers(x)["role"] for x in ("r2", "r3")}, 90, "the old fix splits the set")
+
+
+def test_no_login_is_repaired_that_would_copy_an_empty_master(tmp_path):
+    declared = {"logins": HARDENED["logins"], "settings": {"redis": ["requirepass example", "masterauth example"]}}
+    steps = ["r1: SET order 1", "r1: WAIT 2 0", "r2: CONFIG SET masterauth old"]
+    with SentinelSet(tmp_path, sentinels=0, then=steps, **declared).running() as servers:
+        rules = Rules(tmp_path, servers.content())
+        assert "`CONFIG SET masterauth" in rules.until("redis-masterauth", "fail").fix
+        servers.do("r1: kill", "r1: sh 'rm -r ./*'", "r1: start")
+        fix = rules.until("redis-masterauth", "fail").fix
+        assert ("`" in fix, "first back up r2" in fix) == (False, True)
+        servers.do("r2: CONFIG SET masterauth example")
+        until(lambda: servers.send("r2", "DBSIZE") == 0, 60, "the withheld command deletes the last copy")
+
+
+def test_notifications_are_not_turned_off_for_a_replicas_subscribers(hardened, tmp_path):
+    hardened.do("r3: CONFIG SET notify-keyspace-events KEA")
+    with hardened._client("r3").pubsub() as subscriber:
+        subscriber.psubscribe("__keyevent*")
+        assert "`" not in Rules(tmp_path, hardened.content()).until("redis-same-settings", "fail").fix
+    hardened.do("r3: CONFIG SET notify-keyspace-events ''")
 
 
 @pytest.mark.parametrize("why", ["NOQUORUM", "3 lost"])

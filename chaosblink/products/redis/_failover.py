@@ -8,7 +8,17 @@ from hashlib import sha256
 
 from chaosblink.components.rules import NotChecked, Servers
 from chaosblink.instances import Instance, authority
-from chaosblink.products.redis._readings import COPYING, PROMOTION, Meaning, Renamings, State, View, state, watched
+from chaosblink.products.redis._readings import (
+    ABORT,
+    COPYING,
+    PROMOTION,
+    Meaning,
+    Renamings,
+    State,
+    View,
+    state,
+    watched,
+)
 from chaosblink.products.redis.check import Told
 
 _PING_MS, _INFO_MS = 5000, 30_000
@@ -51,12 +61,6 @@ def copier(follower: State) -> str:
     return (follower.settings["masterauth"] and follower.settings.get("masteruser")) or "default"
 
 
-def refusals(server: State) -> dict[str, list[str]]:
-    """Return the rights that each of the Sentinels' users lacks to promote or redirect a server."""
-    users = sorted(server.sentinel_users) if server.restricted else []
-    return {user: rights for user in users if (rights := server.denied(user, PROMOTION))}
-
-
 class Failover:
     """The servers of one set that answer, and the views of the Sentinels that do."""
 
@@ -76,6 +80,8 @@ class Failover:
         watching = {one: its[name] for one, its in views.items() if its[name].master}
         self.views = {one: view for one, view in watching.items() if self.name_of(view.master) == self.leader}
         self.astray = {one: view.master for one, view in watching.items() if one not in self.views}
+        aborts = any(view.own.get("valkey_version") == "9.0.0" for view in self.views.values())
+        self._orders = (*PROMOTION, ABORT) if aborts else PROMOTION
 
     def name_of(self, entry: Told) -> str:
         """Return the server that a Sentinel's entry means, or else its address. A run id is stale after a restart."""
@@ -127,9 +133,14 @@ class Failover:
             self._servers.gaps.append(NotChecked(why, "name every replica in a platform file"))
         return {name: self.states[name] for name in names if name in self.states}
 
+    def refusals(self, server: State) -> dict[str, list[str]]:
+        """Return the rights that each of the Sentinels' users lacks to promote or redirect a server."""
+        users = sorted(server.sentinel_users) if server.restricted else []
+        return {user: rights for user in users if (rights := server.denied(user, self._orders))}
+
     def misnamed(self, name: str) -> list[str]:
         """Return the renamed or disabled commands for which a Sentinel has no name that works on a server."""
-        if not (hidden := self.states[name].hidden(PROMOTION)):
+        if not (hidden := self.states[name].hidden(self._orders)):
             return []
         if files := self._renamings():
             [server] = (one for one in self._servers.answers if one.name == name)
@@ -161,7 +172,7 @@ class Failover:
     def _can_follow(self, name: str, master: State) -> bool:
         replica = self.states[name]
         with suppress(NotChecked):  # the rule about promotions reports that
-            if self.misnamed(name) or refusals(replica):
+            if self.misnamed(name) or self.refusals(replica):
                 return False
         return admits(master, replica) and not master.hidden(COPYING) and not master.denied(copier(replica), COPYING)
 

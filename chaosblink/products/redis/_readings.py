@@ -20,11 +20,13 @@ from chaosblink.products.redis.server import Commands, Redis, Sentinel, connecti
 
 PROMOTION = ("MULTI", "SLAVEOF NO ONE", "CONFIG REWRITE", "CLIENT KILL TYPE normal", "EXEC")
 """The transaction with which a Sentinel promotes or redirects a server (sentinelSendSlaveOf). One refusal aborts it."""
+ABORT = "FAILOVER ABORT"
+"""The Sentinels of Valkey 9.0.0 add it to that transaction. Later ones do so only during a FAILOVER."""
 COPYING = ("PSYNC ? -1", "REPLCONF ACK 0")
 """What a replica sends to its master."""
 _VOTING = "SENTINEL IS-MASTER-DOWN-BY-ADDR host 1 0 *"
 """How a Sentinel asks a peer whether the master is down, and for its vote."""
-_NAMES = tuple(each.split()[0] for each in (*PROMOTION, *COPYING))
+_NAMES = tuple(each.split()[0] for each in (*PROMOTION, ABORT, *COPYING))
 _RIGHTS = "+info +config|get +acl|list +acl|dryrun +command +client|list"
 """All that the rules ask. CONFIG GET shows passwords."""
 DEFAULTS = {
@@ -58,10 +60,31 @@ class State:
         return dict(self._reply("CONFIG GET"))
 
     @property
+    def version(self) -> tuple[int, ...]:
+        """The major and minor version of Redis that it is compatible with."""
+        return tuple(map(int, str(self.info["redis_version"]).split(".")[:2]))
+
+    @property
+    def is_rewriting(self) -> bool:
+        """Whether its append-only file may be unfinished. With `appendonly yes` saved, a restart would load that."""
+        info = self.info
+        is_busy = info.get("aof_rewrite_in_progress") or info.get("aof_rewrite_scheduled")
+        return bool(is_busy or info.get("aof_last_bgrewrite_status", "ok") != "ok")
+
+    @property
+    def keys(self) -> int:
+        """How many keys all of its databases hold."""
+        return sum(each.get("keys", 0) for name, each in self.info.items() if name[:2] == "db" and name[2:].isdigit())
+
+    @property
     def acl(self) -> dict[str, list[str]]:
         """Each enabled user's rules."""
         lines = [line.split() for line in self._reply("ACL LIST")]
         return {name: words for _, name, *words in lines if "on" in words}
+
+    def has_disabled(self, user: str) -> bool:
+        """Return whether a user exists, but is turned off."""
+        return any(line.split()[1] == user for line in self._reply("ACL LIST")) and user not in self.acl
 
     @property
     def users(self) -> dict[str, frozenset[str]]:
@@ -71,7 +94,7 @@ class State:
     @property
     def restricted(self) -> list[str]:
         """The users that may not run every command."""
-        if int(self.info["redis_version"].partition(".")[0]) < 6:
+        if self.version < (6,):
             return []
         return [name for name, words in self.acl.items() if "+@all" not in words or any(x[0] == "-" for x in words)]
 
@@ -116,9 +139,14 @@ class State:
         return ["+" + "|".join(words[: 2 if words[0] in ("config", "client") else 1]) for words in refused]
 
 
-def _refusal(command: str, error: redis.ResponseError, user: str) -> Exception:
+def listed(component: Server) -> str:
+    """Return the names of a component's servers, so that a command says where it belongs."""
+    return ", ".join(one.name for one in component.instances())
+
+
+def _refusal(command: str, error: redis.ResponseError, user: str, where: str) -> Exception:
     if isinstance(error, redis.exceptions.NoPermissionError):
-        grant = f"run `ACL SETUSER {shlex.quote(user or 'default')} {_RIGHTS}` on every server and save it"
+        grant = f"on {where}, run `ACL SETUSER {shlex.quote(user or 'default')} {_RIGHTS}` and save it"
         return NotChecked(f"the account may not run {command}", f"if no application uses this account, {grant}")
     if str(error).startswith(("BUSY", "MASTERDOWN")):
         return error
@@ -134,7 +162,7 @@ def state(servers: Redis, server: Instance) -> State:
             try:
                 found.replies[key] = link.execute_command(*words)
             except redis.ResponseError as error:
-                found.replies[key] = _refusal(words[0], error, user)
+                found.replies[key] = _refusal(words[0], error, user, listed(servers))
 
     with connection(server.address, server.port, servers.service.value("password") or None, user, protocol=2) as link:
         first = (("INFO",), ("CONFIG GET", "*"), ("ACL LIST",), ("COMMAND INFO", *_NAMES))
@@ -146,7 +174,8 @@ def state(servers: Redis, server: Instance) -> State:
                 ask({"CLIENT LIST": ("CLIENT LIST",)})
             tried = [(name, each) for name in found.restricted for each in COPYING]
             with suppress(NotChecked):
-                tried += [(name, x) for name in found.restricted if name in found.sentinel_users for x in PROMOTION]
+                watchers = [name for name in found.restricted if name in found.sentinel_users]
+                tried += [(name, each) for name in watchers for each in (*PROMOTION, ABORT)]
             ask({f"{name} {each}": ("ACL DRYRUN", name, *each.split()) for name, each in tried})  # it runs nothing
     return found
 
@@ -215,7 +244,7 @@ def watched(component: Server, server: Instance) -> dict[str, View]:
     with sentinels.client(server) as link:
         try:
             own = link.info()
-            deaf_to = _deaf_to(link, own, sentinels.service.value("username"))
+            deaf_to = _deaf_to(link, own, sentinels.service.value("username"), listed(sentinels))
             for master in (each for each in _asked(link, "SENTINEL MASTERS") if each["name"] in names):
                 name = master["name"]
                 replicas, peers = _asked(link, "SENTINEL REPLICAS", name), _asked(link, "SENTINEL SENTINELS", name)
@@ -223,12 +252,12 @@ def watched(component: Server, server: Instance) -> dict[str, View]:
         except redis.exceptions.NoPermissionError:
             rights = " ".join(f"+sentinel|{each}" for each in ("masters", "replicas", "sentinels", "ckquorum"))
             user = shlex.quote(sentinels.service.value("username") or "default")
-            grant = f"run `ACL SETUSER {user} +info {rights}` and `SENTINEL FLUSHCONFIG` on every Sentinel"
+            grant = f"on {listed(sentinels)}, run `ACL SETUSER {user} +info {rights}` and `SENTINEL FLUSHCONFIG`"
             raise NotChecked("the account may not read a Sentinel's view", grant) from None
     return views
 
 
-def _deaf_to(link: redis.Redis, info: Told, account: str) -> tuple[str, ...] | NotChecked:
+def _deaf_to(link: redis.Redis, info: Told, account: str, where: str) -> tuple[str, ...] | NotChecked:
     """PING and CKQUORUM succeed without the right to ask for votes. Sentinels have had users since Redis 6.2."""
     if tuple(map(int, info["redis_version"].split(".")[:2])) < (6, 2):
         return ()
@@ -241,7 +270,7 @@ def _deaf_to(link: redis.Redis, info: Told, account: str) -> tuple[str, ...] | N
         return tuple(user for user in users if link.execute_command("ACL DRYRUN", user, *_VOTING.split()) != "OK")
     except redis.exceptions.NoPermissionError:
         grant = f"`ACL SETUSER {shlex.quote(account or 'default')} +acl|list +acl|dryrun +client|list`"
-        how = f"if no application uses this account, run {grant} and `SENTINEL FLUSHCONFIG` on every Sentinel"
+        how = f"if no application uses this account, on {where}, run {grant} and `SENTINEL FLUSHCONFIG`"
         return NotChecked("the account may not read the Sentinels' users", how)
     except redis.ResponseError:
         return NotChecked("a Sentinel does not say whether its peers may ask for votes", "that needs Redis 7")

@@ -80,7 +80,7 @@ def _cannot_lead(servers: Servers, name: str, one: str, views: Views) -> Finding
     if not is_reached(view.master):
         return Finding(f"{one} cannot reach the master {name}", "check the master, its auth-pass and the network")
     if view.no_quorum:
-        return Finding(view.no_quorum, _to_regain_quorum(servers, shlex.quote(name), view, views))
+        return Finding(view.no_quorum, _to_regain_quorum(servers, name, view, views))
     if (votes := _votes(view, views)) >= _needed(view):
         return None
     if view.own["sentinel_tilt"]:
@@ -102,12 +102,12 @@ def _to_regain_quorum(servers: Servers, name: str, view: View, views: Views) -> 
     if votes < len(views) + servers.unlisted:
         return ""
     if votes > max(1, known // 2):
-        return f"on every Sentinel, run `SENTINEL SET {name} quorum {known // 2 + 1}`, which it saves"
+        return f"on {', '.join(views)}, run `SENTINEL SET {shlex.quote(name)} quorum {known // 2 + 1}`, which is saved"
     if votes < int(view.master["quorum"]):
         return ""
     return (
         f"start the {known - votes} missing Sentinels; if they are gone for good, and only while the master is up, "
-        f"run `SENTINEL RESET {name}` on every Sentinel, 30 s apart"
+        f"run `SENTINEL RESET {shlex.quote(name)}` on {', '.join(views)}, 30 s apart"
     )
 
 
@@ -162,8 +162,10 @@ def timeout(servers: Servers) -> Found:
         if (waited := _down_after(masters)) >= 1000 * limit:
             fix = (
                 f"raise back_within, or run `SENTINEL SET {shlex.quote(name)} down-after-milliseconds {500 * limit}` "
-                "on every Sentinel, which saves it; a command that blocks the master for so long then causes a failover"
+                f"on {', '.join(one for one in views if views[one].master)}, which is saved; "
+                "a command that blocks the master for so long then causes a failover"
             )
-            is_safe = 500 * limit >= _SAFE_TIMEOUT_MS and all(map(is_reached, masters))
+            is_up = all(is_reached(each) and each["flags"] == each["role-reported"] == "master" for each in masters)
+            is_safe = 500 * limit >= _SAFE_TIMEOUT_MS and is_up and not servers.gaps
             why = f"down-after-milliseconds is {waited:.0f}, and back_within is {limit} s"
             yield Finding(why, fix if is_safe else "")

@@ -20,7 +20,7 @@ from chaosblink.components.rules import (
 )
 from chaosblink.instances import authority
 from chaosblink.products.redis import _fixes
-from chaosblink.products.redis._failover import Failover, is_reached, place, refusals
+from chaosblink.products.redis._failover import Failover, is_reached, place
 from chaosblink.products.redis._fixes import MAX_LAG, MIN_REPLICAS
 from chaosblink.products.redis._readings import State, behind, state
 
@@ -45,8 +45,7 @@ def candidate(servers: Servers) -> Found:
         if not replicas:
             yield f"{servers.leader.name} has no working replica"
             return
-        fix = _fixes.to_set(replicas, "replica-priority 100")
-        yield Finding("replica-priority is 0 on every replica", f"{fix}; leave out any that must never lead")
+        yield Finding("replica-priority is 0 on every replica", _to_admit(servers, replicas))
         return
     failover = Failover(servers)
     for one, master in failover.astray.items():
@@ -64,6 +63,15 @@ def candidate(servers: Servers) -> Found:
     for stale in (name for name in names if not failover.follows(name)):
         yield Finding(f"the Sentinels would promote {stale}, which lacks the master's writes", "repair its replication")
     yield Successor(failover.leader, names)
+
+
+def _to_admit(servers: Servers, replicas: dict[str, State]) -> str:
+    """Return a command only for replicas of this master. An operator may hold one back until it has the data."""
+    history = servers.read(state, servers.leader).info["master_replid"]
+    if not (own := {name: its for name, its in replicas.items() if its.info["master_replid"] == history}):
+        return f"first let a replica follow {servers.leader.name}, then ask again"
+    fix = _fixes.to_set(own, "replica-priority 100")
+    return _fixes.if_calm(servers, f"{fix}; leave out any that must never lead")
 
 
 @rule(
@@ -114,8 +122,9 @@ def _disobedience(servers: Servers, name: str, failover: Failover) -> Found:
         fix = "give every server the same names, and every Sentinel a rename-command line for each, while it is stopped"
         yield Finding(f"the Sentinels need {' and '.join(misnamed)}, but lack the name that {name} uses", fix)
     else:
-        for user, rights in refusals(server).items():
-            fix = "" if user == "default" else f"if only they use it, {_fixes.to_grant(name, server, user, rights)}"
+        for user, rights in failover.refusals(server).items():
+            grant = f"if only they use it, {_fixes.to_grant(name, server, user, rights)}"
+            fix = "" if user == "default" else _fixes.if_calm(servers, grant)
             yield Finding(f"the Sentinels' user {user} lacks {' '.join(rights)} on {name}", fix)
 
 
@@ -134,7 +143,9 @@ def spare_replica(servers: Servers) -> Found:
     states = servers.each(state, [one for one, answer in servers.answers.items() if answer.role])
     most = len(servers.followers) + servers.unlisted - 1
     greedy = {name: its for name, its in states.items() if _replicas_needed(its) > most}
-    lower = f"add a replica, or {_fixes.to_set(greedy, f'{MIN_REPLICAS} {most}')}" if most and greedy else ""
+    lower = ""
+    if most > 0 and greedy:  # the present value may be all that stops a master which is cut off
+        lower = _fixes.if_calm(servers, f"add a replica, or {_fixes.to_set(greedy, f'{MIN_REPLICAS} {most}')}")
     yield from (Risk(_too_few(its, most), lower) for its in greedy.values())
     if any(map(_replicas_needed, states.values())):
         failover = Failover(servers)

@@ -30,7 +30,7 @@ def of_server(name: str, told: Told) -> Iterator[Concern]:
         yield Obstacle(f"{name} runs in cluster mode; only a master with replicas and Sentinels can be tested")
     if "maxclients" in told and (free := told["maxclients"] - told["connected_clients"]) < CONNECTIONS:
         need = f"the clients need {CONNECTIONS} and would lock your applications out"
-        step = f"run `CONFIG SET maxclients {told['maxclients'] + 2 * CONNECTIONS}` and {_saved(told)}"
+        step = f"on {name}, run `CONFIG SET maxclients {told['maxclients'] + 2 * CONNECTIONS}` and {_saved(told)}"
         yield Obstacle(
             f"maxclients of {name} is {told['maxclients']}, which leaves {free} connections; {need}, so {step}"
         )

@@ -21,9 +21,9 @@ from chaosblink.components.rules import (
     differences,
     rule,
 )
-from chaosblink.products.redis import _fixes, _sentinel_rules, _successor_rules
+from chaosblink.products.redis import _fixes, _sentinel_rules, _successor_rules, _understood
 from chaosblink.products.redis._failover import admits, copier
-from chaosblink.products.redis._fixes import MAX_LAG, MIN_REPLICAS, SAVES
+from chaosblink.products.redis._fixes import LIMITS, MAX_LAG, MIN_REPLICAS, SAVES
 from chaosblink.products.redis._readings import COPYING, DEFAULTS, State, certificate, saved_settings, state
 
 _KILL, _ISOLATE = "redis-master-kill", "redis-master-isolate"
@@ -35,8 +35,9 @@ quorum, placement, timeout = _sentinel_rules.quorum, _sentinel_rules.placement, 
 candidate, _promotion = _successor_rules.candidate, _successor_rules.promotion
 _redirection = _successor_rules.redirection
 spare_replica, _room, _service = _successor_rules.spare_replica, _successor_rules.room, _successor_rules.service
+_servers_understood, _sentinels_understood = _understood.of_servers, _understood.of_sentinels
 _certificate = certificate_rule(
-    "redis", _KILL, certificate, "run `CONFIG SET tls-cert-file FILE` with its present path, which needs no restart"
+    "redis", _KILL, certificate, "on that server, run `CONFIG SET tls-cert-file FILE` with its present path"
 )
 _sentinel_certificate = certificate_rule(
     "sentinel", _KILL, certificate, "restart one Sentinel at a time, while the master is up"
@@ -63,6 +64,12 @@ def lone_master(servers: Servers) -> Found:
     if late := [one for one, its in states.items() if int(its.settings[MAX_LAG]) > _LONGEST_LAG_S]:
         why = f"{MAX_LAG} is over {_LONGEST_LAG_S} s on {', '.join(late)}"
         yield Finding(why, _fixes.to_need_a_replica(servers, states))
+    if states and not late and all("0" not in (x.settings[MIN_REPLICAS], x.settings[MAX_LAG]) for x in states.values()):
+        lag = max(int(its.settings[MAX_LAG]) for its in states.values())
+        yield Unexamined(
+            f"whether you can afford to lose about {lag} s of confirmed writes ({MAX_LAG}): Redis is always "
+            "asynchronous, so it is READY without may_lose, which an asynchronous PostgreSQL needs"
+        )
 
 
 @rule(
@@ -96,9 +103,8 @@ def masterauth(servers: Servers) -> Found:
         if refusing := [name for name, other in others.items() if not admits(other, its)]:
             what = f"wrong for {', '.join(refusing)}" if its.settings["masterauth"] else "empty"
             # If one server accepts the present password, another would break that link.
-            yield Finding(
-                f"masterauth of {one} is {what}", _to_log_in(one, states) if len(refusing) == len(others) else ""
-            )
+            fix = _to_log_in(one, states) if len(refusing) == len(others) and not servers.unlisted else ""
+            yield Finding(f"masterauth of {one} is {what}", _fixes.if_nothing_is_wiped(servers, states, fix))
     yield from _refused_copies(servers, states)
 
 
@@ -113,7 +119,10 @@ def _refused_copies(servers: Servers, states: dict[str, State]) -> Found:
             elif rights := its.denied(user, COPYING):
                 own = f"if only replicas use it, {_fixes.to_grant(one, its, user, rights)}"
                 fix = "give the replicas a user of their own, as their masteruser" if user == "default" else own
-                yield Finding(f"the user {user} lacks {' '.join(rights)} on {one}", fix)
+                yield Finding(
+                    f"the user {user} lacks {' '.join(rights)} on {one}",
+                    _fixes.if_nothing_is_wiped(servers, states, fix),
+                )
 
 
 def _to_log_in(one: str, states: dict[str, State]) -> str:
@@ -143,12 +152,11 @@ def _saved_settings(servers: Servers) -> Found:
     saved = replace(servers, gaps=[]).each(lambda redis, one: saved_settings(redis, one, files[one.name]), asked)
     for name, its in changed.items():
         if (file := saved.get(name)) is None:
-            yield Unexamined("whether Redis's changed settings were saved")
+            yield Unexamined(f"whether the changed settings of {name} were saved")
         elif unsaved := [key for key in DEFAULTS if its.settings.get(key, "") != file[key]]:
-            is_busy = its.info["aof_rewrite_in_progress"] or its.info["aof_rewrite_scheduled"]
             fix = f"if the running values are right, run `CONFIG REWRITE` on {name}"
-            if is_busy or its.info["aof_last_bgrewrite_status"] != "ok":  # a restart would load an unfinished file
-                fix = "first let it finish its append-only file, then ask again"
+            if its.is_rewriting:
+                fix = _fixes.UNFINISHED.format(name)
             kind = Finding if its.info["role"] == "master" and "masterauth" in unsaved else Risk
             yield kind(f"{name} runs with another {' and '.join(unsaved)} than its file has", fix)
 
@@ -172,7 +180,7 @@ def same_settings(servers: Servers) -> Found:
         yield from differences(told, ("maxmemory", "maxmemory_policy"))
         raise
     yield from (Finding(str(why), restart) for why in differences(settings, ["databases"]))
-    for name in ("maxmemory", "maxmemory-policy", "maxclients", "notify-keyspace-events"):
+    for name in (*LIMITS, "maxmemory-policy", "notify-keyspace-events"):
         yield from (Finding(str(why), _fixes.to_align(servers, states, name)) for why in differences(settings, [name]))
 
 
@@ -214,9 +222,13 @@ def _to_copy_user(user: str, master: str, states: dict[str, State]) -> str:
         return ""
     if not lacking or any("nopass" in its for its in passwords.values()):
         return ""
+    if disabled := [one for one in lacking if states[one].has_disabled(user)]:
+        return f"{user} is turned off on {', '.join(disabled)}; if that was meant, turn it off on every server"
+    if busy := [one for one in lacking if states[one].is_rewriting]:
+        return _fixes.UNFINISHED.format(", ".join(busy))
     return (
-        f"on {', '.join(lacking)}, run `ACL SETUSER {shlex.quote(user)} RULES` and "
-        f"{_fixes.users_saved(states[lacking[0]])}, with the rules that ACL LIST shows on {master}"
+        f"unless you are withdrawing that login, on {', '.join(lacking)}, run `ACL SETUSER {shlex.quote(user)} RULES` "
+        f"and {_fixes.users_saved(states[lacking[0]])}, with the rules that ACL LIST shows on {master}"
     )
 
 
