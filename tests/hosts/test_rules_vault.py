@@ -1,7 +1,9 @@
 """Vault's rules on real OpenBao servers."""
 
 import json
+import os
 import re
+from pathlib import Path
 
 import pytest
 
@@ -9,6 +11,7 @@ from chaosblink.products.vault.server import Vault
 from chaosblink.waiting import until
 from tests.hosts.declared_servers import VaultCluster, undisturbed
 from tests.hosts.rule_checks import Rules
+from tests.hosts.support import call
 from tests.hosts.vault_servers import BAO, NAMES, Vaults
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(not BAO, reason="needs OpenBao")]
@@ -50,18 +53,25 @@ def test_each_rule_objects_until_it_is_fixed(tmp_path):
 
 
 def paste(servers, fix):
-    commands = re.findall("`vault (.+?)`", fix.replace("FILE", "$folder/spare"))
+    """The shell's variables name another cluster."""
+    commands = re.findall("`(.+?)`", fix.replace("FILE", f"{servers.folder}/spare"))
     assert commands, fix
+    own = {"PATH": f"{Path(BAO).parent}:{os.defpath}", "HOME": str(servers.folder), "BAO_TOKEN": servers.token}
+    own |= dict.fromkeys(("BAO_ADDR", "VAULT_ADDR", "VAULT_AGENT_ADDR"), servers.url("closed"))
+    own |= {"BAO_CACERT": f"{servers.folder}/ca.crt"} if servers.tls else {}
     with undisturbed(servers):
-        servers.do(*(f"v1: {each}" for each in commands))
+        for command in commands:
+            call("sh", "-c", command, env=own)
 
 
 def test_pasted_fixes_cure_and_fail_no_write(tmp_path):
     steps = ["v4: kill", "v1: audit enable file file_path=$folder/audit"]
-    with VaultCluster(tmp_path, servers=4, then=steps).running() as servers:
+    with VaultCluster(tmp_path, servers=4, tls=True, then=steps).running() as servers:
         rules = Rules(tmp_path, servers.content())
         until(lambda: not servers.ask("v1", "sys/storage/raft/autopilot/state")["data"]["healthy"], 60, "v4 is missed")
         assert "`" not in rules.until("vault-quorum", "fail").fix + rules.until("vault-audit", "fail").fix
+        servers.entries = {"vault": {"without": ["v4"], "unlisted": 1}}
+        assert "`" not in Rules(tmp_path, servers.content()).until("vault-quorum", "fail").fix
         servers.entries = {"vault": {"without": ["v4"]}}
         rules = Rules(tmp_path, servers.content())
         for name in ("vault-quorum", "vault-audit"):
@@ -98,3 +108,29 @@ def test_a_non_voter_does_not_stand_in_for_a_dead_voter(tmp_path, monkeypatch):
         assert "`" not in found.fix
         assert "does not answer" in rules.until("vault-service", "fail").why
         rules.until("vault-auto-unseal", "pass")
+
+
+def test_what_is_not_understood_is_named_until_it_is_turned_off(tmp_path):
+    tuned = {"ui": True, "default_lease_ttl": "1h", "log_level": "debug", "telemetry": {"disable_hostname": True}}
+    with VaultCluster(tmp_path, settings={"vault": tuned}).running() as servers:
+        rules = Rules(tmp_path, servers.content())
+        rules.until("vault-quorum", "pass")
+        assert "Not examined" not in rules.command(0, "--strict")[0]
+
+        cleanup = {"cleanup_dead_servers": True, "dead_server_last_contact_threshold": "1m", "min_quorum": 3}
+        servers.ask("v1", "sys/storage/raft/autopilot/configuration", **cleanup)
+        file = tmp_path / "v3.json"
+        changed = json.loads(file.read_text()) | {"plugin_directory": str(tmp_path / "v3")}
+        changed["cluster_addr"] = servers.filled("https://127.0.0.1:$closed")
+        changed["storage"]["raft"]["max_entry_size"] = "2000000"
+        file.write_text(json.dumps(changed))
+        servers.do("v3: kill", "v3: start")
+        names = ["cleanup_dead_servers", "cluster_addr", "plugin_directory", "storage.raft.max_entry_size"]
+
+        def named():
+            return sorted(each.split()[0] for each in rules.results()["vault-understood"].not_understood)
+
+        until(lambda: named() == names, 60, "all are named", every=1)
+        assert "INCONCLUSIVE" in rules.command(1, "--strict")[0]
+        rules.content["rules_off"] = {f"vault-understood/{name}": "Proven." for name in names}
+        rules.command(0, "--strict")

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import re
+import time
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import partial
 from typing import Any
@@ -20,6 +22,7 @@ from chaosblink.products.vault.survey import RAFT
 from chaosblink.waiting import Timeout, until
 
 AUTOPILOT = "sys/storage/raft/autopilot/state"
+CONFIGURATION, HA_STATUS = "sys/config/state/sanitized", "sys/ha-status"
 _RECENT = re.compile(r"\d(\.\d+)?s|[\d.]+[mµn]s")
 """One of Go's durations below 10 s, which is autopilot's usual limit for a server's silence."""
 _CATCHES_UP_S = 2.0
@@ -46,6 +49,44 @@ def seal(vault: Vault, server: Instance) -> Any:
     return vault._request(server, "sys/seal-status")
 
 
+@dataclass(frozen=True, slots=True)
+class Health:
+    """A server's `sys/health`, and the limits of how far its clock is ahead of ours."""
+
+    said: dict[str, Any]
+    least_ahead_s: float
+    most_ahead_s: float
+
+    @property
+    def is_openbao(self) -> bool:
+        """OpenBao began with version 2, in which Vault always says whether it is the enterprise edition."""
+        return "enterprise" not in self.said and self.said["version"].startswith(tuple("23456789"))
+
+
+def health(vault: Vault, server: Instance) -> Health:
+    """Return a server's health. Its status code tells the role, so any is accepted."""
+    began = time.time()
+    said = json.loads(vault.ask(server, replace(vault.asks(vault.known), path="/v1/sys/health")).body)
+    return Health(said, said["server_time_utc"] - time.time(), said["server_time_utc"] + 1 - began)
+
+
+@dataclass(frozen=True)
+class Optional:
+    """Reads a path; None if the token may not, and nothing if this version, storage or standby does not offer it."""
+
+    path: str
+
+    def __call__(self, vault: Vault, server: Instance) -> Any:
+        try:
+            return _with_token(vault, server, self.path, '"read"')
+        except NotChecked:
+            return None
+        except ValueError as error:
+            if str(error) not in ("status:307", "status:400", "status:404", "status:405"):
+                raise
+            return {}
+
+
 def members(vault: Vault, leader: Instance) -> list[Member]:
     """Return Raft's members except the leader."""
     configured, health, found = _with_token(vault, leader, RAFT, '"read"')["config"]["servers"], {}, []
@@ -65,7 +106,7 @@ def members(vault: Vault, leader: Instance) -> list[Member]:
 def _heard(vault: Vault, leader: Instance) -> set[str]:
     """Return the cluster addresses from which the leader has had a heartbeat just now, by its own clock."""
     with suppress(NotChecked, ValueError, KeyError):
-        nodes = _with_token(vault, leader, "sys/ha-status", '"read"')["nodes"]
+        nodes = _with_token(vault, leader, HA_STATUS, '"read"')["nodes"]
         since = vault._request(leader, "sys/health")["server_time_utc"] - _ECHOES_S
         fresh = (x for x in nodes if x["last_echo"] and datetime.fromisoformat(x["last_echo"]).timestamp() > since)
         return {each["cluster_address"].partition("//")[2] for each in fresh}

@@ -119,7 +119,7 @@ ADVICE = VaultAdvice(
     {
         "certificate has expired": "renew the server's certificate",
         "certificate verify failed": "check ca.crt and the host",
-        _SEALED: "unseal it",
+        _SEALED: "unseal it, unless it was sealed on purpose or has been removed from the cluster",
     },
     helps={_SEALED: "unseal it now; outside a cluster, vault.after_start can name a command for that"},
     if_silent="`timeout=5`, also in the platform file's entry",

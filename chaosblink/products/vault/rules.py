@@ -25,7 +25,7 @@ from chaosblink.components.rules import (
 )
 from chaosblink.instances import authority
 from chaosblink.platforms.place_keys import AFTER_START
-from chaosblink.products.vault import _readings
+from chaosblink.products.vault import _readings, _understood
 from chaosblink.products.vault._readings import AUTOPILOT, Member, seal
 from chaosblink.products.vault.description import _TO_UNSEAL_ITSELF, _seal_type
 
@@ -71,11 +71,12 @@ def _election(servers: Servers, members: list[Member], working: set[str]) -> Fou
     refused = {one.name for one, answer in servers.answers.items() if "certificate" in answer.trouble}
     renamed = [each for each in voters if each.has_another_id and each.name in working]
     for each in renamed:
-        fix = f"set its node_id to {each.id} again, and restart it while the other servers have a quorum"
+        fix = f"set the node_id of {each.name} to {each.id} again, restart it, and see that it is unsealed"
+        if left + 1 < needed:
+            fix = f"first add a voter, because the others have no quorum while {each.name} restarts; then ask again"
         yield Risk(f"{each.name} does not use its id in Raft's configuration, so it votes but cannot lead", fix)
     if able and left + len(renamed) >= needed:
         yield Successor(servers.leader.name, tuple(sorted(able)), lossless=True)
-        yield Unexamined("whether Vault's standbys reach each other")
     elif left + sum(each.name in refused and not each.is_lost for each in voters) >= needed:
         raise ConnectionError(f"{', '.join(sorted(refused))} cannot be asked without a valid certificate")
     elif left + sum(not each.is_healthy for each in unnamed) >= needed:
@@ -100,13 +101,28 @@ def _survivors(members: list[Member], working: set[str], listed: set[str]) -> tu
 
 def _to_remove(servers: Servers, voters: list[Member], left: int) -> str:
     """Return commands only for voters that both the file and the leader have given up, and only if three remain."""
-    gone = [each.id for each in voters if each.is_lost and not each.name]
-    if not gone or left < 2 or not servers.is_healthy:
+    gone = [each.id for each in voters if each.is_lost and not each.name and not each.has_another_id]
+    if not gone or left < 2 or not servers.is_healthy or servers.unlisted:
         return ""
-    commands = " and ".join(f"`vault operator raft remove-peer {shlex.quote(each)}`" for each in gone)
+    commands = " and ".join(_command(servers, "operator raft remove-peer", "--", each) for each in gone)
     return (
         f"start {', '.join(gone)}; if gone for good, run {commands}; a removed server can rejoin only without its data"
     )
+
+
+def _command(servers: Servers, verb: str, *arguments: str) -> str:
+    """Return a command that reaches this cluster's leader, whatever the caller's variables name.
+
+    An agent's address would override `-address`. A pod is reached here only through a port that we forward.
+    """
+    vault, leader, where = servers.component, servers.leader, ""
+    program = "bao" if servers.read(_readings.health, leader).is_openbao else "vault"
+    host, place = vault.asks(vault.known).host, authority(leader.address, leader.port)
+    if "selector" in servers.entry:
+        place, where = authority("127.0.0.1", leader.own_port or vault.port), f" in the pod {leader.name}"
+    options = [f"-address={'https' if host else 'http'}://{place}"]
+    options += [f"-tls-server-name={host}"] if host and (where or host != leader.address) else []
+    return f"`{program.upper()}_AGENT_ADDR= {program} {verb} {shlex.join([*options, *arguments])}`{where}"
 
 
 @rule(
@@ -119,9 +135,10 @@ def _to_remove(servers: Servers, voters: list[Member], left: int) -> str:
     step=Step.REJOIN,
 )
 def auto_unseal(servers: Servers) -> Found:
-    if "shamir" not in map(_seal_type, servers.each(seal).values()):
-        yield Unexamined("whether a restarted Vault server reaches its seal's key")
-    elif AFTER_START not in servers.entry:
+    kinds = set(map(_seal_type, servers.each(seal).values()))
+    for kind in sorted(kinds - {"shamir", "static"}):
+        yield Unexamined(f"whether a restarted Vault server reaches the key of its seal ({kind})")
+    if "shamir" in kinds and AFTER_START not in servers.entry:
         yield "the seal is shamir"
 
 
@@ -160,19 +177,30 @@ def service(servers: Servers) -> Found:
     experiment="vault-leader-full-disk",
 )
 def audit(servers: Servers) -> Found:
-    if not (devices := list(servers.read(_readings.audit_devices, servers.leader))):
+    if not (devices := servers.read(_readings.audit_devices, servers.leader)):
         raise NotApplicable
     yield Present("auditing")
-    yield Unexamined("whether Vault's standbys can open the audit devices")
+    if not any((its.get("options") or {}).get("file_path") in ("stdout", "discard") for its in devices.values()):
+        yield Unexamined(f"whether Vault's standbys can open the audit devices {', '.join(devices)}")
     if len(devices) == 1:
-        fix = (
-            "choose a FILE on another disk that every server can write, because a standby that cannot may fail to take "
-            "over; then run `vault audit enable -path=spare file file_path=FILE`, or with OpenBao 2.4 and later, "
-            "add the same audit block to every server's configuration and send SIGHUP"
-        )
-        yield Finding(f"{devices[0]} is the only audit device", servers.if_healthy(fix))
+        [only] = devices
+        yield Finding(f"{only} is the only audit device", servers.if_healthy(_to_add_a_device(servers, only)))
 
 
+def _to_add_a_device(servers: Servers, only: str) -> str:
+    """Return the steps for this product. OpenBao refuses the command since 2.4, unless its configuration allows it."""
+    health = servers.read(_readings.health, servers.leader)
+    choose = "choose a FILE on another disk that every server can write, because a standby that cannot may fail to lead"
+    if health.is_openbao and not health.said["version"].startswith(("2.0.", "2.1.", "2.2.", "2.3.")):
+        settings = servers.read(_readings.Optional(_readings.CONFIGURATION), servers.leader) or {}
+        if settings.get("audits") or not settings.get("unsafe_allow_api_audit_creation"):
+            return f"{choose}; add the very same audit block to every server's configuration, then send each SIGHUP"
+    own = ["-local"] if health.said.get("enterprise") else []  # or else other clusters would get it too
+    path = "-path=second" if only == "spare/" else "-path=spare"
+    return f"{choose}; then run {_command(servers, 'audit enable', *own, path, 'file', 'file_path=FILE')}"
+
+
+_settings_understood = _understood.understood
 _certificate = certificate_rule(
-    "vault", _KILL, _readings.certificate, "send the server SIGHUP; a restart would seal it"
+    "vault", _KILL, _readings.certificate, "send that server SIGHUP; a restart would seal it"
 )

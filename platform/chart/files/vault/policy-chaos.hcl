@@ -20,3 +20,16 @@ path "sys/storage/raft/autopilot/state" {
 path "sys/storage/raft/configuration" {
   capabilities = ["read"]
 }
+
+# The settings that the conformance rules judge. None of them is a secret.
+path "sys/config/state/sanitized" {
+  capabilities = ["read"]
+}
+
+path "sys/ha-status" {
+  capabilities = ["read"]
+}
+
+path "sys/storage/raft/autopilot/configuration" {
+  capabilities = ["read"]
+}

@@ -1,0 +1,107 @@
+"""Sorts the settings and states of Vault and OpenBao by what they mean for a failover.
+
+The lists follow `Config.Sanitized`, the Raft backend's options, and the replies of `sys/health` and `sys/seal-status`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Any
+
+_JUDGED = r"(storage\.)?cluster_addr|storage\.type|storage\.raft\.(node_id|retry_join_as_non_voter)|seals"
+"""Other rules judge these, or their effect: whether a server votes, receives Raft's log, and unseals itself."""
+_HARMLESS = (
+    # logs, statistics and debugging
+    r"log_.*|telemetry\..*|pid_file|detect_deadlocks|.*post_unseal_trace.*|disable_sentinel_trace|cluster_name",
+    r"enable_(ui|response_header_.*)|(raw_storage|introspection)_endpoint|allow_audit_log_prefixing",
+    # what the leader offers its clients
+    r"(default|max)_lease_ttl|default_max_request_duration|remove_irrevocable_lease_after|user_lockout_configs",
+    r"imprecise_lease_role_tracking|disable_(printable_check|ssct_tokens|indexing)|administrative_namespace_path",
+    r"unsafe_(allow_api_audit_creation|cross_namespace_identity|relative_paths)|allow_unauthenticated_workflows",
+    r"enable_unauthenticated_access|plugin_(tmpdir|file_uid|file_permissions)",
+    # memory, and what a standby does until it leads
+    r"cache_size|disable_(cache|mlock|standby_reads|performance_standby)",
+    # where clients are sent; standbys forward through the cluster port
+    r"api_addr|storage\.redirect_addr|service_registration\.type",
+    # Raft's files, and how a new server joins
+    r"storage\.raft\.(path|retry_join|trailing_logs|snapshot_(threshold|interval)|autopilot_\w+_interval)",
+)
+_KNOWN = re.compile("|".join((_JUDGED, *_HARMLESS)))
+ALIKE = ("listeners", "audits", "cluster_cipher_suites", "storage.raft.max_entry_size", "disable_sealwrap")
+"""These are harmless if every server has the same value, because the present leader then proves them."""
+_OWN_TO_A_LISTENER = re.compile(r"(cluster_)?address|.*_file|telemetry")
+_MULTIPLIER, _MOST_MULTIPLIER = "storage.raft.performance_multiplier", 10
+"""The largest value that the manual allows. An election then takes up to 30 s."""
+_EFFECTS = {
+    "plugin_directory": "a new leader needs the same plug-ins in it",
+    "ha_storage.type": "that storage decides who takes over",
+    _MULTIPLIER: "an election may take minutes",
+    "migration": "a seal migration is under way",
+    "removed_from_cluster": "it can never lead again",
+    "cleanup_dead_servers": "a server that is down for a short while loses its vote, and may be unable to rejoin",
+}
+_STATUS = re.compile(
+    "type|initialized|sealed|t|n|progress|nonce|version|(build|commit)_date|cluster_(name|id)|recovery_seal.*"
+    "|storage_type|hcp_link_.*|(performance_)?standby|server_time_utc|enterprise|license|last_wal|.*_ms"
+    "|ha_connection_healthy|replication_(dr|performance)_mode"
+)
+"""What `sys/seal-status` and `sys/health` show that is judged, or only a statistic."""
+_AUTOPILOT = re.compile(
+    "(dead_server_)?last_contact_threshold|max_trailing_logs|min_quorum|server_stabilization_time"
+    "|disable_upgrade_migration"
+)
+"""These decide when a server gets its vote, which `vault-quorum` counts."""
+
+
+def flat(settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Return nested settings under names such as `storage.raft.path`, without what is each listener's own."""
+    found = {}
+    for name, value in settings.items():
+        if isinstance(value, dict):
+            found |= flat(value, f"{prefix}{name}.")
+        elif name == "listeners":
+            found[name] = [_shared(each["config"] or {}) for each in value or () if each["type"] == "tcp"]
+        else:
+            found[prefix + name] = value
+    return found
+
+
+def _shared(listener: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in listener.items() if not _OWN_TO_A_LISTENER.fullmatch(name)}
+
+
+def in_configuration(settings: Mapping[str, Any]) -> dict[str, str]:
+    """Return each flat setting that is neither judged nor harmless, with its effect if that is known."""
+    names = [name for name in _set(settings) if name not in (*ALIKE, _MULTIPLIER) and not _KNOWN.fullmatch(name)]
+    names += [_MULTIPLIER] if int(settings.get(_MULTIPLIER) or 0) > _MOST_MULTIPLIER else []
+    found = {name: _EFFECTS.get(name, "") for name in names}
+    if len(seals := settings.get("seals") or ()) > 1 or any(each["disabled"] for each in seals):
+        found["seals"] = "there are several, or one is disabled, as during a migration"
+    return found
+
+
+def in_status(status: Mapping[str, Any]) -> dict[str, str]:
+    """Return the same for the fields of a server's seal and health."""
+    found = {name: _EFFECTS.get(name, "") for name in _set(status) if not _STATUS.fullmatch(name)}
+    if status.get("ha_connection_healthy") is False:
+        found["ha_connection_healthy"] = "its heartbeats do not reach the leader"
+    if (status.get("license") or {}).get("terminated"):
+        found["license"] = "it has ended, so a server that restarts stays sealed"
+    for name in ("replication_dr_mode", "replication_performance_mode"):
+        if status.get(name) in ("secondary", "bootstrapping"):
+            found[name] = "this cluster depends on another"
+    return found
+
+
+def in_autopilot(settings: Mapping[str, Any]) -> dict[str, str]:
+    """Return the same for autopilot. Removing a server that has been dead for an hour or more is harmless."""
+    names = {name for name in _set(settings) if not _AUTOPILOT.fullmatch(name)}
+    if "h" in settings.get("dead_server_last_contact_threshold", ""):
+        names.discard("cleanup_dead_servers")
+    return {name: _EFFECTS.get(name, "") for name in sorted(names)}
+
+
+def _set(settings: Mapping[str, Any]) -> list[str]:
+    """Both products show a setting that the configuration lacks as empty, 0 or false."""
+    return [name for name, value in settings.items() if value and value not in ("0", "false")]
