@@ -62,8 +62,6 @@ SELECT {IDENTITY}, pg_is_in_recovery(), current_setting('cluster_name'), host(in
     EXISTS (SELECT FROM pg_stat_activity WHERE application_name ~ '^{PATRONI}'),
     (SELECT min(datname::text) FROM pg_stat_activity WHERE application_name = 'repmgr')
 """
-_SYSTEM = """SELECT CASE WHEN has_function_privilege('pg_control_system()', 'execute')
-    THEN (pg_control_system()).system_identifier::text ELSE '' END"""
 _FED = STANDBYS.replace("r.application_name FROM", "r.application_name, host(r.client_addr) FROM")
 _UPSTREAM = "SELECT sender_host, sender_port FROM pg_stat_wal_receiver WHERE sender_host !~ '^/'"
 _NODES = "SELECT node_name, conninfo FROM repmgr.nodes WHERE type <> 'witness'"
@@ -179,7 +177,17 @@ def clusters(url: Url) -> list[Cluster]:
 def cluster_id(servers: Postgresql, instance: Instance) -> str:
     """Return the system identifier."""
     with _reading(servers, instance, servers._account()) as link:
-        return str(link.execute(_SYSTEM).fetchall()[0][0])
+        return _system(link)
+
+
+def _system(link: psycopg.Connection[Any]) -> str:
+    """Ask for the right first, because a refusal would be an error in the server's log."""
+    try:
+        if link.execute("SELECT WHERE has_function_privilege('pg_control_system()', 'execute')").rowcount:
+            return str(link.execute("SELECT system_identifier FROM pg_control_system()").fetchall()[0][0])
+    except libpq.REFUSALS:
+        link.execute("ROLLBACK TO reading")
+    return ""
 
 
 def members(servers: Postgresql, answering: list[Instance]) -> list[Member]:
@@ -211,11 +219,9 @@ def _first_seen(login: _Login, url: Url) -> _Seen:
 
 def _seen(login: _Login, at: Member) -> _Seen:
     with login.reading(at.host, at.port) as link:
-        seen = _Seen(at, [], [], "", *link.execute(_SELF).fetchall()[0])
+        seen = _Seen(at, [], [], _system(link), *link.execute(_SELF).fetchall()[0])
         ends = (seen.host or "", seen.port), (seen.client or "", seen.client_port or 0)
         seen = replace(seen, is_here=_own_machine.has_connection(*ends) or runs_here("postgres|postmaster", at))
-        with suppress(*libpq.REFUSALS), link.transaction():
-            seen = replace(seen, system=link.execute(_SYSTEM).fetchall()[0][0])
         with suppress(*libpq.REFUSALS):
             seen.fed.extend(seen.reached(host, seen.port, name) for name, host in link.execute(_FED).fetchall())
             seen.upstream.extend(seen.reached(host, port) for host, port in link.execute(_UPSTREAM).fetchall())
