@@ -8,6 +8,9 @@ import pytest
 from blinkchamber import helm
 from blinkchamber.chart.helm_syntax import of_file, of_set
 from chaosblink.instances import PlatformError
+from chaosblink.locations import PLATFORM
+from chaosblink.platforms._charts.helm import Chart
+from chaosblink.platforms._charts.reading import read_chart
 from chaosblink.waiting import until
 
 SETS = r"a.b=1,c[1]=x,c[2].d=-5,e={y,2,null},f=,g=007,h=1.5,i=TRUE,j\.k=l\,m=n,o[0][1]=p,q=99999999999999999999,r={}"
@@ -86,3 +89,10 @@ def test_ctrl_c_ends_an_installation_and_waits_for_helm(stand_in, tmp_path):
         helm.run("install", meanwhile=interrupt)
     with pytest.raises(ProcessLookupError):
         os.kill(int((tmp_path / "pid").read_text()), 0)
+
+
+@pytest.mark.usefixtures("has_helm")
+def test_reading_our_own_chart_finds_no_obstacle() -> None:
+    found = read_chart(Chart(str(PLATFORM / "chart"), release="blinkchamber", namespace="blinkchamber"))
+    assert {each.rule: each.why for each in found.results if each.status in ("fail", "unknown")} == {}
+    assert "StatefulSet vault" in found.servers

@@ -226,7 +226,7 @@ class Renderer:
         """Remove whatever the values hold under a secret's name, and cut the line."""
         pairs = [(".".join(path), plain(value)) for path, value in flattened(self.given)]
         pairs += re.findall("([^,=]+)=([^,]*)", ",".join(self.chart.settings + self.chart.strings))
-        secret = rf"(?i)({NAMED}|key|auth)[^.]*$"
+        secret = rf"(?i)({NAMED}|key|auth)[^.]*(?<!name)$"
         known = [value for key, value in pairs if re.search(secret, key) and value not in ("true", "false", "None")]
         return without_secrets(line.replace(f"{self._folder}/", "")[:5000], known)[:500]
 

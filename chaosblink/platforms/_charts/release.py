@@ -222,7 +222,7 @@ class Container:
     def kind(self) -> str:
         """The kind of its server, by the signs that `describe` uses. A port or an image alone is not enough."""
         command = " ".join(self.words)
-        if self.is_in_front or not (named := signs.kind_of(self.image, command, ())):
+        if self.is_in_front or "agent" in self.name or not (named := signs.kind_of(self.image, command, ())):
             return ""
         known = known_signs()
         for kind, its in known.items():
@@ -230,7 +230,8 @@ class Container:
                 return named if set(known[named].ports) & self.ports.keys() else kind
         starts_it = known[named].commands and re.search(known[named].commands, command)
         is_its_image = bool(signs.kind_of(self.image, "", ()))
-        return named if is_its_image and (starts_it or not known[named].ports or not self.words) else ""
+        has_only_options = not self.spec.get("command") and re.match(r"-|server\b|$", command)
+        return named if is_its_image and (starts_it or has_only_options or not known[named].ports) else ""
 
     @property
     def port(self) -> int:

@@ -92,10 +92,11 @@ def _unreachable(release: Subject, pods: Workload, address: Address) -> Iterator
     said = f"{pods} connects to {address} ({address.key})"
     if service := address.found_in(release):
         ports = [number(one, "port") for one in each(service.spec, "ports")]
+        is_only_a_name = service.spec.get("clusterIP") == "None" or service.spec.get("externalName")
         if texts(service.spec, "selector") and release.of_kind(address.kind) and not release.behind(service):
             if not release.custom:
                 yield Wrong(f"{said}, which selects no pod", "correct the Service's selector")
-        elif address.port and ports and address.port not in ports and service.spec.get("clusterIP") != "None":
+        elif address.port and ports and address.port not in ports and not is_only_a_name:
             yield Wrong(f"{said} on port {address.port}, but that Service has only {', '.join(map(str, ports))}")
     elif meant := missing(release, address):
         yield Wrong(f"{said}, but there is no such Service; the nearest is {meant.name}.{meant.namespace}")

@@ -13,6 +13,7 @@ from chaosblink.report._chart_reading import FAIL_OVER
 
 KILL, ISOLATE = "redis-master-kill", "redis-master-isolate"
 _NEEDS_A_REPLICA = "min-(?:replicas|slaves)-to-write"
+_USES_SENTINELS = re.compile(r"""(?i)\b26379\b|sentinels?(_?enabled)?["']?[=:] *["']?(true|yes|1)\b""")
 _BITNAMI = ("sentinel/statefulset.yaml", "master/application.yaml", "primary/application.yaml")
 
 
@@ -242,5 +243,6 @@ def service(release: Subject) -> Found:
     is_clustered = any(map(_is_cluster, release.of_kind("redis")))
     for pods, wrong in () if is_clustered else misdirected(release, "redis", ""):
         asks = any(one.kind == "sentinel" or "sentinel" in one.scheme for one in release.addresses[pods])
+        asks = asks or any(_USES_SENTINELS.search(box.everything) for box in pods.containers)
         is_sentinel = any(box.kind == "sentinel" for box in pods.containers)
         yield HOLDS if asks or is_sentinel else wrong

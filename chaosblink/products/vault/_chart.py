@@ -81,6 +81,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
     config, (storage, settings) = _config(server), _storage(server)
     listener = at(config, "listener", "tcp")
     is_plain = config.keys() <= _PLAIN_KEYS and listener.keys() <= {"tls_disable", "address", "cluster_address"}
+    is_plain = is_plain and bool(listener) == ("listener" in config)  # several listeners are a list
     if is_plain and (storage != "raft" or settings.keys() <= {"path", "retry_join", "node_id"}):
         raft = {"enabled": True, "config": _raft_config(pods, "openbao" if server.name == "openbao" else "vault")}
         found["raft"] = {"server": {"ha": {"enabled": True, "replicas": max(3, pods.replicas), "raft": raft}}}
@@ -130,7 +131,8 @@ def storage(release: Subject) -> Found:
 )
 def config(release: Subject) -> Found:
     for server, unknown in _readable(release):
-        if any(_parsed(one) is None and _STORAGE.search(one) for one in _texts(server)):
+        is_invalid = any(_parsed(one) is None and _STORAGE.search(one) for one in _texts(server))
+        if is_invalid and "envsubst" not in server.everything:
             yield Wrong(f"the configuration of {server} is no valid HCL", "check its quotes and braces")
         yield unknown
         for path, file in flattened(at(_config(server), "listener")):

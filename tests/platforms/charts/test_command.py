@@ -117,6 +117,14 @@ def test_a_render_error_is_one_line_with_its_cause(ask, tmp_path: Path, files: d
 
 
 @needs_helm
+def test_a_render_error_does_not_repeat_a_password(ask, tmp_path: Path) -> None:
+    files = {"Chart.yaml": described("app"), "templates/keys.yaml": '{{ fail (print "weak " .Values.db.password) }}'}
+    answer = ask("--chart", write(tmp_path / "app", files), "--set", f"db.password={SECRET},db.secretName=keys")
+    assert answer.broken["chart-render"]["why"] == "app/templates/keys.yaml:1: weak [left out]"
+    assert not any(SECRET.encode() in text for text in content(answer.folder).values())
+
+
+@needs_helm
 def test_values_without_an_effect_get_their_line_and_the_nearest_key(ask, tmp_path: Path) -> None:
     (file := tmp_path / "prod.yaml").write_text(
         "shared: &two 5\n"  # an anchor is no mistake

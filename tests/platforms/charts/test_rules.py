@@ -23,6 +23,7 @@ MISTAKES = [
     ("chart-services", "db-primary.default.svc:5432", "db-primary.other.svc:5432", "the nearest is db-primary.default"),
     ("chart-services", "watchers:26379/", "watchers:26380/", "has only 26379"),
     ("chart-services", "{app: db, role: primary}", "{app: pg, role: primary}", "selects no pod"),
+    ("chart-services", "CACHE, value: ", "DB_HOST, value: postgresql, x: ", "connects to postgresql.default (DB_HOST)"),
     ("chart-hooks", "post-install", "pre-install", "needs the StatefulSet db"),
     ("identity-database", "ZITADEL_DATABASE_POSTGRES_HOST", "POSTGRES_HOST", "no database setting"),
     ("identity-masterkey", "0123456789abcdef0", "0", "does not have 32 bytes"),
@@ -74,7 +75,11 @@ MISTAKES = [
     ("chart-policies", ", endPort: 8201", "", "reaching each other on port 8201"),
     ("chart-policies", "{podSelector: {}}", "{podSelector: {matchLabels: {app: cache}}}", "StatefulSet watchers from"),
 ]
+AGENT = "{name: vault-agent, image: example.test/vault:1, args: [agent], ports: [{containerPort: 8200}]}"
 HARMLESS = [
+    ("        - name: zitadel\n", f"        - {AGENT}\n        - name: zitadel\n"),
+    (f'"{SENTINEL_URL}"}}', '"redis://cache"}\n            - {name: USE_SENTINEL, value: "true"}'),
+    ("ports: [{containerPort: 5432}]", "args: [--verbose]"),
     (JOINS, '      retry_join { auto_join = "provider=k8s" }\n'),
     ('path = "/data/raft"', 'path = "/data/raft" node_id = "HOSTNAME"'),
     ("value: db-primary}", "value: db.example.org}"),
