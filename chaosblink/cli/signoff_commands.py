@@ -185,8 +185,8 @@ def _answer(objections: list[str], decision: Decision, baseline_only: bool, sign
     """Return the last line, which agrees with the exit code."""
     if objections:
         return f"NOT VERIFIED: {'; '.join(dict.fromkeys(each.partition(':')[0] for each in objections))}"
-    limits = ["only as a baseline"] * baseline_only + ["signer not checked"] * (not signers)
-    return f"VERIFIED{''.join(f', {each}' for each in limits)}: {decision.word}"
+    limits = (", only as a baseline" if baseline_only else "") + ("" if signers else ", signer not checked")
+    return f"VERIFIED{limits}: {decision.word}"
 
 
 def _few(lines: Iterable[str], what: str, most: int = _LISTED) -> list[str]:
@@ -273,7 +273,7 @@ def _scope(scope: Scope | None, briefly: bool = False) -> Iterator[str]:
     rests_on = f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
     without = {"not run": scope.not_run, "not timed": scope.not_timed}
     if is_verbose():
-        yield from (tested, *[f"  with: BlinkChaos {scope.tool}"] * bool(scope.tool), rests_on)
+        yield from (tested, *([f"  with: BlinkChaos {scope.tool}"] if scope.tool else []), rests_on)
         for name, count in scope.rounds.items():
             rounds = "1 round" if count == 1 else f"{count} rounds"
             yield f"    {name}: {rounds}; load: {scope.loads.get(name) or 'see the report'}"

@@ -14,7 +14,7 @@ from chaosblink import components, text_files
 from chaosblink.components.questions import Answer
 from chaosblink.history import LOST_WRITES, WALL_EVENTS, Event, Operation, WallClock, read_events
 from chaosblink.instances import Instance
-from chaosblink.judgement.checkers.coverage import _lines_in
+from chaosblink.judgement.checkers.coverage import _end_of
 from chaosblink.platforms import Target
 
 
@@ -71,11 +71,11 @@ def write_events(folders: Collection[Path]) -> None:
 
 
 def _note_lengths(folders: Collection[Path]) -> None:
-    """Add the length of each recording to round.json, so that a file that loses its end is noticed."""
+    """Add the length and the end of each recording to round.json, so that a file that loses its end is noticed."""
     for folder in folders:
         with suppress(OSError, ValueError):
-            lines = {file.name: _lines_in(file) for file in sorted(folder.glob("*.jsonl"))}
-            facts = text_files.read_json(folder / "round.json") | {"lines": lines}
+            ends = {file.name: _end_of(file) for file in sorted(folder.glob("*.jsonl"))}
+            facts = text_files.read_json(folder / "round.json") | {"ends": ends}
             text_files.write_text(folder / "round.json", json.dumps(facts, indent=1))
 
 

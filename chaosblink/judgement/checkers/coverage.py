@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import json
+import zlib
+from collections import deque
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import groupby, pairwise
@@ -113,17 +117,21 @@ def without_load(recorded: Round) -> str:
     return silent(recorded, recorded.clients[LOCUST]) or shortfall(recorded)
 
 
-def _lines_in(file: Path) -> int:
-    with suppress(OSError), file.open("rb") as lines:
-        return sum(1 for _ in lines)
-    return 0
+def _end_of(file: Path) -> tuple[int, int]:
+    """Return how many lines a recording has, and a checksum of its last one; 0 for what cannot be read."""
+    count, checksum = 0, 0
+    with suppress(OSError, ValueError), file.open("rb") as lines:
+        [(count, line)] = deque(enumerate(lines, 1), maxlen=1)
+        checksum = zlib.crc32(json.dumps(json.loads(line), sort_keys=True).encode())
+    return count, checksum
 
 
-def _cut_short(recorded: Round) -> list[str]:
-    """Return a sentence for each recording that has lost lines since the round, as in a copy that broke off."""
-    stated = recorded.settings.get("lines", {})
-    found = ((name, _lines_in(recorded.folder / name), had) for name, had in stated.items())
-    return [f"{name} ends early, with {has} of {had} lines" for name, has, had in found if has < had]
+def _cut_short(recorded: Round) -> Iterator[str]:
+    """Yield a sentence for each recording that has lost its end since the round, as in a copy that broke off."""
+    for name, (had, ended) in recorded.settings.get("ends", {}).items():
+        has, ends = _end_of(recorded.folder / name)
+        if has < had and ends != ended:
+            yield f"{name} ends early, with {has} of {had} lines"
 
 
 LATE_TICK_MS = 250.0

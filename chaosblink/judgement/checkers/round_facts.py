@@ -73,7 +73,7 @@ class RoundFacts(TypedDict, total=False):
     residue: list[str]
     ended_early: str
     not_begun: bool
-    lines: dict[str, int]  # how many each recording had when it was complete
+    ends: dict[str, Sequence[int]]  # for each complete recording: its number of lines, and a checksum of the last
 
     # Only earlier releases wrote these.
     control: dict[str, Any]  # `at` (ns) when the round dropped its load, and the `outcome`
