@@ -132,5 +132,5 @@ def test_what_is_not_understood_is_named_until_it_is_turned_off(tmp_path):
 
         until(lambda: named() == names, 60, "all are named", every=1)
         assert "INCONCLUSIVE" in rules.command(1, "--strict")[0]
-        rules.content["rules_off"] = {f"vault-understood/{name}": "Proven." for name in names}
+        rules.content["rules_off"] = {f"vault-understood/{name}": "A failover has proven it." for name in names}
         rules.command(0, "--strict")

@@ -79,7 +79,7 @@ def _own_settings(sentinels: Sentinel, server: Instance) -> Told | None:
 
     Without arguments, SENTINEL DEBUG changes nothing. Older versions lack these commands, and their settings too.
     """
-    found = {}
+    found: Told = {}
     with sentinels.client(server) as link:
         for words in (("CONFIG", "GET", "*"), ("DEBUG",)):
             try:

@@ -56,7 +56,7 @@ _AUTOPILOT = re.compile(
 
 def flat(settings: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
     """Return nested settings under names such as `storage.raft.path`, without what is each listener's own."""
-    found = {}
+    found: dict[str, Any] = {}
     for name, value in settings.items():
         if isinstance(value, dict):
             found |= flat(value, f"{prefix}{name}.")
