@@ -45,14 +45,18 @@ WITHIN_S = 600.0
 def variables(passed: Mapping[str, str]) -> dict[str, str]:
     """Return ZITADEL's environment. Its own variables in `passed` replace ours, except for those in `ALWAYS`."""
     external = urlsplit(passed["EXTERNAL_URL"])
+    size = passed.get("ZITADEL_DATABASE_POSTGRES_MAXOPENCONNS") or passed.get("DATABASE_MAX_OPEN_CONNS", "10")
+    pool = int(size)
     derived = {
         "PORT": passed.get("PORT", "8080"),
         "EXTERNALDOMAIN": str(external.hostname),
         "EXTERNALPORT": str(external.port or 443),
         "DATABASE_POSTGRES_HOST": passed["DATABASE_HOST"],
         "DATABASE_POSTGRES_PORT": passed.get("DATABASE_PORT", "5432"),
-        # The pool keeps ZITADEL's size of 10. With the stand-in's 5, a node would update one projection at a time.
-        # The lifetime is ZITADEL's too. With the stand-in's 60 s, most logins would prepare their statements again.
+        "DATABASE_POSTGRES_MAXOPENCONNS": str(pool),
+        # Each update of a projection may use two connections. By default, a pool of 5 would allow only one update.
+        "PROJECTIONS_MAXPARALLELTRIGGERS": str(max(pool // 3, 2 if pool > 4 else 1)),
+        # The lifetime is ZITADEL's own. With the stand-in's 60 s, most logins would prepare their statements again.
         "DATABASE_POSTGRES_MAXCONNLIFETIME": f"{passed.get('DATABASE_MAX_CONN_LIFETIME_S', '1800')}s",
         "CACHES_CONNECTORS_REDIS_ADDR": f"{passed['REDIS_HOST']}:{passed.get('REDIS_PORT', '6379')}",
         "CACHES_CONNECTORS_REDIS_CLIENTNAME": f"zitadel:{passed['INSTANCE']}",
