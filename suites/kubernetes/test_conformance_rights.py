@@ -57,6 +57,7 @@ HOOKS = {(verb, "admissionregistration.k8s.io/mutatingwebhookconfigurations", "*
 NEEDED: dict[tuple[str, str], set[Right]] = {
     ("blinkchamber/vault-setup", "blinkchamber"): {(verb, "/secrets", "vault-init") for verb in ("get", "patch")},
     ("blinkchamber/vault-setup", "chaosblink"): {("patch", "/secrets", chart_names.SECRETS)},
+    ("ingress/edge", "identity"): {("watch", "discovery.k8s.io/endpointslices", "*")},
 }
 """Necessary rights by account and namespace."""
 for namespace in HOLDERS:
@@ -74,7 +75,7 @@ NEEDED_EVERYWHERE = {
         ("patch", "admissionregistration.k8s.io/mutatingwebhookconfigurations", chart_names.INJECTOR)
     },
 }
-TOKENS_ARE_FOR = {"vault", "vault-agent-injector", "vault-setup", "certificates"}
+TOKENS_ARE_FOR = {"vault", "vault-agent-injector", "vault-setup", "certificates", "edge"}
 
 
 def token_of(target: Target, account: str) -> str:
@@ -117,6 +118,8 @@ def test_an_account_may_what_it_needs_and_nothing_else(target: Target, account: 
     with cluster.asking(target, token_of(target, account)) as client:
         for namespace in (*chart_names.PLATFORM_NAMESPACES, names.NAMESPACE, "kube-system", "default"):
             needed = NEEDED.get((account, namespace), set()) | NEEDED_EVERYWHERE.get(account, set())
+            if account == "ingress/edge" and not target.settings["zitadel"]["enabled"]:
+                needed = set()  # it reaches ZITADEL's own chart through a Service
             found = rights(client, namespace)
             assert found - EVERYBODYS - TRUST_BUNDLES == needed, namespace
             assert found >= EVERYBODYS, f"{namespace}: the list is incomplete"

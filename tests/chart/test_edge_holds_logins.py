@@ -60,6 +60,8 @@ def platform(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Platfor
     made = Platform()
 
     class Node(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
         def do_GET(self) -> None:
             made.paths.append(self.path)
             if self.path == "/blocks":

@@ -35,7 +35,7 @@ def servers() -> Iterator[None]:
     for name, place in PLACES.items():
 
         class Named(http.server.BaseHTTPRequestHandler):
-            said = name.encode()
+            protocol_version, said = "HTTP/1.1", name.encode()
 
             def do_GET(self) -> None:
                 self.send_response(200)

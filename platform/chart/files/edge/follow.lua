@@ -168,8 +168,3 @@ core.register_action("hold", {"http-req"}, function(txn)
   local later = txn.sf:path() == "/oauth/v2/authorize" and NEW_LOGIN_LATER_MS or 0
   txn:set_priority_offset(later - math.floor(1000 * (now() - arrived)))
 end)
-
--- Marks the node that answered as down, until one of its checks passes again.
-core.register_action("drop_node", {"http-res"}, function(txn)
-  core.backends.identity.servers[txn.sf:srv_name()]:check_force_down()
-end)

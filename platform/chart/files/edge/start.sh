@@ -4,7 +4,8 @@
 # Environment: INSTANCE ADDRESS DATA SECRETS FILES TLS (docs/reference/configuration.md), RUN_AS (HAProxy's user after it
 # has bound its ports), HAPROXY (haproxy), IDENTITY PGPOOL REDIS_SET1 SENTINELS VAULT and optionally VIDEOAPP
 # and ZITADEL_LOGIN, the server of ZITADEL's login page (name=address ... each), or instead of IDENTITY
-# IDENTITY_NODES (one name for all nodes, whose number may change),
+# IDENTITY_NODES (one name for all nodes, whose number may change), IDENTITY_SLICES (the path and selector of their
+# EndpointSlices in Kubernetes' API), IDENTITY_ACCOUNT (the folder of the token that may watch those),
 # IDENTITY_PORT (8080), EDGE_TLS_PORT (443), EDGE_VAULT_PORT (8200), EDGE_POSTGRESQL_PORT (5432), EDGE_REDIS_PORT (6379),
 # EDGE_METRICS_PORT (8404), EDGE_RESOLVE (false; true if addresses are names that may change), EDGE_HEALTH_CHECKS (true;
 # false is a deliberate weakness: dead servers keep getting requests), PGPOOL_CHILDREN (40, as PgPool's) and
@@ -36,16 +37,13 @@ backend identity
   stick-table type integer size 1 store conn_cur
   http-request track-sc0 int(1) if { req.len gt 14000 }
   http-request deny deny_status 429 if { sc0_conn_cur gt $(((EDGE_IDENTITY_REQUESTS + 3) / 4)) }
+  ${CHECK:+http-request lua.await_node}
   http-request lua.hold unless { path_beg /debug/ }
   # Further requests queue here, in the order that follow.lua gives them.
   default-server maxconn $EDGE_IDENTITY_REQUESTS
   timeout queue 10s
   option abortonclose
-  http-after-response del-header x-leaving
 CFG
-  # Checks need up to 1.5 s to drop a node. One whose pod was deleted by force can open no connection meanwhile, because
-  # network policies no longer know it. So its own word counts, unless it is the last one.
-  [ -z "$CHECK" ] || echo '  http-response lua.drop_node if { res.hdr(x-leaving) -m found } { nbsrv(identity) gt 1 }'
   # Without checks, the edge ignores dead servers completely: a refused connection gets no second server either.
   [ -n "$CHECK" ] || printf '  retries 0\n  no option redispatch\n'
   options="${SECURED:+$SECURED verifyhost identity }$CHECK"
@@ -60,6 +58,12 @@ CFG
   else
     servers "$IDENTITY" "${IDENTITY_PORT:-8080}" "$options"
   fi
+}
+
+# A local socket of Kubernetes' API, on which nodes.lua watches identity's pods.
+pods() {
+  [ -z "${IDENTITY_SLICES-}" ] || kept api "kubernetes=$KUBERNETES_SERVICE_HOST" "$KUBERNETES_SERVICE_PORT" \
+    "ssl verify required ca-file $IDENTITY_ACCOUNT/ca.crt verifyhost kubernetes.default.svc"
 }
 
 # Safe requests are retried at the other instance; the sender must repeat an interrupted chunk.
@@ -189,7 +193,7 @@ CFG
   done
 }
 
-# kept PREFIX LIST PORT OPTIONS: a local socket for each server, so that follow.lua needs neither DNS nor TLS.
+# kept PREFIX LIST PORT OPTIONS: a local socket for each server, so that Lua needs neither DNS nor TLS.
 kept() {
   for server in $2; do
     cat <<CFG
@@ -318,14 +322,18 @@ RESOLVE=$(by_dns "${KNOWN:+libc}")
 export ADDRESS EDGE_TLS_PORT="${EDGE_TLS_PORT:-443}" EDGE_POSTGRESQL_PORT="${EDGE_POSTGRESQL_PORT:-5432}"
 EDGE_IDENTITY_REQUESTS=${EDGE_IDENTITY_REQUESTS:-8}
 export EDGE_VAULT_PORT="${EDGE_VAULT_PORT:-8200}" EDGE_METRICS_PORT="${EDGE_METRICS_PORT:-8404}" EDGE_PEM="$DATA/tls.pem"
+[ -n "${KUBERNETES_SERVICE_HOST-}" ] || unset IDENTITY_SLICES
+export IDENTITY_ACCOUNT="${IDENTITY_ACCOUNT:-/var/run/secrets/kubernetes.io/serviceaccount}"
 cat "$TLS/tls.crt" "$TLS/tls.key" >"$EDGE_PEM"
 cp "$EDGE_PEM" "$DATA/shown.pem"
 cd "$DATA" # a socket's whole path may be too long
 {
   printf 'global\n  stats socket unix@admin.sock mode 600 level admin\n'
+  [ -z "$CHECK" ] || echo "  lua-load \"$FILES/nodes.lua\""
   run_as
   resolvers
   identity
+  pods
   videoapp
   login
   vault
