@@ -167,8 +167,8 @@ def test_zitadel_creates_its_schemas_and_its_page_has_its_version() -> None:
     assert value("zitadel", "login.image.tag") == value("zitadel", "image.tag")
 
 
-def test_only_a_real_zitadel_gets_a_role_that_writes_to_vault(render: Callable[[str], Objects]) -> None:
-    for options, wanted in (("", False), ("zitadel.enabled=false", True)):
+def test_only_an_identity_that_is_set_up_gets_a_role_that_writes_to_vault(render: Callable[[str], Objects]) -> None:
+    for options, wanted in (("zitadel.generatedIds=false", False), ("", True), ("zitadel.enabled=false", True)):
         (job,) = (each for each in of_kind(render(options), "Job") if "vault-setup" in each["metadata"]["name"])
         assert ("vault-clients-password" in str(job)) is wanted
 

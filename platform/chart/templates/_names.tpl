@@ -2,7 +2,7 @@
 
 {{/* The owner's namespaces; a component of `servers` may have another one, which its schedule shares. */}}
 {{- define "blinkchamber.namespace" -}}
-{{- $place := (get (dict "vault" "blinkchamber" "vault-setup" "blinkchamber" "injector" "blinkchamber"
+{{- $place := (get (dict "vault" "blinkchamber" "vault-setup" "blinkchamber" "injector" "blinkchamber" "zitadel-setup" "blinkchamber"
   "postgresql" "database" "pgpool" "database" "redis" "database" "sentinel" "database" "test" "database"
   "identity" "identity" "eventrelay" "identity" "edge" "ingress" "suite" "chaosblink") .component) -}}
 {{- with get .root.Values.servers (trimSuffix "-schedule" .component) -}}{{- $place = .namespace | default "blinkchamber" -}}{{- end -}}

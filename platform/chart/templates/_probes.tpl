@@ -45,7 +45,7 @@ uses this port too: PostgreSQL forks for every connection, and PgPool's port is 
 {{- define "blinkchamber.httpProbes" -}}
 {{- $scheme := .scheme | default "HTTP" -}}
 startupProbe:
-  httpGet: {path: {{ .ready | quote }}, port: {{ .port }}, scheme: {{ $scheme }}}
+  httpGet: {path: {{ .started | default .ready | quote }}, port: {{ .port }}, scheme: {{ $scheme }}}
   periodSeconds: 1
   timeoutSeconds: 2
   failureThreshold: 3600

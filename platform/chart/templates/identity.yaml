@@ -1,15 +1,15 @@
 {{- if .Values.zitadel.enabled }}
-{{- $identity := dict "root" $ "component" "identity" "name" "zitadel" "account" "zitadel" "image" "identity" "moves" true "replicas" .Values.zitadel.replicaCount -}}
+{{- $identity := dict "root" $ "component" "identity" "name" "zitadel" "account" "zitadel" "image" "identity" "moves" true "stopDelay" 3 "replicas" .Values.zitadel.replicaCount -}}
 {{- $edge := include "blinkchamber.host" (dict "root" $ "component" "edge" "service" "edge") -}}
 {{- $env := merge (deepCopy .Values.zitadel.env) (dict
   "VAULT_AGENT" "external" "VAULT_SECRETS_DIR" "/vault/secrets" "EXTERNAL_URL" "https://identity.blinkchamber.test"
-  "DATABASE_HOST" $edge "DATABASE_PORT" "5432" "REDIS_HOST" $edge "REDIS_PORT" "6379" "PORT" "8080" "STOP_DELAY_S" "3") -}}
+  "DATABASE_HOST" $edge "DATABASE_PORT" "5432" "REDIS_HOST" $edge "REDIS_PORT" "6379" "PORT" "8080") -}}
 {{- if .Values.zitadel.program -}}
-{{- /* ZITADEL does not fail its readiness check before it stops, so the pod waits for the edge to drop it. */ -}}
-{{- $identity = merge (dict "image" "zitadel" "size" "zitadel" "stopDelay" 3) $identity -}}
+{{- $identity = merge (dict "image" "zitadel" "size" "zitadel") $identity -}}
 {{- $_ := set $env "IDENTITY_PRODUCT" "zitadel" -}}
 {{- end -}}
-{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8080 "ready" "/debug/ready" "alive" "/debug/healthz"
+{{- /* Unlike /debug/ready, /healthz passes through the REST gateway, which is the last part to start. */ -}}
+{{- $probes := include "blinkchamber.httpProbes" (dict "port" 8080 "started" "/healthz" "ready" "/debug/ready" "alive" "/debug/healthz"
   "scheme" (ternary "HTTPS" "HTTP" .Values.tls.everywhere)) -}}
 {{/* The injector's init container logs in with this pod's token, which the server never sees, and writes the secrets. */}}
 {{- $annotations := dict

@@ -46,7 +46,7 @@ spec:
   "eventrelay" (dict "9464" (list "suite"))
   "edge" (dict "443" (list "any") "5432" (list "identity" "eventrelay" "test" "suite")
     "6379" (list "identity" "eventrelay" "test" "suite")
-    "8200" (list "identity" "test" "suite") "8404" (list "suite")) }}
+    "8200" (list "identity" "zitadel-setup" "test" "suite") "8404" (list "suite")) }}
 {{- $servers := include "blinkchamber.servers" . | fromJson }}
 {{- range $name, $server := $servers }}
 {{- $rules := dict (toString $server.port) (concat (list $name "suite") ($server.clients | default list)) }}

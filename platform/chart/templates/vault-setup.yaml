@@ -5,7 +5,7 @@
 {{- /* Also without backups: they may be switched on later, and Vault is set up only once. */ -}}
 {{- $secrets = append $secrets "vault-backup-password" -}}
 {{- if .Values.certificates.enabled }}{{ $secrets = append $secrets "vault-certificates-password" }}{{ end -}}
-{{- if or .Values.zitadel.program (not .Values.zitadel.enabled) }}{{ $secrets = append $secrets "vault-clients-password" }}{{ end -}}
+{{- if or .Values.zitadel.program .Values.zitadel.generatedIds (not .Values.zitadel.enabled) }}{{ $secrets = append $secrets "vault-clients-password" }}{{ end -}}
 {{- $pod := include "blinkchamber.pod" (merge (dict "command" (list "/files/setup-kubernetes.sh") "size" "job" "restart" "OnFailure" "token" true
   "secrets" $secrets "tls" "vault-tls"
   "env" (dict "PEERS" (include "blinkchamber.vaultPods" $) "SETUP_DIR" "/data/setup" "SETUP_WITHIN" "900"

@@ -170,7 +170,7 @@ class Node:
             connection.close()
 
     def wait_until_ready(self) -> None:
-        until(lambda: self.status("/debug/ready") == 200, 30, f"{self.name} is ready")
+        until(lambda: self.status("/debug/ready") == self.status("/healthz") == 200, 30, f"{self.name} is ready")
 
     def stop(self) -> None:
         if self.process and self.process.poll() is None:

@@ -10,9 +10,8 @@ from contextlib import contextmanager, suppress
 
 import httpx
 import psycopg
-import pytest
 from standin_login import AUTHORIZE, Login, bearer, complete
-from standin_servers import LOOPBACK, USER_PASSWORD, Node, Platform, until
+from standin_servers import USER_PASSWORD, Node, Platform, until
 
 Clients = list[httpx.Client]
 
@@ -145,31 +144,25 @@ def test_a_node_starts_while_another_writes(platform: Platform) -> None:
         platform.nodes[1].wait_until_ready()
 
 
-def test_a_restarted_node_serves_the_first_request_that_reaches_it(platform: Platform, clients: Clients) -> None:
+def test_a_restarted_node_is_ready_before_its_rest_api_works(platform: Platform, clients: Clients) -> None:
     node = platform.nodes[1]
     node.stop()
-    with psycopg.connect(platform.postgres.dsn) as slow, ThreadPoolExecutor(1) as pool:
+    with psycopg.connect(platform.postgres.dsn) as slow:
         slow.execute("LOCK TABLE identity.signing_keys")
-        starting = pool.submit(node.start)
-        until(lambda: platform.postgres.rows("SELECT FROM pg_locks WHERE NOT granted"), 30, "it asks for its key")
-        with pytest.raises(httpx.ConnectError):  # which makes the edge try the other node
-            clients[1].get("/oauth/v2/keys")
-        slow.rollback()
-        starting.result()
-    assert clients[1].get("/oauth/v2/keys").status_code == 200
+        node.start()
+        until(lambda: node.status("/debug/ready") == 412, 30, "its port is open before it can serve")
+    until(lambda: node.status("/debug/ready") == 200, 30, "it is ready")
+    assert clients[1].post("/v2/sessions").status_code == 503
+    node.wait_until_ready()
+    assert clients[1].post("/v2/sessions").status_code == 401
 
 
-def test_a_node_with_a_stop_delay_serves_until_the_edge_has_dropped_it(platform: Platform, tmp_path) -> None:
-    node = Node("leaving", platform.nodes[0].environment | {"STOP_DELAY_S": "3"}, tmp_path / "log")
+def test_a_stopped_node_gives_no_warning(platform: Platform, tmp_path) -> None:
+    node = Node("leaving", platform.nodes[0].environment | {"STOP_DELAY_S": "60"}, tmp_path / "log")
     node.start()
     try:
         node.wait_until_ready()
-        alive = f"http://{LOOPBACK}:{node.port}/debug/healthz"
-        assert "x-leaving" not in httpx.get(alive, trust_env=False).headers
         node.process.terminate()
-        until(lambda: node.status("/debug/ready") == 412, 2, "it is not ready")
-        assert node.status("/debug/healthz") == 200
-        assert "x-leaving" in httpx.get(alive, trust_env=False).headers
         node.process.wait(10)
     finally:
         node.stop()

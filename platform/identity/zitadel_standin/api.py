@@ -8,13 +8,15 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse
 from starlette.routing import Route
 
-from zitadel_standin import callers, machine_api, session_api, user_api
+from zitadel_standin import callers, machine_api, session_api, setup_api, user_api
 from zitadel_standin.callers import Caller
+from zitadel_standin.requests import node_of
 
 Handler = Callable[[Request, Caller], Awaitable[JSONResponse]]
 
 SESSION, USER = "/zitadel.session.v2.SessionService", "/zitadel.user.v2.UserService"
 OIDC, PERMISSION = "/zitadel.oidc.v2.OIDCService", "/zitadel.internal_permission.v2.InternalPermissionService"
+APPLICATION = "/zitadel.application.v2.ApplicationService"
 
 METHODS: tuple[tuple[str, str, str, Handler], ...] = (
     ("POST", "/v2/sessions", f"{SESSION}/CreateSession", session_api.create_session),
@@ -35,12 +37,20 @@ METHODS: tuple[tuple[str, str, str, Handler], ...] = (
     ("DELETE", "/v2/users/{id}/keys/{key}", f"{USER}/RemoveKey", machine_api.remove_key),
     ("", "", f"{PERMISSION}/CreateAdministrator", machine_api.create_administrator),
     ("", "", f"{PERMISSION}/DeleteAdministrator", machine_api.delete_administrator),
+    ("", "", "/zitadel.org.v2.OrganizationService/ListOrganizations", setup_api.list_organizations),
+    ("", "", "/zitadel.project.v2.ProjectService/CreateProject", setup_api.exists),
+    ("", "", f"{APPLICATION}/CreateApplication", setup_api.exists),
+    ("", "", f"{APPLICATION}/ListApplications", setup_api.list_applications),
+    ("", "", f"{APPLICATION}/GenerateClientSecret", setup_api.client_secret),
+    ("", "", f"{USER}/AddPersonalAccessToken", setup_api.personal_token),
 )
 """By REST, where ZITADEL has one, and by the service's path."""
 
 
 def _guarded(path: str, method: str, handler: Handler) -> Route:
     async def endpoint(request: Request) -> JSONResponse:
+        if path.startswith("/v2/"):
+            node_of(request).require_gateway()
         return await handler(request, await callers.identify(request))
 
     return Route(path, endpoint, methods=[method])

@@ -16,7 +16,7 @@ from starlette.middleware import Middleware
 from starlette.requests import Request
 from starlette.responses import JSONResponse, RedirectResponse, Response
 
-from zitadel_standin import api, discovery, errors, health, logout, metrics, oauth, schema
+from zitadel_standin import api, discovery, errors, health, logout, metrics, oauth, schema, setup_api
 from zitadel_standin.authorization import with_parameters
 from zitadel_standin.boundary import Boundary
 from zitadel_standin.cache import Cache
@@ -31,9 +31,9 @@ PREPARE_AGAIN_AFTER = 0.5
 """Seconds between two attempts to prepare an unavailable database."""
 PREPARE_WITHIN = 20.0
 """Seconds of one attempt, which usually takes less than one: a hanging statement must not keep a node unready."""
-LISTEN_AFTER = 3.0
-"""Seconds for which an unprepared node keeps its port closed. A node may be back before the edge has marked it down,
-which takes up to 1.5 s. The edge retries a refused connection at another node, but would pass a 404 on to the user."""
+GATEWAY_BACK_OFF = 1.5
+"""Seconds for which a node that reports ready still answers 503 by REST. ZITADEL's gateway connects to its own port
+before that is open, and gRPC tries again after 1 s, and then after 1.6 s."""
 
 
 def create(settings: Settings) -> Starlette:
@@ -41,7 +41,7 @@ def create(settings: Settings) -> Starlette:
     metrics.BCRYPT_COST.set(settings.bcrypt_cost)
     app: Starlette = Starlette(
         routes=[*health.ROUTES, *discovery.ROUTES, *oauth.ROUTES, *logout.ROUTES, *api.ROUTES],
-        middleware=[Middleware(Boundary, settings.instance, settings.external_url, lambda: app.state.node.leaving)],
+        middleware=[Middleware(Boundary, settings.instance, settings.external_url)],
         exception_handlers={
             ApiError: _refuse,
             OAuthError: _refuse,
@@ -65,8 +65,8 @@ async def _lifespan(app: Starlette) -> AsyncIterator[None]:
     node = Node(settings, Database(settings), Cache(settings))
     gc.freeze()  # these objects stay for good: the collector need not check them in every full collection
     app.state.node = node
+    setup_api.write_token(settings)
     preparing = asyncio.create_task(prepare_until_done(node))
-    await asyncio.wait([preparing], timeout=LISTEN_AFTER)
     yield
     preparing.cancel()
     await node.cache.close()
@@ -86,6 +86,8 @@ async def prepare_until_done(node: Node) -> None:
                 said = why
             await asyncio.sleep(PREPARE_AGAIN_AFTER)
     log.info("ready: bcrypt cost %d", node.settings.bcrypt_cost)
+    await asyncio.sleep(GATEWAY_BACK_OFF)
+    node.gateway_connected = True
 
 
 async def _refuse(request: Request, error: Exception) -> Response:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -27,20 +26,17 @@ LONGEST_QUERY = 16 * 1024
 class Boundary:
     """ASGI middleware around the whole application."""
 
-    def __init__(
-        self, app: ASGIApp, instance: str, external_url: str = "", leaving: Callable[[], bool] = lambda: False
-    ) -> None:
+    def __init__(self, app: ASGIApp, instance: str, external_url: str = "") -> None:
         self._domains = {DOMAIN.encode(), (urlsplit(external_url).hostname or DOMAIN).encode()}
         self._app = app
         self._served_by = (b"x-served-by", instance.encode())
-        self._leaving = leaving
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve one request; anything but HTTP is passed on untouched."""
         if scope["type"] != "http":
             await self._app(scope, receive, send)
             return
-        answer = _Answer(send, self._headers)
+        answer = _Answer(send, self._served_by)
         body = await _read(receive)
         if body is None:
             return
@@ -56,30 +52,26 @@ class Boundary:
         if path.startswith("/zitadel."):
             metrics.GRPC_DURATION.labels(path, answer.status).observe(took)
 
-    def _headers(self) -> list[Header]:
-        """Name the node, and tell the edge if it is leaving."""
-        return [self._served_by, (b"x-leaving", b"1")] if self._leaving() else [self._served_by]
-
     def _unknown_host(self, scope: Scope) -> Response | None:
         headers = dict(scope["headers"])
         host = headers.get(b"x-zitadel-instance-host") or headers.get(b"host", b"")
-        if host.partition(b":")[0].lower() in self._domains or scope["path"].startswith("/debug/"):
+        if host.partition(b":")[0].lower() in self._domains or scope["path"].startswith(("/debug/", "/healthz")):
             return None
         return errors.no_instance(scope["path"])
 
 
 class _Answer:
-    """Passes the answer on, with the node's own headers, and remembers its status."""
+    """Passes the answer on, with the node's name, and remembers its status."""
 
-    def __init__(self, send: Send, headers: Callable[[], list[Header]]) -> None:
+    def __init__(self, send: Send, served_by: Header) -> None:
         self._send = send
-        self._headers = headers
+        self._served_by = served_by
         self.status = "none"
 
     async def send(self, message: Message) -> None:
         if message["type"] == "http.response.start":
             self.status = str(message["status"])
-            message["headers"] = [*message.get("headers", []), *self._headers()]
+            message["headers"] = [*message.get("headers", []), self._served_by]
         await self._send(message)
 
 

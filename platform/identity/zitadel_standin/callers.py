@@ -56,14 +56,17 @@ class Caller:
 
 LOGIN_CLIENT = Caller("LOGIN", EVERYTHING)
 """The service user of the login page, whose personal access token is a setting of the node."""
+INSTALLER = Caller("INSTALLER", EVERYTHING | {"iam.write"})
+"""The first administrator, who sets the instance up."""
 
 
 async def identify(request: Request) -> Caller:
     """Return the caller; ApiError if the request has no valid token for the API."""
     node = node_of(request)
-    expected = f"Bearer {node.settings.login_client_token}"
-    if hmac.compare_digest(request.headers.get("authorization", "").encode(), expected.encode()):
-        return LOGIN_CLIENT
+    given = request.headers.get("authorization", "").encode()
+    for known, secret in ((LOGIN_CLIENT, node.settings.login_client_token), (INSTALLER, node.settings.admin_token)):
+        if hmac.compare_digest(given, f"Bearer {secret}".encode()):
+            return known
     token = bearer(request)
     caller = await _by_token(node, token) if token else None
     if caller is None:

@@ -1,4 +1,4 @@
-"""The `/debug` endpoints: alive, ready, metrics."""
+"""The health endpoints: alive, ready, the REST gateway, and metrics."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import asyncio
 import psycopg
 from prometheus_client import CONTENT_TYPE_LATEST, generate_latest
 from starlette.requests import Request
-from starlette.responses import PlainTextResponse, Response
+from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
 from zitadel_standin import metrics
@@ -24,13 +24,17 @@ async def healthz(_: Request) -> Response:
 
 
 async def ready(request: Request) -> Response:
-    """GET /debug/ready: 412 while the database is unavailable or not prepared, and before the node stops."""
+    """GET /debug/ready: 412 while the database is unavailable or not prepared. It says nothing about REST."""
     node = node_of(request)
-    if node.leaving:
-        return PlainTextResponse("shutting down", 412)
     if node.key is None or await _count(request, "SELECT 1 AS n") is None:
         return PlainTextResponse("database is not available", 412)
     return PlainTextResponse("ok")
+
+
+async def gateway(request: Request) -> Response:
+    """GET /healthz: 503 until the REST API works."""
+    node_of(request).require_gateway()
+    return JSONResponse({"status": "SERVING"})
 
 
 async def show_metrics(request: Request) -> Response:
@@ -51,6 +55,7 @@ async def _count(request: Request, query: str) -> int | None:
 
 
 ROUTES = [
+    Route("/healthz", gateway, methods=["GET"]),
     Route("/debug/healthz", healthz, methods=["GET"]),
     Route("/debug/ready", ready, methods=["GET"]),
     Route("/debug/metrics", show_metrics, methods=["GET"]),

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from joserfc.jwk import RSAKey
 
+from zitadel_standin import errors
 from zitadel_standin.cache import Cache
 from zitadel_standin.database import Database
 from zitadel_standin.settings import Settings
@@ -19,7 +20,7 @@ class Node:
     database: Database
     cache: Cache
     key: RSAKey | None = None
-    leaving: bool = False
+    gateway_connected: bool = False
 
     @property
     def signing_key(self) -> RSAKey:
@@ -27,3 +28,8 @@ class Node:
         if self.key is None:
             raise RuntimeError("the database has not been prepared yet")
         return self.key
+
+    def require_gateway(self) -> None:
+        """Raise ZITADEL's refusal of a REST call at its start."""
+        if not self.gateway_connected:
+            raise errors.ApiError(errors.UNAVAILABLE, "connection error: connect: connection refused")

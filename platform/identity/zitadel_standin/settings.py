@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hmac
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -39,8 +40,8 @@ class Settings:
     acquire_timeout: float
     connection_lifetime: float
     breaker_open: float
-    stop_delay: float = field(default=0, kw_only=True)
-    """How long the node still serves after SIGTERM, while it reports that it is not ready."""
+    admin_token_file: str = field(default="", kw_only=True)
+    """Where the node leaves the administrator's token for the installer, if anywhere."""
     database_password: str = field(repr=False)
     redis_password: str = field(repr=False)
     login_client_token: str = field(repr=False)
@@ -49,6 +50,11 @@ class Settings:
     user_password: str = field(repr=False)
     generated: Mapping[str, str] = field(default_factory=dict, repr=False)
     """`client_id`, `api_client_id` and `api_secret` from Vault; empty on a platform that has only the fixed ids."""
+
+    @property
+    def admin_token(self) -> str:
+        """The first administrator's token, which is the same on every node."""
+        return hmac.digest(self.masterkey, b"administrator", "sha256").hex()
 
     @property
     def applications(self) -> set[str]:
@@ -94,7 +100,7 @@ def from_environment(environment: Mapping[str, str]) -> Settings:
         acquire_timeout=read.number("DATABASE_ACQUIRE_TIMEOUT_S", 5, at_least=1),
         connection_lifetime=read.number("DATABASE_MAX_CONN_LIFETIME_S", 60, at_least=1),
         breaker_open=read.number("CACHE_BREAKER_OPEN_S", 60, at_least=1),
-        stop_delay=read.number("STOP_DELAY_S", 0, at_least=0),
+        admin_token_file=environment.get("ADMIN_TOKEN_FILE", ""),
     )
 
 

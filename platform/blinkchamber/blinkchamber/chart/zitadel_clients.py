@@ -6,9 +6,15 @@ import json
 from collections.abc import Callable
 from typing import Any
 
-from blinkchamber.components.identity import runs_program
+from blinkchamber.components.identity import is_stand_in, runs_program
 
 MODULE = "blinkchamber.clients.zitadel_setup"
+
+
+def needs_set_up(values: dict[str, Any]) -> bool:
+    """Return whether a new platform's own identity nodes are set up. With fixed ids, the stand-in needs nothing."""
+    generates = values["zitadel"].get("generatedIds") and values["vault"]["setup"]["enabled"]
+    return runs_program(values) or bool(is_stand_in(values) and generates)
 
 
 def order(values: dict[str, Any], secret: Callable[[str], str], admin_token: str) -> dict[str, Any]:

@@ -14,6 +14,7 @@ from typing import Any
 from blinkchamber import helm
 from blinkchamber.chart.capacity import fitting, here, said
 from blinkchamber.chart.chart_values import complete, laid_over, overridden, with_text_variables
+from blinkchamber.chart.zitadel_clients import needs_set_up
 from blinkchamber.chart.zitadel_program import refuse_unfit
 from blinkchamber.cluster import _vault_product, cert_manager, chart_names, generated, zitadel
 from blinkchamber.cluster.chart_names import is_kind
@@ -118,12 +119,12 @@ class Release:
         self._apply_webhook(chosen)
         with self._watched("install") as client:
             client.install(CHART, chosen, within)
-        self._set_up_zitadel(complete(chosen), within)
+        if needs_set_up(complete(chosen)):
+            self._set_up_identity(complete(chosen), within)
 
-    def _set_up_zitadel(self, values: dict[str, Any], within: int) -> None:
-        if runs_program(values):
-            zitadel.keep_admin_token(self.api)
-            self._progress(f"the suite's clients in ZITADEL: {zitadel.set_up(self.api, values, within)}")
+    def _set_up_identity(self, values: dict[str, Any], within: int) -> None:
+        zitadel.keep_admin_token(self.api)
+        self._progress(f"the suite's clients in identity: {zitadel.set_up(self.api, values, within)}")
 
     def prepare(self, chosen: dict[str, Any], allow_chaos: bool = False) -> dict[str, Any]:
         """Create missing namespaces, secrets and certificates, and return the values that refer to them.
@@ -163,7 +164,8 @@ class Release:
         settle(Applier(self.api), rendered(chosen))
         with self._watched("upgrade") as client:
             client.upgrade(CHART, chosen, within)
-        self._set_up_zitadel(complete(chosen), within)
+        if runs_program(chosen):  # the Vault of an earlier release's stand-in has no role for the set-up
+            self._set_up_identity(complete(chosen), within)
 
     def rollback(self, revision: int | None = None, within: int = WITHIN_S) -> None:
         """Roll back to a revision, by default the previous one. A CA that has replaced that revision's stays."""

@@ -1,4 +1,4 @@
-"""Sets up a real ZITADEL from a temporary pod, and passes the generated ids and secrets to the platform's servers."""
+"""Sets up ZITADEL or its stand-in from a temporary pod, and passes its ids and secrets to the platform's servers."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def _in_pod(api: Api, values: Json, order: Json, within: int) -> str:
 
 
 def _hand_out(api: Api, secret: dict[str, str]) -> None:
-    """Replace the stand-in's values in the Secrets of all namespaces that have them."""
+    """Replace the installer's first values in the Secrets of all namespaces that have them."""
     files = zitadel_clients.files(secret)
     for namespace, held in generated.HOLDERS.items():
         if wanted := {name: text.encode() for name, text in files.items() if name in held}:

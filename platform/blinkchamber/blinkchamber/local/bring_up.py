@@ -18,7 +18,7 @@ import psutil
 
 from blinkchamber.chart import vault_program
 from blinkchamber.chart.chart_values import laid_over
-from blinkchamber.components.identity import runs_program
+from blinkchamber.chart.zitadel_clients import needs_set_up
 from blinkchamber.local import network, preflight, secret_files, unpacked, zitadel
 from blinkchamber.local.certificates import Authority
 from blinkchamber.local.layout import COMPONENTS, Layout, environment, hosts, run_as
@@ -151,7 +151,7 @@ def _prepare(layout: Layout, state: Path, vault: Path | None) -> None:
     if layout.namespaces:
         network.create(layout)
     needed = {name for each in layout.instances() for name in layout.secrets(each)}
-    if runs_program(layout.values):
+    if needs_set_up(layout.values):
         needed.add("vault-clients-password")
     secret_files.create(state / "secrets", needed, bool(layout.values["zitadel"].get("generatedIds")))
     authority = Authority(layout.name, renewed=bool(layout.instances("certificates")))
@@ -246,9 +246,9 @@ def _start(target: LocalTarget, progress: Progress) -> None:
     healthy("vault", "postgresql")
     start("pgpool", "identity")
     healthy("pgpool", "sentinel", "identity", "edge")
-    if runs_program(target.settings):
+    if needs_set_up(target.settings):
         zitadel.set_up(target)
-        progress("  ZITADEL set up")
+        progress("  identity set up")
     last = [name for name in COMPONENTS if name not in started and target.instances(name)]
     start(*last)
     healthy(*last)

@@ -1,4 +1,4 @@
-"""Sets up ZITADEL itself on a local platform, and passes the generated ids and secrets to the other servers."""
+"""Sets up ZITADEL or its stand-in on a local platform, and passes its ids and secrets to the other servers."""
 
 from __future__ import annotations
 

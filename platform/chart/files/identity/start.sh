@@ -104,4 +104,4 @@ if [ -n "${TRUSTED_CA-}" ]; then
 fi
 say "secrets are here, starting ${INSTANCE:-identity}"
 [ "${IDENTITY_PRODUCT-}" != zitadel ] || exec "${PYTHON:-python3}" "$FILES/zitadel.py"
-exec "${PYTHON:-python3}" -m zitadel_standin
+ADMIN_TOKEN_FILE="$DATA/admin-token" exec "${PYTHON:-python3}" -m zitadel_standin
