@@ -51,8 +51,11 @@ class Nodes:
                     connection.shutdown(socket.SHUT_RDWR)
 
 
-def serve(stack: ExitStack, server: ThreadingHTTPServer) -> None:
-    stack.enter_context(server)
+def serve(stack: ExitStack, server: ThreadingHTTPServer, certificate: Path | None) -> None:
+    if certificate:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate / "tls.crt", certificate / "tls.key")
+        server.socket = stack.enter_context(context.wrap_socket(server.socket, server_side=True))
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
     stack.callback(server.shutdown)
 
@@ -74,10 +77,11 @@ def behind_an_edge(folder: Path, *unconnected: tuple[str, str], **variables: str
 
     with ExitStack() as stack:
         port = stack.enter_context(reserved_port())
-        for address in (FIRST, SECOND):
-            serve(stack, ThreadingHTTPServer((address, port), Node))
+        servers = [stack.enter_context(ThreadingHTTPServer((address, port), Node)) for address in (FIRST, SECOND)]
         given = {"IDENTITY": f"first={FIRST} second={SECOND}", "IDENTITY_PORT": str(port)}
         ports = stack.enter_context(running_edge(folder, **given, **variables))
+        for server in servers:
+            serve(stack, server, folder if "TRUSTED_CA" in variables else None)
         nodes.statistics = f"http://127.0.0.1:{ports['METRICS']}/;csv"
         client = httpx.Client(base_url=f"https://127.0.0.1:{ports['TLS']}", verify=False, trust_env=False)
         nodes.client = stack.enter_context(client)
@@ -98,6 +102,11 @@ def test_a_node_that_returns_between_two_checks_must_prove_itself_again(tmp_path
         nodes.unconnected.add((FIRST, "/healthz"))
         nodes.restart(FIRST)
         until(nodes.drained, 5, "it is drained")
+        assert nodes.serving() == {SECOND}
+
+
+def test_nodes_with_tls_are_proved_too(tmp_path: Path) -> None:
+    with behind_an_edge(tmp_path, (FIRST, "/healthz"), TRUSTED_CA=str(tmp_path / "ca.crt")) as nodes:
         assert nodes.serving() == {SECOND}
 
 
@@ -124,12 +133,9 @@ def watched(tmp_path: Path) -> Iterator[tuple[Nodes, queue.Queue[str]]]:
             while allowed and (event := events.get()):
                 self.wfile.write(f"{event}\n".encode())
 
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(account / "tls.crt", account / "tls.key")
     with ExitStack() as stack:
-        api = ThreadingHTTPServer(("127.0.0.1", 0), Api)
-        api.socket = context.wrap_socket(api.socket, server_side=True)
-        serve(stack, api)
+        api = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", 0), Api))
+        serve(stack, api, account)
         given = {"KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(api.server_port)}
         given |= {"IDENTITY_SLICES": SLICES, "IDENTITY_ACCOUNT": str(account)}
         nodes = stack.enter_context(behind_an_edge(tmp_path, **given))

@@ -55,6 +55,13 @@ def test_the_stand_in_runs_unless_a_program_is_named(tmp_path: Path) -> None:
     assert given(tmp_path, f"zitadel.program={made}")["IDENTITY_PRODUCT"] == "zitadel"
 
 
+@pytest.mark.parametrize(("pool", "updates"), [(4, 1), (5, 2), (10, 3)])
+def test_the_pool_has_room_for_each_update_of_a_projection(tmp_path: Path, pool: int, updates: int) -> None:
+    variables = zitadels_variables(tmp_path, f"zitadel.env.DATABASE_MAX_OPEN_CONNS={pool}")
+    assert variables["ZITADEL_DATABASE_POSTGRES_MAXOPENCONNS"] == str(pool)
+    assert variables["ZITADEL_PROJECTIONS_MAXPARALLELTRIGGERS"] == str(updates)
+
+
 def test_a_missing_or_other_program_is_refused(tmp_path: Path) -> None:
     for path in (tmp_path / "zitadel", tmp_path):
         with pytest.raises(PlatformError, match=r"is not at .* download"):
