@@ -82,7 +82,9 @@ end
 local function follow_node(name, server)
   while true do
     local address = address_of(server)
-    if not (address and prove(name, address)) then
+    -- While its checks fail, a node is left alone: with network policies, every new connection costs CPU.
+    local answers = address and (proven[name] or not server:get_stats().status:find("^DOWN"))
+    if not (answers and prove(name, address)) then
       if proven[name] then
         proven[name] = nil
         settle()
