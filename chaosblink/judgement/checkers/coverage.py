@@ -23,6 +23,8 @@ from chaosblink.judgement.checkers.windows import FEWEST, SHORTEST_NS, Span, cov
 LOGIN = "login"
 ISSUED_SHARE = 0.80
 """A prober must start this share of the operations that are due."""
+_NAMING = ("id", "at", "due", "start", "store", "instance")
+"""The keys that tell the lines of a recording apart."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,11 +120,12 @@ def without_load(recorded: Round) -> str:
 
 
 def _end_of(file: Path) -> tuple[int, int]:
-    """Return how many lines a recording has, and a checksum of its last one; 0 for what cannot be read."""
+    """Return how many lines a recording has, and a checksum that names its last one; 0 for what cannot be read."""
     count, checksum = 0, 0
-    with suppress(OSError, ValueError), file.open("rb") as lines:
+    with suppress(OSError, ValueError, AttributeError), file.open("rb") as lines:
         [(count, line)] = deque(enumerate(lines, 1), maxlen=1)
-        checksum = zlib.crc32(json.dumps(json.loads(line), sort_keys=True).encode())
+        last = json.loads(line)
+        checksum = zlib.crc32(json.dumps([last.get(key) for key in _NAMING]).encode())
     return count, checksum
 
 
