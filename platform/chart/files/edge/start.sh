@@ -62,7 +62,7 @@ CFG
 
 # A local socket of Kubernetes' API, on which nodes.lua watches identity's pods.
 pods() {
-  [ -z "${IDENTITY_SLICES-}" ] || kept api "kubernetes=$KUBERNETES_SERVICE_HOST" "$KUBERNETES_SERVICE_PORT" \
+  [ -z "${IDENTITY_SLICES-}" ] || kept api "kubernetes=$KUBERNETES_SERVICE_HOST" "${KUBERNETES_SERVICE_PORT:-443}" \
     "ssl verify required ca-file $IDENTITY_ACCOUNT/ca.crt verifyhost kubernetes.default.svc"
 }
 
