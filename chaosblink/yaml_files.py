@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, cast
 
 import yaml
 
@@ -112,7 +112,7 @@ def _check_size(text: str | bytes) -> None:
             size = anchors.get(event.anchor, size)  # the loader reports an unknown one
             repeated += size.values
         if problem := _exceeded(size, len(around) - 1, repeated):
-            raise _TooLargeError(problem=problem, problem_mark=event.start_mark)
+            raise _TooLargeError(problem=problem, problem_mark=cast("yaml.Mark", event.start_mark))
         around[-1].values += size.values
         around[-1].levels = max(around[-1].levels, size.levels + 1)
 

@@ -80,7 +80,7 @@ def of_file(text: str) -> Values:
     return yaml.load(text, Loader=_AsInGo) or {}
 
 
-class _AsInGo(yaml_files.LOADER):  # type: ignore[misc]
+class _AsInGo(yaml_files.LOADER):
     """Reads YAML 1.1 as Helm's library does, which keeps only what JSON can hold."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> Values:
