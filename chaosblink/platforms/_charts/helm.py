@@ -197,7 +197,7 @@ class Renderer:
 
     def _template(self, *more: str, given: str = "") -> subprocess.CompletedProcess[str]:
         where = f"--namespace={self.chart.namespace}", f"--kube-version={KUBERNETES}"
-        words = *where, *self._options, *self._files, *more, "--", self.chart.release, self.path
+        words = [*where, *self._options, *self._files, *more, "--", self.chart.release, str(self.path)]
         return self._run("template", *words, given=given)
 
     def _build_dependencies(self) -> None:

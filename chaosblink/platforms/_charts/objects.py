@@ -84,7 +84,7 @@ def matches(selector: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
     """Return whether a selector with `matchLabels` and `matchExpressions` selects these labels."""
     for term in each(selector, "matchExpressions"):
         key, operator = text(term, "key"), text(term, "operator")
-        has = key in labels if "Exist" in operator else labels.get(key) in map(plain, listed(term, "values"))
+        has = key in labels if "Exist" in operator else labels.get(key) in [*map(plain, listed(term, "values"))]
         if has == (operator in ("NotIn", "DoesNotExist")):
             return False
     return texts(selector, "matchLabels").items() <= labels.items()

@@ -178,8 +178,8 @@ def synchronous(release: Subject) -> Found:
 def spare_standby(release: Subject) -> Found:
     for server, servers in _clusters(release):
         own = at(server.workload.operated, "spec", "postgresql", "synchronous")
-        is_strict = own and text(own, "dataDurability") != "preferred"
-        is_strict = is_strict or re.search(r"synchronous_mode_strict\W+true", server.everything)
+        is_required = own and text(own, "dataDurability") != "preferred"
+        is_strict = is_required or re.search(r"synchronous_mode_strict\W+true", server.everything)
         if (needed := _waits_for(server)) and (is_strict or _STANDBY_NAMES.search(server.everything)):
             why = f"a commit in {server} waits for {needed} of {size(servers) - 1} standbys"
             values = release.repair(server.workload, "synchronous" if own else "three")

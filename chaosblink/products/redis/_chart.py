@@ -30,18 +30,18 @@ def _repairs(pods: Workload) -> dict[str, Values]:
         return {}
     count, budget = max(3, pods.replicas), {"create": True, "maxUnavailable": 1, "minAvailable": ""}
     sentinel = {"enabled": True, "quorum": count // 2 + 1}
-    found = {"sentinels": {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}}
+    watched = {"architecture": "replication", "sentinel": sentinel, "replica": {"replicaCount": count}}
     is_old = pods.containers[0].image == "redis" and "/opt/bitnami/redis/etc" in pods.containers[0].mounts
     is_old = is_old and "empty-dir" not in pods.volumes  # before version 19, the budget is a key of the top level
     lease = {"replicaCount": count, "configuration": "min-replicas-to-write 1\nmin-replicas-max-lag 2\n"}
-    with_sentinels = {
+    with_sentinels: dict[str, Values] = {
         "replica": {"replica": lease},
         "volume": {"replica": {"persistence": {"enabled": True}}},
         "chart-budgets": {"pdb": budget} if is_old else {"replica": {"pdb": budget}},
         "chart-placement": {"replica": {"podAntiAffinityPreset": "hard"}},
         "vault-injection": {"replica": {"automountServiceAccountToken": True}},
     }
-    return found | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
+    return {"sentinels": watched} | (with_sentinels if pods.comes_from(_BITNAMI[0]) else {})
 
 
 PRODUCT = Product({"sentinel": "(?i)sentinel", "redis": "(?i)redis|valkey"}, _repairs, need_a_majority=("sentinel",))

@@ -72,7 +72,7 @@ def _repairs(pods: Workload) -> dict[str, Values]:
         return {"vault-injector": {"injector": {"replicas": 2, "podDisruptionBudget": {"maxUnavailable": 1}}}}
     if not (pods.comes_from("server-statefulset.yaml") and pods.labels.get("component") == "server"):
         return {}
-    found = {
+    found: dict[str, Values] = {
         "chart-budgets": {"server": {"ha": {"disruptionBudget": {"enabled": True, "maxUnavailable": 1}}}},
         "vault-persistence": {"server": {"dataStorage": {"enabled": True}}},
         "vault-service": {"server": {"service": {"publishNotReadyAddresses": False}}},
