@@ -105,6 +105,22 @@ def test_a_node_that_returns_between_two_checks_must_prove_itself_again(tmp_path
         assert nodes.serving() == {SECOND}
 
 
+def test_a_node_that_restarts_without_closing_its_connections_is_noticed(tmp_path: Path) -> None:
+    with behind_an_edge(tmp_path) as nodes:
+        nodes.unconnected.add((FIRST, "/healthz"))
+        until(nodes.drained, 8, "its proof has run out")
+        assert nodes.serving() == {SECOND}
+
+
+def test_no_request_fails_while_sound_nodes_close_idle_connections(tmp_path: Path) -> None:
+    with behind_an_edge(tmp_path) as nodes:
+        for _ in range(3):
+            for connection in nodes.connections[:]:
+                with suppress(OSError):
+                    connection.shutdown(socket.SHUT_RDWR)
+            assert nodes.serving()
+
+
 def test_nodes_with_tls_are_proved_too(tmp_path: Path) -> None:
     with behind_an_edge(tmp_path, (FIRST, "/healthz"), TRUSTED_CA=str(tmp_path / "ca.crt")) as nodes:
         assert nodes.serving() == {SECOND}

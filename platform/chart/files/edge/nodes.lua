@@ -9,8 +9,8 @@
 
 -- Each of ZITADEL's REST gateways connects to its own node's gRPC port, and answers 503 until it has succeeded.
 local GATEWAYS = {"/healthz", "/admin/v1/healthz", "/auth/v1/healthz", "/management/v1/healthz", "/system/v1/healthz"}
--- Seconds to connect, and after which a proof is renewed: a lost host does not close its connections.
-local CONNECT_WITHIN, RENEW_AFTER = 1, 10
+-- Seconds to connect, and after which a proof is renewed at the first gateway: a lost host does not close its connections.
+local CONNECT_WITHIN, RENEW_AFTER = 1, 4
 local RETRY_MS, UNUSED_MS, LOOK_EVERY_MS = 100, 500, 25
 -- The most seconds that requests wait for a node that is starting.
 local LONGEST_WAIT = 4
@@ -46,17 +46,17 @@ local function settle()
   end
 end
 
-local function ask_gateways(socket, address)
+local function ask_gateways(socket, address, paths)
   socket:settimeout(CONNECT_WITHIN)
   assert(socket[(os.getenv("TRUSTED_CA") or "") == "" and "connect" or "connect_ssl"](socket, address, PORT))
   socket:settimeout(RENEW_AFTER)
   local requests = ""
-  for _, path in ipairs(GATEWAYS) do
+  for _, path in ipairs(paths) do
     requests = requests .. "GET " .. path .. " HTTP/1.1\r\nHost: identity.blinkchamber.test\r\n\r\n"
   end
   assert(socket:send(requests))
   local answers = 0
-  while answers < #GATEWAYS do
+  while answers < #paths do
     local status = assert(socket:receive("*l")):match("HTTP/1%.%d (%d+)") -- it may follow a body on the same line
     if status == "503" then
       last_start = now()
@@ -70,7 +70,7 @@ end
 local function prove(name, address)
   local socket, began = core.tcp(), now()
   pcall(function()
-    ask_gateways(socket, address)
+    ask_gateways(socket, address, proven[name] == address and {GATEWAYS[1]} or GATEWAYS)
     proven[name] = address
     settle()
     while socket:receive("*l") do end
@@ -86,7 +86,7 @@ local function follow_node(name, server)
     local answers = address and (proven[name] or not server:get_stats().status:find("^DOWN"))
     if not (answers and prove(name, address)) then
       if proven[name] then
-        proven[name] = nil
+        proven[name], last_start = nil, now() -- it may be back at once
         settle()
       end
       core.msleep(address and RETRY_MS or UNUSED_MS)
