@@ -399,12 +399,12 @@ class Sets:
     def __init__(self, folder, stack):
         self.folder, self.stack, self.links = folder, stack, {}
 
-    def start(self, password, certificate="", **watched):
+    def start(self, password, certificate="", *more, **watched):
         port, own = free_port(), self.folder / certificate
         lines = [f"bind {HERE}", f"dir {self.folder}", f"requirepass {password}", f"port {0 if certificate else port}"]
         if certificate:
             lines += [f"tls-port {port}", f"tls-cert-file {own}.crt", f"tls-key-file {own}.key", "tls-auth-clients no"]
-        lines += [f"sentinel monitor {name} {HERE} {at} 1" for name, at in watched.items()]
+        lines += [f"sentinel monitor {name} {HERE} {at} 1" for name, at in watched.items()] + [*more]
         (file := self.folder / f"{port}.conf").write_text("\n".join(lines) + "\n")
         words = ["redis-server", file, *["--sentinel"] * bool(watched)]
         self.stack.callback(self.stack.enter_context(subprocess.Popen(words, stdout=subprocess.DEVNULL)).kill)
@@ -429,6 +429,26 @@ def test_a_stale_password_is_tried_at_one_sentinel(sets):
     ports = [sets.start("another", shop=free_port()) for _ in range(3)]
     assert "refuses the password" in refusal(f"redis://{','.join(f'{HERE}:{port}' for port in ports)}")
     assert [*map(sets.refused, ports)] == [1, 0, 0]
+
+
+@needs_redis
+def test_a_stale_password_is_tried_at_one_replica_of_a_dead_master(sets):
+    replicas = [sets.start("another") for _ in range(2)]
+    known = [f"sentinel known-replica shop {HERE} {port}" for port in replicas]
+    said = refusal(f"redis://{HERE}:{sets.start(PASSWORD, '', *known, shop=free_port())}")
+    [asked] = [port for port in replicas if f"{HERE}:{port} refuses the password" in said]
+    assert [sets.refused(port) for port in replicas] == [port == asked for port in replicas]
+
+
+@needs_redis
+def test_a_users_password_is_not_tried_for_the_default_user(sets, caller, tmp_path):
+    master = sets.start(PASSWORD)
+    url = f"redis://app@{HERE}:{sets.start(PASSWORD, shop=master)}"
+    assert "Sentinels without this user as REDIS_SENTINEL_PASSWORD" in refusal(url)
+    caller("REDIS_SENTINEL_PASSWORD", PASSWORD)
+    assert f"{HERE}:{master} refuses the password" in refusal(url)
+    sets.links[master].execute_command("ACL", "SETUSER", "app", "on", f">{PASSWORD}", "+@all")
+    assert answer(tmp_path, "--from", url)["rules"]["redis-in-service"]["status"] == "pass"
 
 
 @needs_redis

@@ -101,11 +101,16 @@ def _masters(link: redis.Redis, wanted: str) -> list[dict[str, str]]:
 def _entry(
     said: Values, servers: list[Member], sentinels: list[Member], secrets: Values, source: str
 ) -> dict[str, Any]:
-    """Return the entry of Redis, with the account that its master takes. The rules will name a silent master."""
+    """Return the entry of Redis, with the account that the first answering server takes. The rules name silent ones.
+
+    The servers are asked in turn, because the rules would send a wrong password to all of them at once.
+    """
     login = _login(said, source) if secrets[source] else {}
-    with suppress(redis.RedisError):
-        link, login = _logged_in(said, [*servers, *sentinels], secrets, source)
-        link.close()
+    for server in servers:
+        with suppress(redis.RedisError):
+            link, login = _logged_in(said, [server, *servers, *sentinels], secrets, source)
+            link.close()
+            break
     if files := {name: f"file:{Path(said[name]).absolute()}" for name in URL_FILES.values() if name in said}:
         login["account"] = login.get("account", {"password": "file:/dev/null"}) | files
     return machines(servers) | ({TLS: said[TLS]} if TLS in said else {}) | login
@@ -119,7 +124,8 @@ def _login(said: Values, source: str) -> dict[str, Any]:
 def _logged_in(said: Values, known: list[Member], secrets: Values, source: str) -> tuple[redis.Redis, dict[str, Any]]:
     """Return a client of the first server, and the entry's keys for its account.
 
-    Its certificate may name any known server. Often only Redis has a password, or only it has users.
+    Its certificate may name any known server. Often only Redis has a password. The URL's user is that of Redis,
+    so only the Sentinels' own password is also tried without it.
     """
     _, host, port = known[0]
     options: dict[str, Any] = dict.fromkeys(("socket_timeout", "socket_connect_timeout"), PATIENCE_S)
@@ -131,7 +137,9 @@ def _logged_in(said: Values, known: list[Member], secrets: Values, source: str) 
         if said[TLS] != "unverified":
             names = list(dict.fromkeys(each.host for each in known)) if said[TLS] == "yes" else []
             options["redis_connect_func"] = partial(_certificates.log_in, said.get(CA, ""), names)
-    logins = [_login(said, source), _login({}, source)] if secrets[source] else []
+    logins = [_login(said, source)] if secrets[source] else []
+    if source == _OF_SENTINELS and any("username" in each for each in logins):
+        logins.append(_login({}, source))
     for login in [*logins, {}] if "username" in said else [{}, *logins[:1]]:
         password = secrets[source] if login else None
         link = redis.Redis(host, port, username=login.get("username"), password=password, **options)
@@ -141,5 +149,7 @@ def _logged_in(said: Values, known: list[Member], secrets: Values, source: str) 
             return link, login
         link.close()
     step = f"export the right one as {source}"
-    step += "" if source == _OF_SENTINELS else f", and a different one of the Sentinels as {_OF_SENTINELS}"
+    if source != _OF_SENTINELS:
+        other = "that of Sentinels without this user" if "username" in said else "a different one of the Sentinels"
+        step += f", and {other} as {_OF_SENTINELS}"
     raise PlatformError(f"{Member('', host, port)} {'refuses the' if logins else 'needs a'} password; {step}")
