@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from textwrap import shorten
@@ -157,10 +158,8 @@ def verify(
     absent = set() if complete else signature.beyond_baseline(statement, differences)
     differences = [each for each in differences if each not in absent]
     scope, changed = decision.scope, any(what not in HARMLESS for what, _ in differences)
-    if scope and scope.experiments and not (scope.tool or changed or absent):  # signed by an earlier release
-        from chaosblink.report.signing import completed
-
-        scope = completed(scope, run)
+    if scope and not (changed or absent):
+        scope = _with_recorded(scope, run)
     objections = {
         "CHANGED since it was signed": changed,
         "REJECTED by its signer": not decision.accepted,
@@ -179,6 +178,18 @@ def verify(
     _print(_trust(signers, retired))
     _print(_answer(found, decision, bool(absent), signers))
     sys.exit(1 if found else 0)
+
+
+def _with_recorded(scope: Scope, run: Path) -> Scope:
+    """Add what the signature of an earlier release lacks, from its unchanged run."""
+    if scope.tool and scope.tested:
+        return scope
+    from chaosblink.report.signing import completed
+
+    recorded = completed(scope, run)
+    if scope.experiments and not scope.tool:
+        return recorded
+    return replace(scope, tested=scope.tested or recorded.tested)
 
 
 def _answer(objections: list[str], decision: Decision, baseline_only: bool, signers: Path | None) -> str:
@@ -265,10 +276,12 @@ def _waivers(decision: Decision) -> Iterator[str]:
 
 
 def _scope(scope: Scope | None, briefly: bool = False) -> Iterator[str]:
-    """Yield what the decision rests on, and what was not run or not timed; `briefly` leaves one line."""
+    """Yield what the decision rests on, and what was not run or not timed; `briefly` leaves at most two lines."""
     if not scope:
         yield "  not run: this signature of an earlier release has no list; see the report"
         return
+    if scope.tested:
+        yield f"  {' '.join(scope.tested)}"
     tested = f"  tested: {scope.subject or 'no commit or version was recorded (`run --subject` states one)'}"
     rests_on = f"  rests on: {', '.join(scope.experiments) or 'nothing'}; no other experiment was judged"
     without = {"not run": scope.not_run, "not timed": scope.not_timed}

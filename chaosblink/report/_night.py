@@ -39,6 +39,7 @@ class _Answer:
     answer: str
     parts: dict[str, _Part]
     whole_group: str = ""
+    tested: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,7 +90,8 @@ def _decided(night: Path, summary: _Summary, decision: Decision) -> Decision:
         signing._check_waivers(own, rows)
     scope = _joined([own.scope for own, _ in judged if own.scope])
     groups = [each.whole_group for each in summary.answers if each.whole_group]
-    scope = replace(scope, experiments=[*scope.experiments, *groups])
+    tested = [line for each in summary.answers for line in each.tested]  # these name their parts
+    scope = replace(scope, experiments=[*scope.experiments, *groups], tested=tested or scope.tested)
     answers = [f"{each.question} {each.answer}" for each in summary.answers if each.parts]
     return replace(
         decision,

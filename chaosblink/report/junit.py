@@ -15,7 +15,8 @@ from chaosblink import text_files
 from chaosblink.history import HistoryError, read_events
 from chaosblink.judgement.own_tests import TESTS
 from chaosblink.judgement.promises import of_run
-from chaosblink.judgement.recorded_run import read_object
+from chaosblink.judgement.recorded_run import _facts, read_object
+from chaosblink.report.conditions import _tested
 from chaosblink.report.outcome import Outcome, decide, key
 from chaosblink.report.verdict_view import NOT_RUN, NOT_TIMED, PASS, amount, sentence, word_of
 
@@ -30,7 +31,8 @@ _NOT_XML = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]"
 def junit(run: Path, outcome: Outcome | None = None) -> Path:
     """Write junit.xml into the run folder and return its path; a run that judged nothing has one failing test case."""
     outcome = outcome or decide(run)
-    target = str(read_object(run / "run.json", {}).get("target", "local"))
+    facts = _facts(run, {})
+    target = str(facts.get("target", "local"))
     # CI systems track a test by its name, so a reworded promise keeps the released one.
     names = {promise.id: promise.on(target).case_name for promise in of_run(run)}
     suites = ElementTree.Element("testsuites", name="chaosblink")
@@ -41,6 +43,8 @@ def junit(run: Path, outcome: Outcome | None = None) -> Path:
     for experiment, members in by_experiment.items():
         share = _seconds(run, experiment) / max(1, sum(word_of(verdict) != NOT_RUN for verdict in members))
         suite = ElementTree.SubElement(suites, "testsuite", name=_plain(experiment))
+        if tested := _tested(facts):
+            ElementTree.SubElement(ElementTree.SubElement(suite, "properties"), "property", name="tested", value=tested)
         suite.extend([_case(experiment, verdict, share, outcome) for verdict in members])
     return _write(suites, run)
 

@@ -17,6 +17,7 @@ from chaosblink.judgement._releases import rate_in
 from chaosblink.judgement.checkers.finding import names
 from chaosblink.judgement.recorded_run import check_folder, read_object, read_run
 from chaosblink.judgement.verdicts import write_verdicts
+from chaosblink.report.conditions import _tested
 from chaosblink.report.outcome import JUDGED, Outcome, decide
 from chaosblink.report.outcome import key as _key
 from chaosblink.report.publish import mirror, render
@@ -129,7 +130,7 @@ def _scope(rows: list[Row]) -> Scope:
 
 
 def completed(scope: Scope, folder: Path) -> Scope:
-    """Return a scope with the subject, the rounds and the loads that a run's folder has recorded."""
+    """Return a scope with what was tested, and the rounds and loads that a run's folder has recorded."""
     run, rounds, loads, rates = read_run(folder), {}, {}, {}
     for name in (each.name for each in run.experiments if each.name in scope.experiments):
         every = [read_object(file, {}) for file in sorted((folder / name).glob("round-*/round.json"))]
@@ -139,9 +140,8 @@ def completed(scope: Scope, folder: Path) -> Scope:
         loads[name] = ", then ".join(dict.fromkeys(str(each["load"]) for each in ended if each.get("load")))
         rates[name] = min((each.get("offered") or rate_in(str(each.get("load"))) for each in ended), default=0)
     tool = ", ".join(str(run.facts[name]) for name in ("chaosblink", "commit") if run.facts.get(name))
-    return replace(
-        scope, subject=str(run.facts.get("subject") or ""), tool=tool, rounds=rounds, loads=loads, rates=rates
-    )
+    subject, tested = str(run.facts.get("subject") or ""), list(filter(None, [_tested(run.facts)]))
+    return replace(scope, subject=subject, tool=tool, rounds=rounds, loads=loads, rates=rates, tested=tested)
 
 
 def _install(draft: Path, run: Path, files: list[str]) -> None:

@@ -62,6 +62,8 @@ class Scope:
     """The experiments whose recording does not show that their load was sent."""
     rates: dict[str, float] = field(default_factory=dict)
     """The requests a second in each experiment's lightest round."""
+    tested: list[str] = field(default_factory=list)
+    """What the verdict is about, if a reader could take it for something else, such as a stand-in."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from dataclasses import replace
 from datetime import date
 from pathlib import Path
 from types import SimpleNamespace
+from xml.etree import ElementTree
 
 import pytest
 from click.testing import CliRunner
@@ -27,6 +28,7 @@ from tests.support.synthetic_run import build
 EXPERIMENT = "vault-leader-kill"
 HISTORY = f"{EXPERIMENT}/round-01/history.jsonl"
 SIGNER, MARKUP = "release@example.org", "<script>alert(1)</script>"
+STAND_IN = "Identity server: a stand-in, not ZITADEL. The chart is ours, not the owner's."
 
 
 def call(code, *arguments):
@@ -385,7 +387,23 @@ def test_sign_and_verify_print_at_most_15_lines_and_end_with_the_answer(runs, ke
     demands = ("--subject=1", "--expect=other", f"--expect={EXPERIMENT}", "--rounds=9", "--load=999")
     changed = printed("verify", run, *signers, *demands)
     assert all(len(each) <= 15 and len("".join(each)) < 2000 for each in (signed, sound, changed))
+    assert all(f"  {STAND_IN}" in each for each in (signed, sound, changed))
     assert signed[-1].endswith(": release with the exceptions noted")
     assert sound[-1] == "VERIFIED: release with the exceptions noted"
     assert changed[-1].startswith("NOT VERIFIED: CHANGED since it was signed; OTHER SUBJECT; NOT TESTED; TOO FEW")
     assert f"  removed: {HISTORY}" in printed("verify", run, "--verbose")
+
+
+def test_junit_names_the_identity_server(runs):
+    suites = ElementTree.parse(runs / "signed/junit.xml").getroot()
+    assert {suite.find("properties/property[@name='tested']").get("value") for suite in suites} == {STAND_IN}
+
+
+def test_verify_names_the_identity_server_of_an_earlier_signature(runs, keys):
+    run = runs / "signed"
+    statement = signature.verified(run)
+    decision = replace(statement.decision, scope=replace(statement.decision.scope, tested=[]))
+    for name in (files.STATEMENT, files.SIGNATURE):
+        (run / name).unlink()
+    signature.sign(run, replace(statement, decision=decision), keys / "own")
+    assert STAND_IN in call(0, "verify", run)
